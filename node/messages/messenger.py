@@ -96,7 +96,7 @@ class Messenger:
         self._kept = MessageStore(path)
         self._network = network
         self._chains = chains
-        self._sealing = sealing
+        self._encryption = sealing
         self._key = key
         self._box = box
         self._clock = clock
@@ -167,8 +167,8 @@ class Messenger:
 
     def about(self, subject: bytes) -> list[StoredMessage]:
         """Return the stored messages about the trade or listing `subject`, oldest first."""
-        found = [held for held in self._kept if held.message.about == subject]
-        return sorted(found, key=lambda held: held.message.at_ms)
+        matches = [stored for stored in self._kept if stored.message.about == subject]
+        return sorted(matches, key=lambda stored: stored.message.at_ms)
 
     def every(self) -> Iterator[StoredMessage]:
         """Iterate over all stored messages, both sent and received."""
@@ -177,9 +177,9 @@ class Messenger:
     def mark_read(self, messages: Iterable[Message]) -> None:
         """Mark received messages as seen by the user."""
         for message in messages:
-            held = self._kept.get(message.id)
-            if held is not None and held.unread:
-                self._kept.keep(message, held.state)
+            stored = self._kept.get(message.id)
+            if stored is not None and stored.unread:
+                self._kept.keep(message, stored.state)
 
     def heard(self, kind: MessageKind) -> Iterator[Message]:
         """Yield the received messages of the given kind, except RPC requests already executed."""
@@ -202,11 +202,11 @@ class Messenger:
         Raises:
             LocalError: the write failed. The caller must not execute the request.
         """
-        held = self._kept.get(message.id)
-        before = None if held is None else held.begun_at
-        self._kept.keep(message, "in", begun_at=own_seq if before is None else before)
+        stored = self._kept.get(message.id)
+        earlier_seq = None if stored is None else stored.begun_at
+        self._kept.keep(message, "in", begun_at=own_seq if earlier_seq is None else earlier_seq)
         await self._kept.save()
-        return before
+        return earlier_seq
 
     def carried_out(self, message: Message) -> None:
         """Mark an RPC request as executed.
@@ -221,19 +221,19 @@ class Messenger:
         Raises:
             RefusedError: no message matches, or more than one does.
         """
-        every = (held.message for held in self._kept)
-        found = [message for message in every if message.id.hex().startswith(text)]
-        if len(found) != 1:
+        messages = (stored.message for stored in self._kept)
+        matches = [message for message in messages if message.id.hex().startswith(text)]
+        if len(matches) != 1:
             raise RefusedError(
                 _(
                     "More than one message begins with {text}."
-                    if found
+                    if matches
                     else "No message begins with {text}.",
                     text=text,
                 ),
                 "`passby quotes` lists the prices that you were offered.",
             )
-        return found[0]
+        return matches[0]
 
     # --- sending ---------------------------------------------------------------------
 
@@ -247,25 +247,25 @@ class Messenger:
             RefusedError: the device has published no box key, or too many messages are undelivered.
             UsageError: the message is invalid, for example too long.
         """
-        if self._sealing.key_of(to) is None and not self._awaits_chain(to):
+        if self._encryption.key_of(to) is None and not self._awaits_chain(to):
             raise RefusedError(
                 _(
                     "{to} has published no key, so no message can be sealed for it.",
                     to=to.hex()[:12],
                 )
             )
-        if sum(held.state == "waiting" for held in self._kept) >= TALK_WAITING_MAX:
+        if sum(stored.state == "waiting" for stored in self._kept) >= TALK_WAITING_MAX:
             raise RefusedError(
                 "Too many messages wait for neighbours who are away.", "Try again later."
             )
         receipt, now_ms = self._chains.draw(RECEIPT_BYTES), self._clock()
         try:
             message = compose(self._key, to, now_ms, receipt, kind, about, body)
-            before = self._kept.instead_of(message)
-            if before is not None and before.message.at_ms >= now_ms:
+            replaced = self._kept.instead_of(message)
+            if replaced is not None and replaced.message.at_ms >= now_ms:
                 # The replacement needs a later timestamp, or the recipient would keep the older
                 # message.
-                later_ms = before.message.at_ms + 1
+                later_ms = replaced.message.at_ms + 1
                 message = compose(self._key, to, later_ms, receipt, kind, about, body)
         except RemoteError as error:
             raise UsageError(
@@ -278,7 +278,7 @@ class Messenger:
     def _awaits_chain(self, author: bytes) -> bool:
         """Return whether `author` has written to us but its first entry has not arrived yet."""
         return self._chains.reader.record_at(author, 1) is None and any(
-            held.message.author == author for held in self._kept
+            stored.message.author == author for stored in self._kept
         )
 
     def take_back(self, kind: MessageKind, about: bytes) -> None:
@@ -287,14 +287,14 @@ class Messenger:
         A message that is already in the recipient's mailbox is erased there, unless it is fetched
         first.
         """
-        for held in self._kept:
-            if (held.message.kind, held.message.about) != (kind, about):
+        for stored in self._kept:
+            if (stored.message.kind, stored.message.about) != (kind, about):
                 continue
-            if held.state == "waiting":
-                self._kept.drop([held])
+            if stored.state == "waiting":
+                self._kept.drop([stored])
                 self.look()
-            elif held.state == "held":
-                self._kept.keep(held.message, "unsaid")
+            elif stored.state == "held":
+                self._kept.keep(stored.message, "unsaid")
                 self.look()
 
     async def try_save(self) -> bool:
@@ -318,18 +318,20 @@ class Messenger:
                 await stream.send_all(encode_status(Status.NOT_NOW))
                 return
             status, receipt = await self.hear(framed)
-            answer = encode_status(status, receipt)
-            if status is Status.NOT_MINE and self.has_guests and self._is_near(stream.peer):
-                answer = await self._delivery.pass_on(framed) or answer
-            await stream.send_all(answer)
+            response = encode_status(status, receipt)
+            if status is Status.NOT_MINE and self.has_guests and self._is_loopback(stream.peer):
+                response = await self._delivery.pass_on(framed) or response
+            await stream.send_all(response)
 
-    def _is_near(self, peer: PeerId) -> bool:
+    def _is_loopback(self, peer: PeerId) -> bool:
         """Return whether a peer is connected over loopback, as a guest's node is.
 
         A guest's node has no other peers, so its messages have to be forwarded.
         """
-        found = self._network.peers().get(peer)
-        return found is not None and all(one.startswith("/ip4/127.") for one in found.addresses)
+        info = self._network.peers().get(peer)
+        return info is not None and all(
+            address.startswith("/ip4/127.") for address in info.addresses
+        )
 
     async def hear(self, sealed: bytes) -> tuple[Status, bytes]:
         """Decrypt, validate and store an incoming message, from a peer or from a mailbox.
@@ -359,6 +361,6 @@ class Messenger:
         if newest is not None and newest.message.at_ms >= message.at_ms:
             return Status.TAKEN
         self._kept.keep(message, "in", unread=not is_between_devices(message))
-        for tell in self.on_heard:
-            tell(message)
+        for callback in self.on_heard:
+            callback(message)
         return Status.TAKEN

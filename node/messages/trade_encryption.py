@@ -59,10 +59,10 @@ class TradeEncryption:
             RefusedError: a party has published no usable box key.
             UsageError: the encrypted text would not fit into one entry.
         """
-        me = self._chains.author
+        own_author = self._chains.author
         keys = [self._box.public]
         for party in parties:
-            if party == me:
+            if party == own_author:
                 continue
             key = self.key_of(party)
             if key is None:
@@ -79,7 +79,7 @@ class TradeEncryption:
         if len(content) + 90 * len(keys) + 64 > PAYLOAD_MAX - TERMS_ROOM:
             raise UsageError("This text is too long for one entry.", "Shorten it.")
         try:
-            return seal(content, keys, me, context, self._entropy)
+            return seal(content, keys, own_author, context, self._entropy)
         except RemoteError as error:
             raise RefusedError(
                 _("This text cannot be sealed: {detail}.", detail=error.detail)
@@ -106,16 +106,16 @@ class TradeEncryption:
             return None
         try:
             if entry.body.type == EntryType.PROPOSE:
-                proposed = decode_payload(record.payload, Propose)
-                shown, sealed = proposed.terms.text, proposed.sealed
+                proposal = decode_payload(record.payload, Propose)
+                public_text, sealed = proposal.terms.text, proposal.sealed
             else:
                 note = decode_payload(record.payload, Note)
-                shown, sealed = note.text, note.sealed
+                public_text, sealed = note.text, note.sealed
             if sealed is None:
-                return shown
-            tried = (unseal(sealed, box, entry.author, context_of(entry)) for box in self._boxes)
-            opened = next((found for found in tried if found is not None), None)
-            return shown if opened is None else decode_payload(opened, Note).text
+                return public_text
+            attempts = (unseal(sealed, box, entry.author, context_of(entry)) for box in self._boxes)
+            plaintext = next((attempt for attempt in attempts if attempt is not None), None)
+            return public_text if plaintext is None else decode_payload(plaintext, Note).text
         except RemoteError:
             return None
 

@@ -33,9 +33,9 @@ _LATE, _GROWS = 1 / 8, 1.3
 """If queued writes waited more than `_LATE` of a tick, the tick is multiplied by `_GROWS`."""
 _IN_TIME, _SHRINKS = 1 / 20, 0.95
 """If they waited less than `_IN_TIME` of a tick, the tick is multiplied by `_SHRINKS`."""
-_BEHIND = 3
+_OVERLOAD_FACTOR = 3
 """The node counts as overloaded when its tick exceeds this multiple of `TICK_MIN_S`."""
-_RESTED_S = 1.0
+_IDLE_RESET_S = 1.0
 """Seconds without a transaction after which the tick resets, because the earlier load is stale."""
 _TICKS_TO_STALL = 16
 """Ticks to wait for an announced entry before its source counts as stalled.
@@ -51,18 +51,18 @@ class BatchPace:
 
     def __init__(self) -> None:
         self._tick_s = TICK_MIN_S
-        self._woke_s = -math.inf
+        self._last_write_s = -math.inf
 
     @property
     def tick_s(self) -> float:
         """The current batching interval in seconds. It is `TICK_MIN_S` after an idle period."""
-        rested = trio.current_time() > self._woke_s + _RESTED_S
+        rested = trio.current_time() > self._last_write_s + _IDLE_RESET_S
         return TICK_MIN_S if rested else self._tick_s
 
     @property
     def is_behind(self) -> bool:
         """Whether the node is overloaded, so that background work should be deferred."""
-        return self.tick_s > _BEHIND * TICK_MIN_S
+        return self.tick_s > _OVERLOAD_FACTOR * TICK_MIN_S
 
     @property
     def stall_s(self) -> float:
@@ -76,17 +76,17 @@ class BatchPace:
 
     def began(self) -> None:
         """Record that a write is pending, so that the time it takes does not count as idle."""
-        self._tick_s, self._woke_s = self.tick_s, math.inf
+        self._tick_s, self._last_write_s = self.tick_s, math.inf
 
     def woke(self, late_s: float) -> None:
         """Adjust the tick after a transaction, given how long the next batch has waited."""
-        tick_s, self._woke_s = self.tick_s, trio.current_time()
-        if late_s > _LATE * tick_s:
-            self._tick_s = min(TICK_MAX_S, _GROWS * tick_s)
-        elif late_s < _IN_TIME * tick_s:
-            self._tick_s = max(TICK_MIN_S, _SHRINKS * tick_s)
+        current_tick_s, self._last_write_s = self.tick_s, trio.current_time()
+        if late_s > _LATE * current_tick_s:
+            self._tick_s = min(TICK_MAX_S, _GROWS * current_tick_s)
+        elif late_s < _IN_TIME * current_tick_s:
+            self._tick_s = max(TICK_MIN_S, _SHRINKS * current_tick_s)
         else:
-            self._tick_s = tick_s
+            self._tick_s = current_tick_s
 
 
 class Wakeup:
@@ -97,14 +97,14 @@ class Wakeup:
 
     def __init__(self, pace: BatchPace) -> None:
         self._pace = pace
-        self._at_once = trio.Event()
+        self._urgent = trio.Event()
         self._woken = trio.Event()
         """Set by every wake-up, including those that can wait for the next tick."""
         self._last_s = -math.inf
 
     def wake(self) -> None:
         """Wake the writing task immediately."""
-        self._at_once.set()
+        self._urgent.set()
         self._woken.set()
 
     def wake_for_news(self) -> None:
@@ -113,18 +113,18 @@ class Wakeup:
 
     def clear(self) -> None:
         """Discard earlier wake-ups."""
-        self._at_once, self._woken = trio.Event(), trio.Event()
+        self._urgent, self._woken = trio.Event(), trio.Event()
 
     async def wait(self) -> None:
         """Wait for a wake-up, counting any that happened since the last `clear`."""
         await self._woken.wait()
-        if self._at_once.is_set():
+        if self._urgent.is_set():
             self._last_s = trio.current_time()
             return
         due_s = self._last_s + self._pace.tick_s
         if trio.current_time() < due_s:
             with trio.move_on_at(due_s):
-                await self._at_once.wait()
+                await self._urgent.wait()
         self._last_s = trio.current_time()
 
     ring, tell, listen = wake, wake_for_news, clear  # aliases
@@ -154,8 +154,8 @@ class WriteBatches:
     ) -> None:
         self._write = write
         self._pace = pace
-        self._open: _WriteBatch | None = None
-        self._turn = trio.Lock()
+        self._open_batch: _WriteBatch | None = None
+        self._write_lock = trio.Lock()
         self._last_s = -math.inf
 
     async def put(self, request: Judged[Any]) -> None:
@@ -165,37 +165,37 @@ class WriteBatches:
         cancellation, because the batch may contain other tasks' requests and takes only about a
         tick.
         """
-        batch = self._open
+        batch = self._open_batch
         if batch is not None:
             batch.requests.append(request)
             with trio.CancelScope(shield=True):
                 await batch.over.wait()
             return
         # The first request opens a batch, and writes it with all that join before the tick ends.
-        batch = self._open = _WriteBatch()
+        batch = self._open_batch = _WriteBatch()
         batch.requests.append(request)
         with trio.CancelScope(shield=True):
             try:
                 # Avoid a checkpoint: on a busy node, yielding to the scheduler costs more than
                 # everything else here.
-                self._turn.acquire_nowait()
+                self._write_lock.acquire_nowait()
             except trio.WouldBlock:
-                await self._turn.acquire()
+                await self._write_lock.acquire()
             try:
-                await self._write_out(batch)
+                await self._flush(batch)
             finally:
                 batch.over.set()
-                self._turn.release()
+                self._write_lock.release()
 
-    async def _write_out(self, batch: _WriteBatch) -> None:
+    async def _flush(self, batch: _WriteBatch) -> None:
         self._pace.began()
         due_s = self._last_s + self._pace.tick_s
         if trio.current_time() < due_s:
             await trio.sleep_until(due_s)
         self._last_s = trio.current_time()
-        self._open = None
+        self._open_batch = None
         for request in batch.requests:
             request.is_taken = True
         await self._write(batch.requests)
-        late_s = trio.current_time() - self._open.since_s if self._open else 0.0
+        late_s = trio.current_time() - self._open_batch.since_s if self._open_batch else 0.0
         self._pace.woke(late_s)

@@ -70,9 +70,9 @@ class ChainCallbacks:
 
 def call_all(callbacks: Iterable[Callable[[T], None]], news: T) -> None:
     """Call every callback with `news`. An exception is logged and does not stop the others."""
-    for tell in callbacks:
+    for callback in callbacks:
         try:
-            tell(news)
+            callback(news)
         except Exception:  # logged with its traceback
             # The records are already stored. A bug in a callback must not fail the task that
             # brought them.
@@ -130,7 +130,7 @@ class Recent:
         run = self._runs.get(author)
         if run is None or run[-1].entry.seq != to_seq or run[0].entry.seq > from_seq:
             return []
-        wanted = run[from_seq - to_seq - 1 :]
-        if sum(record.size for record in wanted) > max_bytes:
+        records = run[from_seq - to_seq - 1 :]
+        if sum(record.size for record in records) > max_bytes:
             return []
-        return [encode_record(record) for record in wanted]
+        return [encode_record(record) for record in records]

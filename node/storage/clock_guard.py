@@ -41,7 +41,7 @@ class ClockGuard:
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._heard: OrderedDict[str, tuple[int, int]] = OrderedDict()
+        self._peer_offsets: OrderedDict[str, tuple[int, int]] = OrderedDict()
         self._start_ms: int | None = None
         self._accepted = False
 
@@ -53,10 +53,10 @@ class ClockGuard:
         """Record a peer's current time in Unix milliseconds. 0 means undisclosed and is ignored."""
         if at_ms == 0:
             return
-        self._heard.pop(peer, None)
-        self._heard[peer] = (at_ms - self._clock(), self._epoch_ms())
-        if len(self._heard) > CLOCK_PEERS_MAX:
-            self._heard.popitem(last=False)
+        self._peer_offsets.pop(peer, None)
+        self._peer_offsets[peer] = (at_ms - self._clock(), self._epoch_ms())
+        if len(self._peer_offsets) > CLOCK_PEERS_MAX:
+            self._peer_offsets.popitem(last=False)
 
     def accept(self) -> None:
         """Trust the clock on the user's confirmation, until the node restarts."""
@@ -74,26 +74,26 @@ class ClockGuard:
         if self._start_ms is None:
             self._start_ms = epoch_ms
         if head_ms is not None and head_ms - self._clock() > CLOCK_SKEW_MAX_S * 1000:
-            back_s = (head_ms - self._clock()) / 1000
-            return f"this clock is {_span(back_s)} behind the newest own entry"
+            behind_s = (head_ms - self._clock()) / 1000
+            return f"this clock is {_format_duration(behind_s)} behind the newest own entry"
         # Times that peers reported before the local clock jumped are no longer comparable.
-        ahead_ms = [
-            ahead
-            for ahead, then_ms in self._heard.values()
-            if abs(then_ms - epoch_ms) <= CLOCK_SKEW_MAX_S * 1000
+        offsets_ms = [
+            offset_ms
+            for offset_ms, sample_epoch_ms in self._peer_offsets.values()
+            if abs(sample_epoch_ms - epoch_ms) <= CLOCK_SKEW_MAX_S * 1000
         ]
-        if ahead_ms:
+        if offsets_ms:
             # With an even count, take the median nearer to zero: half of the peers are not a
             # majority.
-            ahead_s = min(median_low(ahead_ms), median_high(ahead_ms), key=abs) / 1000
-            if abs(ahead_s) <= CLOCK_SKEW_MAX_S:
+            offset_s = min(median_low(offsets_ms), median_high(offsets_ms), key=abs) / 1000
+            if abs(offset_s) <= CLOCK_SKEW_MAX_S:
                 return None
-            way = "behind" if ahead_s > 0 else "ahead of"
-            return f"this clock is {_span(abs(ahead_s))} {way} the neighbours'"
+            direction = "behind" if offset_s > 0 else "ahead of"
+            return f"this clock is {_format_duration(abs(offset_s))} {direction} the neighbours'"
         jumped_s = abs(epoch_ms - self._start_ms) / 1000
         # A laptop that was suspended for days also looks like this, until a peer confirms its time.
         if jumped_s > CLOCK_JUMP_MAX_S:
-            return f"this clock has jumped by {_span(jumped_s)} since the node started"
+            return f"this clock has jumped by {_format_duration(jumped_s)} since the node started"
         return None
 
     def check(self, head_ms: int | None) -> None:
@@ -102,15 +102,15 @@ class ClockGuard:
         Raises:
             RefusedError: the clock is probably wrong. The error says why, and how to proceed.
         """
-        doubt = self.doubt(head_ms)
-        if doubt is not None:
+        reason = self.doubt(head_ms)
+        if reason is not None:
             raise RefusedError(
-                _("Nothing is signed now: {doubt}.", doubt=doubt),
+                _("Nothing is signed now: {doubt}.", doubt=reason),
                 "Set the clock; or, if it is right, say so with `passby doctor --accept-clock`.",
             )
 
 
-def _span(seconds: float) -> str:
+def _format_duration(seconds: float) -> str:
     if seconds < 2 * 60:
         return f"{seconds:.0f} s"
     if seconds < 2 * 3600:
