@@ -1,21 +1,23 @@
-"""What the ledger costs, beside what it cannot go below on the same machine.
+"""Benchmark of ingesting, appending and auditing ledger entries (`passby bench ledger`).
 
-The reference for taking in entries is libsodium's bare signature check of the same entries;
-for appending, an insert of the same bytes into a table without any index or rule, synced
-just as well. Both sides run in turn, and the median of the pairs' ratios is told: a machine
-that slows down for a while slows both.
+Each operation is compared with a baseline on the same machine. The two run alternately, so that a
+temporary slowdown affects both. For rates, the result is the median ratio of the pairs of runs.
 
-Measured, from wire bytes: decoding, canonical form and payload hash, shape, signature, link
-and stock rule, and the commit with everything that is derived. As in a node, many signatures are
-checked on several cores; the reference checks them on one. `two_processes` does it in two
-processes, beside a reference of two.
+Ingest starts from wire bytes. It covers decoding, the checks of canonical form, payload hash,
+shape, signature, hash link and stock, and the commit with all derived data. As in a node, large
+batches of signatures are verified on several cores. The baseline only verifies the same signatures
+with libsodium, on one core. `parallel_ingest` repeats the comparison with two processes on each
+side.
 
-The audit is the part of `passby audit --all` that replays chains, without `--signatures`, in as
-many processes as there are cores. They run already: only a large ledger has them started. Every
-entry is read, held against its one encoding, its bounds and its type, hashed with its payload and
-linked, its stock rule replayed, one signature for each stored run, and what the store derived held
-against all that. The reference is a signature check of each of the same entries, by one process.
-Trades are not in it: the chains here have no other side.
+Append writes the node's own entries durably. The baseline inserts the same bytes into an SQLite
+table without indexes or constraints, with the same fsync settings.
+
+Audit is the chain replay of `passby audit --all` without `--signatures`, with one worker process
+per core. Worker start-up is not timed, because a real audit starts workers only for a large ledger.
+The replay checks each entry's canonical encoding, limits, type, payload hash, hash link and stock,
+verifies one signature per stored run of entries, and compares the store's derived data with the
+result. The baseline verifies every signature in one process. Trades are not audited, because the
+generated chains have no counterparties.
 """
 
 from __future__ import annotations
@@ -78,13 +80,16 @@ CELL: Final = 0x851F_B467_FFFF_FFF
 
 
 class LedgerAuthor:
-    """An author whose days are spent offering, reserving, releasing and adjusting.
+    """Generates a synthetic, valid chain of signed entries for benchmarks.
+
+    The chain is a random mix of offers, reservations, releases, stock adjustments, requests and
+    cancellations.
 
     Args:
-        number: which of several.
-        dice: what the days bring.
-        start_ms: when its chain begins; it says something every second.
-        until_ms: until when everything it lists stands.
+        number: the index of this author among those generated.
+        dice: the random number generator for the key and the entries.
+        start_ms: the time at which the chain starts. Entries are one second apart.
+        until_ms: the expiry time of all listings and reservations.
     """
 
     def __init__(
@@ -100,17 +105,18 @@ class LedgerAuthor:
         self._dice = dice
         self._number = number
         self._last: Record | None = None
-        # (offer id, seq, last seq, remaining, reserved) and (reserve, propose, amount) open
+        # `_lot` is the current offer: [ID, seq, seq of the last stock change, remaining, reserved].
+        # `_open` lists its open reservations: (reserve record, proposal ID, amount).
         self._lot: list[Any] = []
         self._open: list[tuple[Record, bytes, int]] = []
 
     @property
     def public(self) -> bytes:
-        """The author's key."""
+        """The author's public key."""
         return self.key.public
 
     def next(self) -> Record:
-        """Return the next entry of an ordinary life."""
+        """Sign and return the chain's next record: the genesis entry first, then random entries."""
         if self._last is None:
             return self._say(EntryType.GENESIS, facts=(self._dice.randbytes(32),))
         roll = self._dice.random()
@@ -224,13 +230,16 @@ class LedgerAuthor:
 
 
 def listers(count: int, seed: int) -> list[LedgerAuthor]:
-    """Return so many listers, the same for each seed."""
-    dice = random.Random(seed)  # noqa: S311  # the same work each time
+    """Return `count` synthetic authors, whose keys are determined by `seed`."""
+    dice = random.Random(seed)  # noqa: S311 - reproducible workload
     return [LedgerAuthor(number, dice) for number in range(count)]
 
 
 def workload(count: int, run: int, seed: int = 1, authors: int = AUTHORS) -> list[Record]:
-    """Return `count` records of `authors` listers, each writing `run` in a row."""
+    """Return `count` signed records from `authors` synthetic chains.
+
+    The authors take turns, each contributing `run` consecutive entries.
+    """
     writers = listers(authors, seed)
     records: list[Record] = []
     while len(records) < count:
@@ -240,10 +249,10 @@ def workload(count: int, run: int, seed: int = 1, authors: int = AUTHORS) -> lis
 
 
 def run(progress: Progress) -> dict[str, Any]:
-    """Measure everything; return figures by name, ratios among them.
+    """Run all ledger benchmarks and return their results by name.
 
-    A ratio of rates is ours to the reference's (more is better); `append_p99_ratio` is a
-    ratio of times (less is better).
+    Most ratios are passby's rate divided by the baseline's, so higher is better. `append_p99_ratio`
+    is a ratio of times, so lower is better.
     """
     figures: dict[str, Any] = {}
     progress("making entries")
@@ -272,7 +281,10 @@ def run(progress: Progress) -> dict[str, Any]:
 def _rates(
     name: str, records: Sequence[Record], group: int, check: SignatureCheck
 ) -> dict[str, Any]:
-    """Return `name`_ratio, `name`_per_s and the reference's rate for the same entries."""
+    """Measure ingesting `records` in transactions of `group` entries.
+
+    Returns the fields `<name>_ratio`, `<name>_per_s` and `<name>_reference_per_s`.
+    """
     frames = [
         b"".join(encode_record(record) for record in records[at : at + group])
         for at in range(0, len(records), group)
@@ -286,13 +298,13 @@ def _rates(
         with _folder() as folder:
             store = SqliteStore(folder / "ledger.db")
             bare_s = taken_s = 0.0
-            # Frame by frame in turn, so that both meet the same moments of a busy machine.
+            # Alternate per frame, so that other load on the machine affects both sides equally.
             for frame, members in zip(frames, signed, strict=True):
                 bare_s += _bare(members)
                 taken_s += _take(store, frame, group, check)
             if store.counts().entries != len(records):
                 raise AssertionError("not every entry was appended")
-            # What the log holds must go into the file some day: that is part of the cost.
+            # Closing checkpoints the write-ahead log, which is part of the cost.
             started = time.perf_counter()
             store.close()
             taken_s += time.perf_counter() - started
@@ -322,7 +334,7 @@ def _take(store: SqliteStore, frame: bytes, group: int, check: SignatureCheck) -
 
 
 def _audit_figures(records: Sequence[Record]) -> dict[str, Any]:
-    """Audits of all chains, in turn with signature checks of the same entries."""
+    """Measure the rate of auditing `records`, against verifying each of their signatures."""
     chains: dict[bytes, list[bytes]] = {}
     for record in records:
         chains.setdefault(record.entry.author, []).append(record.entry.raw)
@@ -364,7 +376,7 @@ def _audit_figures(records: Sequence[Record]) -> dict[str, Any]:
 
 
 def _append_figures() -> dict[str, Any]:
-    """Own appends by the storage thread, in turn with plain synced inserts of the same bytes."""
+    """Measure the latency of durable appends, against plain fsynced inserts of the same bytes."""
     records = workload(APPENDS, run=APPENDS)
     ours, theirs = [], []
     with _folder() as folder:
@@ -382,7 +394,7 @@ def _append_figures() -> dict[str, Any]:
                     plain(record.entry.raw)
                     theirs.append(time.perf_counter() - started)
 
-        # As the daemon does for its whole life.
+        # Use the same thread switch interval as the daemon.
         before = sys.getswitchinterval()
         sys.setswitchinterval(SWITCH_INTERVAL_S)
         try:
@@ -409,9 +421,9 @@ def _folder() -> Iterator[Path]:
 
 
 def main() -> None:
-    """Print the figures as JSON."""
-    figures = run(lambda what: print(what, file=sys.stderr))  # noqa: T201  # a command
-    print(json.dumps(figures, indent=2))  # noqa: T201  # a command
+    """Run the benchmark, printing progress to stderr and the results as JSON to stdout."""
+    figures = run(lambda what: print(what, file=sys.stderr))  # noqa: T201 - command output
+    print(json.dumps(figures, indent=2))  # noqa: T201 - command output
 
 
 if __name__ == "__main__":

@@ -1,4 +1,9 @@
-"""What matching costs and how good it is, each figure beside its reference in the same run."""
+"""Benchmarks of matching speed and quality (`passby bench market`).
+
+This module times order book queries, matching by product name and full-text search, each against a
+baseline in the same run. `run` also runs the `restart`, `route_matching` and `market_efficiency`
+benchmarks.
+"""
 
 from __future__ import annotations
 
@@ -38,9 +43,11 @@ from passby.protocol.units import Unit
 
 
 def run(progress: Callable[[str], None], data: Path) -> dict[str, Any]:
-    """Return the figures of every part; without the data, of those that need none.
+    """Run the market benchmarks and return their results.
 
-    These are `products.csv` and `tracks.csv.gz` in the folder `data`.
+    `data` is the directory with `products.csv` and `tracks.csv.gz`. If it has no `products.csv`,
+    only the benchmarks that need no data files run. The allocation benchmark is skipped if SciPy is
+    missing.
     """
     figures: dict[str, Any] = {}
     has_data = (data / "products.csv").exists()
@@ -66,12 +73,13 @@ def run(progress: Callable[[str], None], data: Path) -> dict[str, Any]:
     return figures
 
 
-# --- What a question to the book costs, with a million open lots in one city ---------------------
-# A city of LOTS / DENSITY_KM2 square kilometres with as many open offers, in CATEGORIES categories
-# of which the first is the commonest. A wish is answered with the ids of the twenty best by all
-# hard rules and the ranking, in process; of ROUNDS rounds the quietest counts. The reference, in
-# the same run, is one pass of numpy over one column of all lots. `growth` is the median's ratio to
-# that of a city of a tenth of the lots.
+# --- Order book queries with a million open offers in one city ---
+#
+# The city covers LOTS / DENSITY_KM2 square kilometres. Its offers fall into CATEGORIES categories
+# of decreasing frequency. Each query applies all hard constraints and the ranking in process, and
+# returns the IDs of the TOP best offers. Of ROUNDS rounds, the one with the lowest median counts.
+# The baseline is one numpy pass over one column of all offers. `growth` is the median query time
+# divided by that of a city with a tenth of the offers.
 
 LOTS: Final = 1_000_000
 DENSITY_KM2: Final = 1_000
@@ -89,7 +97,7 @@ _DEGREE_M: Final = 111_195
 
 
 class City(NamedTuple):
-    """Where lots are drawn: a square of so many metres around CENTRE."""
+    """Generates random listings in a square city of side `side_m` metres around `CENTRE`."""
 
     dice: random.Random
     side_m: float
@@ -97,7 +105,7 @@ class City(NamedTuple):
     resolution: int
 
     def lot(self, side: Side) -> BookLot:
-        """Return a lot of this side, somewhere in the city."""
+        """Return a random offer or request, depending on `side`, located anywhere in the city."""
         dice = self.dice
         aside = self.side_m / _DEGREE_M
         latitude = CENTRE[0] + (dice.random() - 0.5) * aside
@@ -125,7 +133,11 @@ _WEIGHTS: Final = [1 / (at + 2) for at in range(CATEGORIES)]
 
 
 def matching_figures() -> dict[str, Any]:
-    """Return the matching_figures at each resolution, and those at the first as the headline."""
+    """Return order book query times, insert times and memory use for `LOTS` offers.
+
+    The top-level fields are for the first H3 resolution in `RESOLUTIONS`, and `by_resolution` has
+    the results for all of them.
+    """
     found = {str(resolution): _at(LOTS, resolution) for resolution in RESOLUTIONS}
     small = _at(LOTS // 10, RESOLUTIONS[0])
     headline = found[str(RESOLUTIONS[0])]
@@ -137,7 +149,7 @@ def matching_figures() -> dict[str, Any]:
 
 
 def city_of(lots: int, dice: random.Random, resolution: int = RESOLUTIONS[0]) -> City:
-    """Return a city as large as `lots` need, at DENSITY_KM2."""
+    """Return a `City` sized so that `lots` listings have a density of `DENSITY_KM2`."""
     side_m = math.sqrt(lots / DENSITY_KM2) * 1000
     authors = [dice.randbytes(32) for _ in range(lots // PER_AUTHOR)]
     return City(dice, side_m, authors, resolution)
@@ -188,7 +200,7 @@ def _at(lots: int, resolution: int) -> dict[str, Any]:
 
 
 def _asked(book: Book, wishes: Sequence[BookLot]) -> list[float]:
-    """Return how long each took: another each time, so that little of it is still in a cache."""
+    """Return the seconds that each query took. The queries differ, to keep caches cold."""
     asking = []
     for wish in wishes:
         started = time.perf_counter()
@@ -197,18 +209,22 @@ def _asked(book: Book, wishes: Sequence[BookLot]) -> list[float]:
     return asking
 
 
-# --- What it costs that names decide: a wish by name among LOTS offers of one city ---------------
-# Each offer is called by some way of saying a thing, in one of five languages, or, one in
-# UNKNOWN_ONE_IN, by a name that the list does not know. A wish, in other words, is read and
-# answered with the ids of the twenty best. The reference, in the same run, answers the same wishes
-# in a book of the same lots by category alone, without reading a name.
+# --- Matching by product name among NAMED_LOTS offers in one city ---
+#
+# Each offer is named with a synonym from the product lexicon, in any of its five languages. One in
+# UNKNOWN_ONE_IN has a made-up name instead. A query classifies the name of a request, which is
+# drawn in the same way, and returns the IDs of the TOP best offers. The baseline matches the same
+# requests against the same offers by category alone.
 
 NAMED_LOTS: Final = 100_000
 UNKNOWN_ONE_IN: Final = 5
 
 
 def name_figures(lots: int = NAMED_LOTS) -> dict[str, Any]:
-    """Return how long wishes by name take, beside those by category."""
+    """Return the latency of matching a request by product name, and by category as a baseline.
+
+    `name_us` is the time to classify the name of one offer.
+    """
     dice = random.Random(lots)  # noqa: S311  # a workload, not a secret
     city, lines, names = city_of(lots, dice), _lines(), shipped_names()
 
@@ -266,11 +282,12 @@ def _lines() -> list[ThingLine]:
     ]
 
 
-# --- What it costs to find one lot among LOTS by its words, and to make it findable --------------
-# Lots of named products in a city, in a file, in batches as a node writes them. A search is two
-# words of a product's name, the second not typed to its end, ranked by how well they fit and how
-# near the lot is, up to the ids of the best TOP. The reference, in the same run, is one pass over
-# all names for one of the words.
+# --- Full-text search among LOTS offers ---
+#
+# Offers with real product names are written to an on-disk index, in batches of the size that a node
+# uses. Each search consists of two words from a product name, the second usually truncated. The
+# timing covers ranking by relevance and distance and looking up the IDs of the TOP best offers. The
+# baseline is one substring scan over all names.
 
 WIDE_DEG: Final = 0.28
 SEARCHES: Final = 300
@@ -278,7 +295,10 @@ RESOLUTION: Final = 8
 
 
 def word_figures(data: Path, lots: int = LOTS) -> dict[str, Any]:
-    """Return the word_figures."""
+    """Return the query time, insert time and file size of a full-text index of `lots` offers.
+
+    `data` is the directory that contains `products.csv`.
+    """
     dice = random.Random(lots)  # noqa: S311  # a workload, not a secret
     names = [name for _, name in products(data)]
     with TemporaryDirectory(prefix="passby-bench-") as folder:

@@ -1,20 +1,25 @@
-"""How much of what a market could be worth its nodes come to among themselves.
+"""Benchmark of allocative efficiency: how close the nodes' trades come to the optimum.
 
-A town of two hundred people on three days (`welfare_town`), its nodes trading (`welfare_nodes`),
-and a solver that sees everything at once: every lot, wish, worth and exact place, with no time
-passing. The solver's bound is the reference, so no plan whatever is worth more. `welfare_ratio` is
-what the nodes come to by it, `welfare_ratio_fcfs` what they come to if each lister takes whoever
-asks first.
+A town of 200 people (`market_efficiency_town`) trades for three days through simulated nodes
+(`market_efficiency_nodes`). The baseline is a solver that knows every offer, request, valuation and
+exact location in advance. Its upper bound on total welfare is used, so no allocation can do better.
 
-With `welfare_ratio_liars` a quarter of the people lie or vanish, the same ones on all three days;
-on the first nobody is known. What counts is what the honest have: of a trade between two all
-that it is worth; of one with a liar the honest side's part, bids being paid, but never more than
-the trade is truly worth; ways gone for nothing are taken off. The reference is the solver over the
-honest alone. `welfare_ratio_liars_strict` counts trades between two honest people alone: who bids
-too much, pays it and comes takes goods away there as well.
+All results are fractions of that bound:
 
-Taken for granted: listers ask just what they would not go below, and all but the liars bid no more
-than a thing is worth to them.
+- `welfare_ratio`: the welfare that the nodes reach by bidding.
+- `welfare_ratio_fcfs`: the welfare if sellers serve buyers first come, first served.
+- `welfare_ratio_liars`: the honest people's welfare when a quarter of the town lies or vanishes.
+  The liars are the same on all three days, and nobody has a reputation on the first. The solver
+  considers only the honest people.
+- `welfare_ratio_liars_strict`: the same, but counting only trades between two honest people. A liar
+  who overbids, pays and collects the goods therefore reduces this ratio too.
+
+With liars, a trade between two honest people counts in full. A trade with a liar counts the honest
+party's share, assuming that bids are paid, but never more than the trade's true welfare. The cost
+of wasted trips is subtracted.
+
+The model assumes that sellers list at their reservation price, and that honest buyers never bid
+more than their valuation.
 """
 
 from __future__ import annotations
@@ -45,18 +50,24 @@ from passby.protocol.errors import LocalError
 from passby.protocol.trade import Trade
 
 SEEDS: Final = (1, 2, 3)
-"""One for each day."""
+"""Random seeds of the simulated town, one for each trading day."""
 PEOPLE_SEED: Final = 1
 LIARS: Final = 0.25
 FCFS_MOST: Final = 0.85
-"""Where whoever comes first does better than that, there is nothing to arrange."""
+"""Highest acceptable first-come-first-served welfare ratio.
+
+Above this value, the workload is too easy to show any benefit of bidding.
+"""
 GAP: Final = 1e-3
-"""How far the solver's plan may be from its bound; the bound is what counts."""
+"""Relative optimality gap at which the solver stops. Its bound is used, not its solution."""
 SOLVE_MAX_S: Final = 60
 
 
 def figures(data: Path) -> dict[str, Any]:
-    """Return the ratios over all days, and what they are made of."""
+    """Simulate all days and return the overall welfare ratios and each day's totals.
+
+    `data` is the directory that contains `products.csv` and `tracks.csv.gz`.
+    """
     kinds = kinds_with_liars(PEOPLE_SEED, market_efficiency_town.PEOPLE)
     memory = Memory()
     days = [_of_day(seed, data, kinds, memory) for seed in SEEDS]
@@ -74,7 +85,10 @@ def figures(data: Path) -> dict[str, Any]:
 
 
 def refuse_the_easy(fcfs: float) -> None:
-    """Refuse a workload at which whoever comes first does nearly as well as anybody."""
+    """Raise `LocalError` if the first-come-first-served welfare ratio exceeds `FCFS_MOST`.
+
+    Such a workload is too easy to distinguish between allocation methods.
+    """
     if fcfs > FCFS_MOST:
         raise LocalError(
             "This market is too easy to measure anything by:"
@@ -106,7 +120,10 @@ def _of_day(seed: int, data: Path, kinds: list[Behaviour], memory: Memory) -> di
 
 
 def kinds_with_liars(seed: int, count: int) -> list[Behaviour]:
-    """Return how each behaves where LIARS of all lie, by all ways of lying alike."""
+    """Return a shuffled list of `count` behaviours, of which the fraction `LIARS` is dishonest.
+
+    The dishonest people are divided evenly among the dishonest behaviours.
+    """
     liars: list[Behaviour] = [kind for kind in Behaviour if kind is not Behaviour.HONEST]
     many = round(count * LIARS)
     kinds: list[Behaviour] = [liars[number % len(liars)] for number in range(many)]
@@ -116,10 +133,11 @@ def kinds_with_liars(seed: int, count: int) -> list[Behaviour]:
 
 
 def best_minor(town: Town, among: Collection[int]) -> int:
-    """Return a bound on the welfare of every possible plan of trades among some of the people.
+    """Return an upper bound on the total welfare of trades among the people in `among`.
 
-    One variable for each wish, lot and amount; a wish takes one amount of a lot at most. Solved
-    by HiGHS, whose bound on the best is returned.
+    The result is in minor currency units. It is the dual bound that HiGHS finds for an integer
+    program with one binary variable per request, offer and quantity. A request can take at most one
+    quantity from each offer.
     """
     from scipy.optimize import Bounds, LinearConstraint, milp
     from scipy.sparse import coo_array
@@ -152,7 +170,7 @@ def best_minor(town: Town, among: Collection[int]) -> int:
 
 @contextmanager
 def _quiet() -> Iterator[None]:
-    """Keep what HiGHS prints past Python to itself out of `--json`."""
+    """Redirect file descriptor 1 to stderr, so that HiGHS's output cannot corrupt `--json`."""
     sys.stdout.flush()
     kept = os.dup(1)
     try:
@@ -164,7 +182,7 @@ def _quiet() -> Iterator[None]:
 
 
 def _plans(town: Town, among: Collection[int]) -> list[tuple[int, int, int, int]]:
-    """Return (wish, lot, amount, welfare) of every trade that is worth something."""
+    """Return (request index, offer index, quantity, welfare) of each beneficial possible trade."""
     found = []
     for at, wish in enumerate(town.wishes):
         request = in_book(
@@ -187,11 +205,11 @@ def _plans(town: Town, among: Collection[int]) -> list[tuple[int, int, int, int]
     return found
 
 
-# --- A day of a town, and what its people gain by it ---------------------------------------------
+# --- Simulating one day of trading ---
 
 
 class TownOutcome(NamedTuple):
-    """What a run came to."""
+    """The totals of one simulated trading day. Welfare is in minor currency units."""
 
     welfare_minor: int
     between_honest_minor: int
@@ -199,7 +217,7 @@ class TownOutcome(NamedTuple):
     bids: int
     entries: int
     seen_sold: dict[bytes, int]
-    """For each lot how many pieces left it or are set aside for good."""
+    """Number of pieces committed to buyers and not released again, by offer ID."""
 
 
 def trade_all(
@@ -210,16 +228,16 @@ def trade_all(
     first_come: bool = False,
     memory: Memory | None = None,
 ) -> TownOutcome:
-    """Let the people of a town trade for a day, and count what the honest have of it.
+    """Simulate one day of trading in a town, and return the honest people's welfare.
 
     Args:
-        town: who lists and wants what.
-        seed: of what happens to messages.
-        kinds: how each of its people behaves.
-        first_come: lots go to whoever asks first, and nobody waits for better.
-        memory: of earlier days, which this one adds to.
+        town: the people, offers and requests.
+        seed: the random seed for message delays and losses.
+        kinds: the behaviour of each person.
+        first_come: whether to allocate first come, first served instead of collecting bids.
+        memory: the reputation record from earlier days, which is updated in place.
     """
-    post = EventQueue(random.Random(seed))  # noqa: S311  # chance, not a secret
+    post = EventQueue(random.Random(seed))  # noqa: S311 - simulation, not a secret
     remembered = Memory() if memory is None else memory
     nodes = [
         Node(number, town, post, kind, remembered, first_come=first_come)
@@ -228,9 +246,11 @@ def trade_all(
     for node in nodes:
         node.neighbours = [other for other in nodes if other is not node]
     for lot in town.lots:
-        post.at(lot.entered_ms, lambda lot=lot: nodes[lot.lister].list_lot(lot))  # type: ignore[misc]  # mypy: default
+        # lambda default
+        post.at(lot.entered_ms, lambda lot=lot: nodes[lot.lister].list_lot(lot))  # type: ignore[misc]
     for wish in town.wishes:
-        post.at(wish.entered_ms, lambda wish=wish: nodes[wish.taker].want(wish))  # type: ignore[misc]  # mypy: default
+        # lambda default
+        post.at(wish.entered_ms, lambda wish=wish: nodes[wish.taker].want(wish))  # type: ignore[misc]
     post.run(max(lot.until_ms for lot in town.lots) + 2 * COMES_LATE_MS)
     return _count(town, nodes)
 
@@ -255,7 +275,11 @@ def _count(town: Town, nodes: list[Node]) -> TownOutcome:
 
 
 def _parts(town: Town, taker: Node, deal: Deal, trade: Trade) -> tuple[int, int]:
-    """Return what the honest have of an agreed trade, and that again if both are honest."""
+    """Return a committed trade's contributions to honest welfare and to the strict total.
+
+    The strict total includes only trades between two honest people, and honest buyers' wasted
+    trips.
+    """
     assert deal.seeking is not None
     leg, lister = trade.legs[0], deal.other
     wish, lot = deal.seeking.wish, lister.sellings[leg.lot].lot
@@ -263,7 +287,7 @@ def _parts(town: Town, taker: Node, deal: Deal, trade: Trade) -> tuple[int, int]
     away = Behaviour.STAYS_AWAY in (taker.kind, lister.kind)
     trip = None if away else true_trip(town, wish, lot, trade.propose.at_ms)
     if trip is None:
-        # Whoever goes there for nothing has the way all the same.
+        # An honest buyer still bears the cost of a wasted trip.
         lost = -deal.agreed.way_minor if taker.kind is Behaviour.HONEST else 0
         return lost, lost
     asked = lot.offer.price.minor

@@ -1,16 +1,20 @@
-"""The nodes of a town, trading: what they come to among themselves, on virtual time.
+"""Lightweight nodes that bid and trade on virtual time, for the `market_efficiency` benchmark.
 
-What is real: the signed entries, composed under the stock rule (`ledger.draft`); each trade's
-fold and turns (`protocol.trade`, `protocol.turns`), by which every step is taken and every outcome
-counted; matching (`geo.match.fit`, `geo.corridor.meeting`); queues and bids, which a node that is
-told to bid or to collect has from the same `geo.queue` and `geo.queue`.
-What is not: messages are delayed and lost, but by no libp2p; bids travel unsealed; there are no
-argon2 codes, and a handover is the event that both parties come. Whole participants with
-their sync are tried elsewhere; two hundred of them would take an hour here.
+These parts are the production code:
 
-Nobody sees more than a node does: of a lot what its offer says, its cell included, when gossip or
-the next sync has brought it; of its queue what it was told in answer to an own bid; of a way to
-it what the own track and that cell say.
+- signed entries and their stock accounting (`ledger.entry_drafts`)
+- the trade state machine (`protocol.trade`, `protocol.trade_turns`), which determines each step and
+  outcome
+- matching (`geo.match.fit`, `geo.route_corridor.meeting`)
+- the auction logic for sellers and bidders (`geo.auction`)
+
+The rest is simplified, because 200 full nodes with sync would take an hour to run. An event queue
+delays and drops messages in place of libp2p, and bids are not encrypted. There are no Argon2
+handover codes: a handover succeeds if both parties turn up.
+
+Each node has only the information that a real node would have. It learns an offer's public fields,
+including its cell, through gossip or a later sync. It learns the state of an auction only from
+responses to its own bids, and estimates a trip from its own route and the offer's cell.
 """
 
 from __future__ import annotations
@@ -58,36 +62,36 @@ from passby.protocol.trade_parties import uint_fact
 from passby.protocol.trade_turns import Step, turns
 
 COLLECTS_MS: Final = 40 * 60_000
-"""How long a lister collects bids for a lot before it answers."""
+"""Milliseconds for which a seller collects bids on a new offer before inviting the winners."""
 REOPENS_MS: Final = 2 * 60_000
-"""How long it collects for what has come free, or was left."""
+"""Milliseconds for which a seller collects bids on stock that is unsold or free again."""
 ASKS_AGAIN_MS: Final = 10_000
-"""After which silence a bid is sent again."""
+"""Milliseconds between retries of a bid, an invitation or the entries of a pending trade."""
 ASKS_MAX: Final = 4
 REFRESH_MS: Final = 3 * 60_000
-"""How often a standing bid is sent again, in case the message that it is beaten was lost."""
+"""Milliseconds between repeats of a standing bid, in case an "outbid" message was lost."""
 COMES_LATE_MS: Final = 30 * 60_000
-"""How long after the time agreed a party is waited for."""
+"""Milliseconds after the agreed meeting time until the handover deadline."""
 PLACES_MAX: Final = 64
 TAKERS_MAX: Final = 512
 
 
 @dataclass(eq=False)
 class _Selling:
-    """An own lot and whoever bids for it."""
+    """The seller's state for one offer: its entry, its auction and the bidders."""
 
     lot: Lot
     entry: Entry
     counter: QueueKeeper
     bidders: dict[bytes, Node] = field(default_factory=dict)
-    """By wish: its node."""
+    """The node of each bidder, by request ID."""
     looks_ms: int | None = None
-    """When the counter is looked at next."""
+    """The time of the most recently scheduled check of the auction's deadlines, if any."""
 
 
 @dataclass(eq=False)
 class _SoughtWish:
-    """An own wish and the lots that would serve it."""
+    """The buyer's state for one request: its bidding strategy and the trips to matching offers."""
 
     wish: TakerWish
     id: bytes
@@ -95,11 +99,11 @@ class _SoughtWish:
     seeker: Seeker
     trips: dict[bytes, Trip] = field(default_factory=dict)
     answered: dict[bytes, int] = field(default_factory=dict)
-    """For each lot a number that changes when its lister answers."""
+    """Number of bid responses received, by offer ID. A change shows that the seller replied."""
 
 
 class _HeardLot(NamedTuple):
-    """A lot as others hear of it."""
+    """An offer as other nodes receive it, together with the seller's node."""
 
     lister: Node
     lot: Lot
@@ -109,7 +113,10 @@ class _HeardLot(NamedTuple):
 
 @dataclass(eq=False)
 class Deal:
-    """A trade as one of its parties holds it."""
+    """One party's state for a trade: the terms, the known entries and the counterparty.
+
+    `selling` is set on the seller's side and `seeking` on the buyer's.
+    """
 
     id: bytes
     propose: Entry
@@ -124,7 +131,7 @@ class Deal:
 
 
 class Node:
-    """One person's node."""
+    """The simulated node of one person, which acts as both seller and buyer."""
 
     def __init__(
         self,
@@ -167,10 +174,10 @@ class Node:
         self._salts += 1
         return sha256(b"%d %d" % (self.number, self._salts)).digest()[:size]
 
-    # --- listing -----------------------------------------------------------------------
+    # --- Selling ---
 
     def list_lot(self, lot: Lot) -> None:
-        """Publish an offer."""
+        """Publish an offer, open its auction and gossip the offer to all other nodes."""
         record = self._say(
             Draft(
                 EntryType.OFFER,
@@ -198,12 +205,17 @@ class Node:
         book = in_book(entry.id, self.key.public, entry.at_ms, lot.until_ms, lot.pieces, lot.offer)
         seen = _HeardLot(self, lot, entry, book)
         for node in self.neighbours:
-            self._post.gossip(lambda node=node: node.hear(seen))  # type: ignore[misc]  # mypy: default
+            # lambda default
+            self._post.gossip(lambda node=node: node.hear(seen))  # type: ignore[misc]
 
     def asked_for(
         self, lot: bytes, who: bytes, taker: Node, bid: Bidder, answer: Callable[..., None]
     ) -> None:
-        """Take in a bid, and answer it."""
+        """Handle a bid for our offer `lot`, and send the bid's status to the callback `answer`.
+
+        `who` is the ID of the buyer's request. Bids from distrusted buyers are rejected, and a
+        seller that vanishes never responds.
+        """
         if self.kind is Behaviour.VANISHES:
             return
         selling = self.sellings[lot]
@@ -220,13 +232,13 @@ class Node:
                 self._speak(selling, said)
 
     def left(self, lot: bytes, who: bytes) -> None:
-        """Take in that a taker has found something better; tell who may have its place."""
+        """Handle the withdrawal of bidder `who` from an offer, and notify the outbid bidders."""
         selling = self.sellings[lot]
         if self.kind is not Behaviour.VANISHES:
             self._speak(selling, selling.counter.left(who, self._post.now_ms))
 
     def _speak(self, selling: _Selling, said: Iterable[QueueAnswer]) -> None:
-        """Tell takers what the queue of a lot answers, and look at it again when it is due."""
+        """Deliver an auction's messages to the bidders, and schedule its next deadline check."""
         for word in said:
             who, node = word.who, selling.bidders[word.who]
             match word:
@@ -236,7 +248,8 @@ class Node:
                 case Invited():
                     for tries in range(ASKS_MAX):
                         again_ms = self._post.now_ms + tries * ASKS_AGAIN_MS
-                        self._post.at(again_ms, lambda w=who, n=node: self._invite(selling, w, n))  # type: ignore[misc]  # as above
+                        # lambda default
+                        self._post.at(again_ms, lambda w=who, n=node: self._invite(selling, w, n))  # type: ignore[misc]
                 case Lapsed():
                     self._memory.did_not_answer(node.number, self.number)
                 case _:
@@ -261,17 +274,17 @@ class Node:
         if who in selling.counter.promised:
             self._post.send(lambda: node.invited(selling.entry.id, who))
 
-    # --- wanting -----------------------------------------------------------------------
+    # --- Buying ---
 
     def hear(self, seen: _HeardLot) -> None:
-        """Take in that a lot was listed."""
+        """Handle a newly received offer: evaluate it for each of our requests and update the bids."""
         self._seen[seen.entry.id] = seen
         for seeking in self._seekings:
             self._weigh(seeking, seen)
             self._seek(seeking)
 
     def want(self, wish: TakerWish) -> None:
-        """Begin to look for what a wish asks for."""
+        """Register a new request, evaluate all known offers for it and start bidding."""
         self._salts += 1
         at_ms = self._post.now_ms
         wish_id = sha256(b"wish %d %d" % (self.number, self._salts)).digest()
@@ -285,7 +298,7 @@ class Node:
         self._seek(seeking)
 
     def _weigh(self, seeking: _SoughtWish, seen: _HeardLot) -> None:
-        """Note what each amount of a lot would gain now, as far as this node can know."""
+        """Estimate the gain from each quantity of an offer, and pass it to the bidding strategy."""
         lot, wish, now_ms = seen.entry.id, seeking.wish, self._post.now_ms
         trip = None
         if self._may_match(seeking, seen) and not self._doubts(seen.lister):
@@ -303,7 +316,11 @@ class Node:
         return self._memory.is_doubted(other.number, self.number)
 
     def _may_match(self, seeking: _SoughtWish, seen: _HeardLot) -> bool:
-        """Ask every hard rule; for who passes by the place is one of `meeting`'s."""
+        """Return whether an offer satisfies all hard constraints of a request.
+
+        For a buyer with a route, the distance check is skipped, because `meeting` checks the detour
+        instead.
+        """
         request = seeking.request
         if self._town.people[self.number].way is not None:
             request = msgspec.structs.replace(request, cell=seen.book.cell)
@@ -316,7 +333,8 @@ class Node:
         moves = seeking.seeker.moves(seeking.id)
         for lot in moves.leave:
             lister = self._seen[lot].lister
-            self._post.send(lambda lister=lister, lot=lot: lister.left(lot, seeking.id))  # type: ignore[misc]  # as above
+            # lambda default
+            self._post.send(lambda lister=lister, lot=lot: lister.left(lot, seeking.id))  # type: ignore[misc]
         for lot, bid in moves.bids.items():
             self._ask(seeking, lot, bid, 1)
 
@@ -359,7 +377,10 @@ class Node:
         self._seek(seeking)
 
     def beaten(self, lot: bytes, wish_id: bytes, floors: dict[int, int]) -> None:
-        """Take in that a bid does not stand, or what another would take now."""
+        """Handle a notice that our bid for `lot` is not winning, and bid again if worthwhile.
+
+        `floors` maps each quantity to the bid value that now has to be beaten.
+        """
         for seeking in self._seekings:
             if seeking.id == wish_id and not self._is_agreed(seeking, lot):
                 if self._post.now_ms > STARTS_MS:
@@ -368,7 +389,7 @@ class Node:
                 self._seek(seeking)
 
     def invited(self, lot: bytes, wish_id: bytes) -> None:
-        """Propose for a lot in which this node holds a place, if it still wants that."""
+        """Handle an invitation to buy `lot`: propose a trade if our bid for it still stands."""
         for seeking in self._seekings:
             bid = seeking.seeker.held.get(lot)
             if seeking.id == wish_id and bid is not None and not self._is_agreed(seeking, lot):
@@ -400,10 +421,14 @@ class Node:
         seeking.seeker.bind(lot)
         self._advance(deal)
 
-    # --- a trade's steps ---------------------------------------------------------------
+    # --- Trade steps ---
 
     def receive(self, sender: Node, wish_id: bytes, said: Deal, entries: list[Entry]) -> None:
-        """Take in entries of a trade, and take the steps that follow."""
+        """Store trade entries from the counterparty, and take any steps that are now due.
+
+        `said` is the sender's state for the trade, which supplies the terms and their salt. A new
+        proposal is ignored unless it matches an invited bid.
+        """
         propose, terms = entries[0], said.terms
         deal = self.deals.get(propose.id)
         if deal is None:
@@ -427,11 +452,11 @@ class Node:
             self._advance(deal)
 
     def trade(self, deal: Deal) -> Trade:
-        """Return the fold of a trade, now."""
+        """Return the state of a trade, computed from its known entries at the current time."""
         return fold(deal.propose, deal.entries.values(), self._post.now_ms)
 
     def _advance(self, deal: Deal) -> None:
-        """Take own steps while there are any, tell the other party, and look again later."""
+        """Take all our due steps, send our entries to the counterparty and schedule a re-check."""
         if deal.is_over:
             return
         trade = self.trade(deal)
@@ -461,7 +486,7 @@ class Node:
         return None
 
     def _pays(self, bid: Bidder) -> int:
-        """Return what a place is paid with: a bid is no mere word."""
+        """Return the premium that a winning bidder pays: their bid, or 0 without an auction."""
         return 0 if self._first_come else bid.worth
 
     def _tell(self, deal: Deal) -> None:
@@ -470,13 +495,13 @@ class Node:
         self._post.send(lambda: deal.other.receive(self, wish_id, deal, entries))
 
     def _meet(self, deal: Deal) -> None:
-        """Hand over, where both come."""
+        """Complete the handover, unless either party stays away."""
         if self.kind is not Behaviour.STAYS_AWAY and deal.other.kind is not Behaviour.STAYS_AWAY:
             deal.is_over = True
             self._memory.kept(self.number, deal.other.number)
 
     def _end(self, deal: Deal) -> None:
-        """Look for another, when a trade has come to nothing."""
+        """Close a failed trade: the seller frees the stock and the buyer bids elsewhere."""
         if deal.is_over:
             return
         deal.is_over = True

@@ -1,11 +1,15 @@
-"""A town for one day: who lists what, who wants what, and who passes by where.
+"""Generates one day's people, offers and requests for the `market_efficiency` benchmark.
 
-Drawn from one seed out of real products and real trips. Lots and wishes are entered before
-OPENS_MS and in the hour after it; goods change hands in the course of the day. Half of the people
-pass by on a real trip, moved to this day; the others go from home and back.
+A town is drawn from a seed, using real products and real GPS trips. Offers and requests are
+published within `ENTERED_WITHIN_MS` after `OPENS_MS`, and goods change hands later in the day.
+About half of the people travel a recorded trip, shifted to this day, and collect goods along the
+way. The others make a round trip from home.
 
-What a trade is worth is said here alone, in `welfare_minor`: the solver that sees everything, the
-nodes and the baseline all count by it.
+`welfare_minor` is the only definition of a trade's value. The solver, the bidding nodes and the
+first-come-first-served baseline are all scored with it.
+
+The module also has the simulated network (`EventQueue`), the reputation record (`Memory`) and
+helpers that draft trade entries.
 """
 
 from __future__ import annotations
@@ -47,45 +51,45 @@ from passby.protocol.units import Unit
 PEOPLE: Final = 200
 LOTS: Final = 120
 DEMAND: Final = 1.5
-"""Pieces wanted for each piece there is."""
+"""Ratio of the total quantity requested to the total quantity offered."""
 WORDS: Final = ("chocolate", "cheese", "miel", "jus", "chips", "tea", "confiture", "milk")
-"""A product whose name has one of these is of that category."""
+"""Category keywords. A product belongs to the first one that occurs in its name."""
 PRODUCTS_EACH: Final = 5
 LOT_PIECES: Final = (1, 6)
 WISH_PIECES: Final = (1, 3)
 BY_PRODUCT: Final = 0.25
-"""The share of wishes for one product, where the others are for a category."""
+"""Fraction of requests that name one specific product (GTIN) instead of a whole category."""
 WORTH_MINOR: Final = 300
 WORTH_SPREAD: Final = 0.7
-"""Of the logarithm of what a piece is worth, whose median is WORTH_MINOR."""
+"""Sigma of the log-normal distribution of buyers' valuations, with median `WORTH_MINOR`."""
 ASKED_MINOR: Final = (0, 200)
 WAY_MINOR_PER_KM: Final = 40
 SPEED_KM_H: Final = 30.0
 DETOUR_MAX_S: Final = 1_800
 RADIUS_M: Final = 8_000
 FADES_PER_DAY: Final = 0.5
-"""The share of a thing's worth that is gone if it comes a day later."""
+"""Fraction of its value to the buyer that an item loses per day of delay."""
 PUBLISHED: Final = 8
 DAY_MS: Final = 86_400_000
 HOUR_MS: Final = 3_600_000
 MIDNIGHT_MS: Final = 1_750_003_200_000 - 8 * HOUR_MS
-"""In the town of the trips."""
+"""Start of the simulated day, in Unix milliseconds."""
 OPENS_MS: Final = MIDNIGHT_MS + 5 * HOUR_MS
 STARTS_MS: Final = MIDNIGHT_MS + 7 * HOUR_MS
-"""Goods change hands from here on."""
+"""Earliest time at which goods can be picked up, in Unix milliseconds."""
 ENTERED_WITHIN_MS: Final = HOUR_MS // 2
 OPEN_MS: Final = 8 * HOUR_MS
-"""How long each lot can be had."""
+"""Length of each offer's pickup window, in milliseconds."""
 _JITTER_M: Final = 500
 _BOX: Final = ((39.95, 40.03), (116.27, 116.40))
-"""Trips that stay within it are used: a town, and no journeys."""
+"""Latitude and longitude ranges of the town. Trips that leave this box are not used."""
 _DEGREE_M: Final = 111_195
 
 Coordinates = tuple[float, float]
 
 
 class Lot(NamedTuple):
-    """What a lister has: the offer that it publishes, and what only it knows."""
+    """A seller's offer, with its quantity, its times and the exact, unpublished location."""
 
     lister: int
     offer: Offer
@@ -96,7 +100,7 @@ class Lot(NamedTuple):
 
 
 class TakerWish(NamedTuple):
-    """What a taker wants; `request.price` is what a piece at once is truly worth to it."""
+    """A buyer's request. `request.price` is their true valuation of one piece without delay."""
 
     taker: int
     request: Request
@@ -105,21 +109,21 @@ class TakerWish(NamedTuple):
 
 
 class Person(NamedTuple):
-    """Where somebody lives, and the way of today, None for who stays."""
+    """A resident's home location and route for the day. `way` is None for someone at home."""
 
     home: Coordinates
     way: Way | None
 
 
 class Trip(NamedTuple):
-    """What a taker's way to a lot costs, and when it is there."""
+    """A buyer's trip to collect an offer: its cost in minor currency units and its time."""
 
     way_minor: int
     at_ms: int
 
 
 class Town(NamedTuple):
-    """Everything there is, as nobody in it sees it."""
+    """The complete description of a simulated town, of which each node sees only a part."""
 
     seed: int
     people: list[Person]
@@ -128,23 +132,23 @@ class Town(NamedTuple):
 
 
 def welfare_minor(wish: TakerWish, asked_minor: int, trip: Trip, pieces: int) -> int:
-    """Return what a trade is worth to the two together, in minor units.
+    """Return the combined gain of buyer and seller from a trade, in minor currency units.
 
-    What the pieces are worth to the taker when it has them, less what the lister would not have
-    given them away for, less the way.
+    This is the buyer's valuation of the pieces at pickup time, minus the seller's price
+    (`asked_minor` per piece) and the cost of the trip.
     """
     return pieces * (worth_minor(wish, trip.at_ms) - asked_minor) - trip.way_minor
 
 
 def worth_minor(wish: TakerWish, at_ms: int) -> int:
-    """Return what a piece is worth to its taker that has it at `at_ms`."""
+    """Return the buyer's valuation of one piece received at `at_ms`, in minor currency units."""
     late_ms = max(at_ms - STARTS_MS, 0)
     gone = round(wish.request.price.minor * FADES_PER_DAY * late_ms / DAY_MS)
     return wish.request.price.minor - gone
 
 
 def build(seed: int, data: Path) -> Town:
-    """Return the town of a seed."""
+    """Generate the town for `seed` from the products and GPS trips in the directory `data`."""
     dice = random.Random(seed)  # noqa: S311  # a workload, not a secret
     usable = _usable_trips(data)
     products = _assortment(data, dice)
@@ -158,7 +162,7 @@ def build(seed: int, data: Path) -> Town:
 
 
 def true_trip(town: Town, wish: TakerWish, lot: Lot, now_ms: int = OPENS_MS) -> Trip | None:
-    """Return the way to where the lot is, None where one cannot be there in time."""
+    """Return the buyer's trip to an offer's exact location, or None if it cannot be in time."""
     person, window = town.people[wish.taker], _window(lot, now_ms)
     if window is None:
         return None
@@ -171,9 +175,9 @@ def true_trip(town: Town, wish: TakerWish, lot: Lot, now_ms: int = OPENS_MS) -> 
 
 
 def guessed_trip(town: Town, wish: TakerWish, lot: Lot, now_ms: int = OPENS_MS) -> Trip | None:
-    """Return the way as the taker's node knows it, from the cell that the lot publishes.
+    """Return the trip to an offer as the buyer's node estimates it from the published cell.
 
-    None where nobody can be there in time, or where it is out of the taker's reach.
+    Returns None if the buyer cannot arrive in time or the offer is too far away.
     """
     person, window = town.people[wish.taker], _window(lot, now_ms)
     if window is None:
@@ -191,7 +195,7 @@ _STOPS: Final[dict[tuple[int, int, int, Window], Meeting | None]] = {}
 
 
 def _stop(seed: int, taker: int, way: Way, cell: int, window: Window) -> Meeting | None:
-    """Return `meeting`, remembered, since every run over one town asks for the same."""
+    """Return the result of `meeting`, cached because all runs on a town repeat the same calls."""
     key = (seed, taker, cell, window)
     if key not in _STOPS:
         _STOPS[key] = meeting(way, cell, window, DETOUR_MAX_S, SPEED_KM_H)
@@ -199,7 +203,7 @@ def _stop(seed: int, taker: int, way: Way, cell: int, window: Window) -> Meeting
 
 
 def _window(lot: Lot, now_ms: int) -> Window | None:
-    """Return when one may still arrive at a lot."""
+    """Return the remaining part of an offer's pickup window, or None if it has passed."""
     window = lot.offer.window
     assert window is not None
     if now_ms > window.until_ms:
@@ -219,7 +223,7 @@ def _fine(place: Coordinates) -> int:
     return cell_at(*place, CELL_RESOLUTION_MAX)
 
 
-# --- drawing ---------------------------------------------------------------------------
+# --- Random generation ---
 
 
 @lru_cache(maxsize=2)
@@ -237,7 +241,7 @@ def _usable_trips(data: Path) -> list[list[Fix]]:
 
 
 def _assortment(data: Path, dice: random.Random) -> list[tuple[str, str, str]]:
-    """Return (GTIN, name, category) of the products that people have and want."""
+    """Return (GTIN, name, category) for `PRODUCTS_EACH` random products of each category."""
     path = data / "products.csv"
     found: dict[str, list[tuple[str, str, str]]] = {word: [] for word in WORDS}
     try:
@@ -306,32 +310,35 @@ def _entered_ms(dice: random.Random) -> int:
     return OPENS_MS + dice.randrange(ENTERED_WITHIN_MS)
 
 
-# Between the nodes of a town: messages on their way, how people behave, and what others know.
+# --- Simulated network, behaviour and reputation ---
 
 DELAY_MS: Final = (50, 2_000)
-"""How long a message takes, one way."""
+"""Minimum and maximum one-way message delay, in milliseconds."""
 LOSS: Final = 0.05
-"""The share of what is sent that does not arrive."""
+"""Probability that a message is lost."""
 SYNC_MS: Final = (30_000, 90_000)
-"""When sync brings what gossip has lost."""
+"""Minimum and maximum milliseconds until sync delivers an entry whose gossip was lost."""
 OVERSTATED: Final = 3
-"""By how much those who overstate what things are worth to them multiply it."""
+"""Factor by which dishonest buyers inflate their valuations."""
 
 
 class Behaviour(Enum):
-    """How a person behaves."""
+    """Whether a simulated person is honest, and if not, how they cheat."""
 
     HONEST = "honest"
     OVERSTATES = "overstates"
-    """Bids several times what it is worth, and comes."""
+    """Bids with an inflated valuation, but completes the trade."""
     VANISHES = "vanishes"
-    """Bids likewise, proposes and is silent then; as a lister answers nothing."""
+    """Overbids and proposes a trade, but never confirms. As a seller, ignores all bids."""
     STAYS_AWAY = "stays away"
-    """Bids likewise, agrees to everything and does not come; nor is there as a lister."""
+    """Overbids and agrees to trades, but never comes to a handover, as buyer or as seller."""
 
 
 class EventQueue:
-    """Events in the order of their times; of equal times the one first posted."""
+    """A discrete-event scheduler that also simulates message delay and loss.
+
+    Events run in order of virtual time, and simultaneous events in the order they were scheduled.
+    """
 
     def __init__(self, dice: random.Random) -> None:
         self.now_ms = OPENS_MS
@@ -340,34 +347,34 @@ class EventQueue:
         self._count = 0
 
     def at(self, at_ms: int, act: Callable[[], None]) -> None:
-        """Have something happen."""
+        """Schedule `act` for the virtual time `at_ms`, or for now if that time has passed."""
         self._count += 1
         heapq.heappush(self._due, (max(at_ms, self.now_ms), self._count, act))
 
     def send(self, arrive: Callable[[], None]) -> None:
-        """Have a message arrive, or be lost."""
+        """Simulate a direct message: call `arrive` after a random delay, unless it is lost."""
         if self._dice.random() >= LOSS:
             self.at(self.now_ms + self._dice.randint(*DELAY_MS), arrive)
 
     def gossip(self, arrive: Callable[[], None]) -> None:
-        """Have news arrive soon, or with the next sync."""
+        """Simulate gossip: call `arrive` after a short delay, or a sync interval if it is lost."""
         late = self._dice.random() < LOSS
         self.at(self.now_ms + self._dice.randint(*(SYNC_MS if late else DELAY_MS)), arrive)
 
     def run(self, until_ms: int) -> None:
-        """Let everything happen up to a time."""
+        """Run all events scheduled up to and including `until_ms`, advancing the virtual clock."""
         while self._due and self._due[0][0] <= until_ms:
             self.now_ms, _, act = heapq.heappop(self._due)
             act()
 
 
 class Memory:
-    """Who kept to what was agreed and who did not, as the ledgers show for good.
+    """A reputation record of completed and broken trades, as the public ledgers would show it.
 
-    Whoever was let down by somebody has seen enough. The others count: by how many different
-    people somebody was found wanting, and with how many trades came to their end. Both sides
-    of a trade at which somebody did not come say so of each other, so a few such words are no
-    proof; that most are is.
+    A person distrusts anyone who has let them down. Everybody else compares two counts: how many
+    people the suspect has let down, and with how many the suspect has completed a trade. After a
+    no-show both parties blame each other, so a few complaints prove nothing, but a majority is
+    taken as evidence.
     """
 
     def __init__(self) -> None:
@@ -376,33 +383,36 @@ class Memory:
         self._silent: set[tuple[int, int]] = set()
 
     def broke(self, who: int, by: int) -> None:
-        """Note that, as the entries show, `who` did not take the step that `by` waited for."""
+        """Record publicly that person `who` failed to take a trade step that `by` was waiting for."""
         self._broken.setdefault(who, set()).add(by)
 
     def kept(self, one: int, other: int) -> None:
-        """Note that goods went from one to the other."""
+        """Record that two people completed a handover with each other."""
         self._kept.setdefault(one, set()).add(other)
         self._kept.setdefault(other, set()).add(one)
 
     def did_not_answer(self, who: int, by: int) -> None:
-        """Note what no entry shows, and `by` alone knows."""
+        """Record that `who` ignored an invitation from `by`. Only `by` knows this."""
         self._silent.add((who, by))
 
     def is_doubted(self, who: int, by: int) -> bool:
-        """Tell whether `by` has reason not to deal with `who`."""
+        """Return whether person `by` distrusts person `who` and refuses to trade with them."""
         broken, kept = self._broken.get(who, set()), self._kept.get(who, set())
         return by in broken or (who, by) in self._silent or len(broken) > len(kept)
 
 
-# --- The steps of a trade of two, as entries -----------------------------------------------------
+# --- Entries for the steps of a two-party trade ---
 
 CONFIRMS_MS: Final = 2 * 60_000
-"""What a lister whose goods are wanted by others allows for the confirm, which nodes do alone."""
+"""Milliseconds that a seller allows for the buyer's confirm entry after reserving.
+
+The deadline is short because other buyers are waiting and nodes confirm automatically.
+"""
 _SECRET: Final = bytes(32)
 
 
 def draft_of(trade: Trade, step: Step, now_ms: int) -> Draft:
-    """Return the entry that a step of a trade of two writes, as `node.trade.desk` would."""
+    """Return the draft entry for a step of a two-party trade, as the trade service would."""
     leg = trade.legs[0]
     match step.type:
         case EntryType.RESERVE:
@@ -430,7 +440,10 @@ def draft_of(trade: Trade, step: Step, now_ms: int) -> Draft:
 
 
 def let_down(trade: Trade, party: bytes) -> bool:
-    """Tell whether it was the other's turn when a trade of two came to nothing."""
+    """Return whether a failed two-party trade was waiting for the counterparty of `party`.
+
+    After the commit this is true for both parties, because the entries do not show who stayed away.
+    """
     leg = trade.legs[0]
     if leg.commit is not None:
         return True
@@ -438,7 +451,7 @@ def let_down(trade: Trade, party: bytes) -> bool:
 
 
 def with_bid(terms: Terms, bid_minor: int) -> Terms:
-    """Return terms that pay so much more than the offer asks."""
+    """Return single-offer `terms` with `bid_minor` added to the total price."""
     (lot,) = terms.lots
     paid = msgspec.structs.replace(lot, total_minor=lot.total_minor + bid_minor)
     return msgspec.structs.replace(terms, lots=(paid,))

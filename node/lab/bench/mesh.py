@@ -1,13 +1,15 @@
-"""What a mesh of real nodes carries, beside what stock GossipSub carries in the same run.
+"""Benchmark of entry throughput and latency in a mesh of real nodes (`passby bench mesh`).
 
-Thirty nodes on this machine, in a few processes, each with four neighbours: libp2p over
-loopback, a ledger file each, all that a daemon runs but its API. Each node's own author says
-things at random times, and every entry is to reach all the others. An entry counts as delivered
-when it is verified and on the receiver's disk; its time runs from before it was said. The
-reference is py-libp2p's own GossipSub among as many hosts, in as many processes, with the same
-neighbours: bytes of an entry's size, which nobody judges or stores. Rates are tried upward until
-one is not held: something is missing at the end of the drain, or the 99th percentile is over
-P99_MAX_MS.
+By default, 30 nodes with four peers each run in a few processes on this machine. They use libp2p
+over loopback and one ledger file each, and run everything that a daemon does except the API. Each
+node writes entries at random times, and every entry must reach all other nodes. Latency runs from
+just before an entry is written until the receiver has verified and stored it.
+
+The baseline is py-libp2p's unmodified GossipSub with the same hosts, processes and topology. It
+carries messages of the size of an entry, and neither validates them as entries nor stores them.
+
+The rate is increased until it is no longer sustained: a delivery is still missing `DRAIN_S` seconds
+after the load ends, or the p99 latency exceeds `P99_MAX_MS`.
 """
 
 from __future__ import annotations
@@ -35,14 +37,14 @@ FEED_SECONDS: Final = 4.0
 FED_AUTHORS: Final = 100
 SECONDS: Final = 10.0
 SECONDS_ALONE: Final = 15.0
-"""Of a rate that is tried alone."""
+"""Duration of the load in seconds when only one rate is tested (`--rate`)."""
 DRAIN_S: Final = 5.0
 IDLE_S: Final = 10.0
 SETTLE_S: Final = 4.0
 TRIES: Final = 3
-"""Of a rate, until it is held: others on the machine may take the processor for a while."""
+"""Maximum attempts at each rate, as other processes may briefly take over the CPU."""
 REST_S: Final = 15.0
-"""Before a rate is tried again: nodes look at signatures that came unchecked while they rest."""
+"""Seconds to wait before retrying a rate, so nodes can finish deferred signature checks."""
 P99_MAX_MS: Final = 1500
 _SEED: Final = 1
 
@@ -50,7 +52,10 @@ _SEED: Final = 1
 def run(
     progress: Progress, nodes: int = 30, processes: int = 6, seconds: float = SECONDS
 ) -> dict[str, Any]:
-    """Measure everything; return figures by name."""
+    """Find the highest sustained rates of passby and of the baseline, and return all results.
+
+    `seconds` is the duration of the load at each rate.
+    """
     figures: dict[str, Any] = {
         "nodes": nodes,
         "processes": processes,
@@ -76,7 +81,7 @@ def run(
 def run_at(
     rate_per_s: float, progress: Progress, nodes: int = 30, processes: int = 6
 ) -> dict[str, Any]:
-    """Return what comes of one rate, tried once: what a change brings shows within a minute."""
+    """Test one rate once and return the result, as a quick check that takes under a minute."""
     with _mesh("mesh_nodes", nodes, processes, progress) as mesh:
         at_rest = mesh.rest(IDLE_S / 2)
         progress(f"{rate_per_s} entries a second in all")
@@ -84,9 +89,10 @@ def run_at(
 
 
 def two_process_live(progress: Progress) -> dict[str, Any]:
-    """Return what one node brings another of what it is just being brought of many authors.
+    """Measure how fast one node can forward incoming entries of many authors to a second node.
 
-    Both verify and store each entry; the highest rate that was held, with all that were tried.
+    Both nodes verify and store each entry. Returns the result at the highest sustained rate, with
+    all attempts under `tried`.
     """
     tried: list[dict[str, Any]] = []
     with _mesh("mesh_nodes", 2, 2, progress, fed=FED_AUTHORS) as mesh:
@@ -101,17 +107,17 @@ def two_process_live(progress: Progress) -> dict[str, Any]:
 
 
 def holds(tried: dict[str, Any]) -> bool:
-    """Tell whether a rate was held: all of it delivered, and soon."""
+    """Return whether an attempt sustained its rate: full delivery and p99 within `P99_MAX_MS`."""
     return bool(tried["delivery"] == 1.0 and tried["p99_ms"] <= P99_MAX_MS)
 
 
 def _held(tried: Sequence[dict[str, Any]]) -> dict[str, Any]:
-    """Return the highest rate that was held, or the lowest if none was."""
+    """Return the last attempt that sustained its rate, or the first attempt if none did."""
     return next(filter(holds, reversed(tried)), tried[0])
 
 
 class _Mesh:
-    """The processes of one kind, joined into a mesh."""
+    """Controls the worker processes of a mesh, each of which runs the module named `kind`."""
 
     def __init__(self, kind: str, nodes: int, processes: int, progress: Progress) -> None:
         self._nodes = nodes
@@ -130,10 +136,11 @@ class _Mesh:
         ]
 
     def join(self, fed: int) -> None:
-        """Start the nodes, and dial.
+        """Start the nodes and connect them to their peers.
 
         Args:
-            fed: authors that live at no node, and that all follow.
+            fed: the number of additional synthetic authors that have no node and that all nodes
+                follow.
         """
         self._progress(f"starting {self._nodes} nodes ({self._name})")
         for child, share in zip(self._children, self._shares, strict=True):
@@ -150,7 +157,7 @@ class _Mesh:
             self._hear(child)
 
     def rest(self, seconds: float) -> dict[str, Any]:
-        """Return what a node takes while nobody says anything."""
+        """Measure the CPU and memory use per node while the mesh is idle for `seconds`."""
         time.sleep(SETTLE_S)
         self._progress("an idle mesh")
         before_s = self.cpu_s()
@@ -161,7 +168,7 @@ class _Mesh:
         }
 
     def climb(self, rates_per_s: Sequence[float], seconds: float) -> list[dict[str, Any]]:
-        """Return what came of each rate, each time it was tried, up to the first never held."""
+        """Try each rate until one fails `TRIES` times, and return the results of all attempts."""
         tried: list[dict[str, Any]] = []
         for rate_per_s in rates_per_s:
             for again in range(TRIES):
@@ -183,7 +190,7 @@ class _Mesh:
         return {**came, "stolen_cpu_s": round(stolen_s, 2)}
 
     def feed(self, rate_per_s: float, seconds: float) -> dict[str, Any]:
-        """Return what came of entries that one node is brought, and the others hear from it."""
+        """Feed prepared entries into the first node, and measure their delivery to the others."""
         start_s, before_s = time.time() + 0.5, self.cpu_s()
         first = self._children[0]
         self._tell(first, do="feed", start_s=start_s, per_s=rate_per_s, seconds=seconds)
@@ -191,7 +198,7 @@ class _Mesh:
         return self._came(rate_per_s, start_s, seconds, before_s)
 
     def make(self, count: int, authors: int) -> None:
-        """Let the first process make what its node will be brought."""
+        """Have the first worker generate `count` entries from `authors` authors for `feed`."""
         self._tell(self._children[0], do="make", count=count, authors=authors)
         self._hear(self._children[0])
 
@@ -211,18 +218,18 @@ class _Mesh:
         }
 
     def cpu_s(self) -> float:
-        """Return the processor time used so far, bulk helpers among it."""
+        """Return the CPU seconds used so far by the workers and their bulk ingest subprocesses."""
         return sum(map(cpu_s, self._pids()))
 
     def memory_mib(self) -> float:
-        """Return what all processes together have in memory now."""
+        """Return the total resident memory of the workers and their subprocesses, in MiB."""
         return sum(map(memory_mib, self._pids()))
 
     def _pids(self) -> list[int]:
         return [pid for child in self._children for pid in (child.pid, *children(child.pid))]
 
     def stop(self) -> None:
-        """End all processes."""
+        """Stop all worker processes and delete their data."""
         for child in self._children:
             assert child.stdin is not None
             with suppress(OSError):

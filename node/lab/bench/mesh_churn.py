@@ -1,10 +1,12 @@
-"""Whether a mesh of daemons loses anything while they are killed and frozen all the time.
+"""Tests that a mesh of daemons loses no entries under churn (`passby bench mesh --churn`).
 
-Real daemons with homes of their own, four neighbours each. Every ten seconds a tenth of them is
-killed without a warning, or frozen; the killed start again from their homes, the frozen go on
-after FROZEN_S, when their neighbours have hung up. All the while people list things at whichever
-nodes are up. At the end all run, and then every ledger must come to the same heads, with every
-entry in it that a node had acknowledged.
+Each node is a real daemon with its own data directory and four peers. Every `ROUND_S` seconds, a
+tenth of the nodes are killed without warning or frozen with SIGSTOP. Killed nodes restart from
+their data directories. Frozen nodes resume after `FROZEN_S` seconds, by which time their peers have
+disconnected. Meanwhile, offers are published on random running nodes.
+
+At the end, all nodes are brought back. Their ledgers must converge to the same heads and contain
+every entry that a node acknowledged.
 """
 
 from __future__ import annotations
@@ -37,10 +39,10 @@ _SAY_EVERY_S: Final = 0.5
 
 
 def run(progress: Progress, nodes: int = 30, seconds: float = 300.0) -> dict[str, Any]:
-    """Return what came of it.
+    """Run a mesh under churn for `seconds`, and return the loss and convergence results.
 
-    `converged_s` counts from the moment at which the last daemon was up again, and `all_up_s`
-    from the end of the churn until then.
+    `all_up_s` is the time from the end of the churn until the last daemon is up again, and
+    `converged_s` the time from then until all heads agree.
     """
     folder = Path(tempfile.mkdtemp(prefix="passby-bench-"))
     mesh = _ChurnedMesh(folder, nodes, progress)
@@ -54,11 +56,11 @@ def run(progress: Progress, nodes: int = 30, seconds: float = 300.0) -> dict[str
 
 
 class _ChurnedMesh:
-    """The daemons, who of them is away until when, and what was acknowledged."""
+    """A mesh of daemons that tracks which are killed or frozen and which entries were accepted."""
 
     def __init__(self, folder: Path, nodes: int, progress: Progress) -> None:
         self._progress = progress
-        self._dice = random.Random(_SEED)  # noqa: S311  # the same faults each run
+        self._dice = random.Random(_SEED)  # noqa: S311 - reproducible faults
         now_ms = time.time_ns() // 1_000_000
         self._nodes = [
             Household(folder / f"node-{number}", f"node {number}", CELL, port, now_ms)
@@ -76,7 +78,7 @@ class _ChurnedMesh:
         self.counts = {"killed": 0, "frozen": 0, "refused": 0}
 
     def start(self) -> None:
-        """Start all, a few at a time, and let each dial its neighbours."""
+        """Start all daemons, a few at a time, and connect each to its peers."""
         numbers = range(len(self._nodes))
         for at in range(0, len(self._nodes), _AT_ONCE):
             self._progress(f"starting node {at + 1} of {len(self._nodes)} and the next")
@@ -91,12 +93,12 @@ class _ChurnedMesh:
     def _dial(self, number: int) -> None:
         for one, other in self._dials:
             if one == number:
-                # Whoever is away is redialled by its neighbour, once it is back.
+                # If the peer is down, the connection is dialled again once it is back.
                 with suppress(LocalError):
                     self._nodes[one].post("/v1/join", {"address": self._nodes[other].address})
 
     def churn(self, seconds: float) -> None:
-        """Kill and freeze for so long, while people list things."""
+        """Kill and freeze random nodes for `seconds`, while publishing offers on the others."""
         until_s = time.monotonic() + seconds
         round_s = time.monotonic()
         while time.monotonic() < until_s:
@@ -128,7 +130,8 @@ class _ChurnedMesh:
         for number in _due(self._frozen, now_s):
             _signal(self._nodes[number], signal.SIGCONT)
         for number in _due(self._down, now_s):
-            # Dialling a frozen neighbour takes a while, and the next fault does not wait for it.
+            # Use a thread, because dialling a frozen peer is slow and must not delay the next
+            # fault.
             self._starting[number] = threading.Thread(target=self._restart, args=(number,))
             self._starting[number].start()
 
@@ -154,13 +157,13 @@ class _ChurnedMesh:
         try:
             (listed,) = node.post("/v1/lots", {"lots": [LOT]})["results"]
         except LocalError:
-            # It may not say anything before it has heard from its neighbours.
+            # A restarted node may refuse to append until it has heard from its peers.
             self.counts["refused"] += 1
         else:
             self._acknowledged.append(bytes.fromhex(listed["id"]))
 
     def settle(self) -> dict[str, Any]:
-        """Let all run, and return how long it took until all held the same, and all of it."""
+        """Bring all nodes back, wait for their heads to converge and return the results."""
         self._progress("waiting until all hold the same")
         ended_s = time.monotonic()
         self._bring_back(float("inf"))
@@ -195,7 +198,7 @@ class _ChurnedMesh:
             reader.close()
 
     def _lost(self) -> int:
-        """Return how many (entry, node) are missing of those that were acknowledged."""
+        """Return the number of acknowledged entries that are missing, summed over all nodes."""
         lost = 0
         for node in self._nodes:
             reader = SqliteReader.open(node.home.database_path)
@@ -204,14 +207,14 @@ class _ChurnedMesh:
         return lost
 
     def stop(self) -> None:
-        """End all daemons."""
+        """Kill all daemons, including frozen ones."""
         for node in self._nodes:
             _signal(node, signal.SIGCONT)
             node.kill()
 
 
 def _due(until_s: dict[int, float], now_s: float) -> Sequence[int]:
-    """Take out those whose time has come."""
+    """Remove from `until_s` the nodes whose time has been reached, and return their numbers."""
     due = [number for number, at_s in until_s.items() if at_s <= now_s]
     for number in due:
         del until_s[number]

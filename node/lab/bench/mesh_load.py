@@ -1,4 +1,4 @@
-"""What a mesh is loaded with, who is whose neighbour in it, and what came of a load."""
+"""Workload, topology, delivery statistics and worker protocol of the mesh benchmarks."""
 
 from __future__ import annotations
 
@@ -20,22 +20,22 @@ from passby.protocol.price import Price
 from passby.protocol.units import Unit
 
 HOME: Final = 0x881F_B466_25FF_FFF
-"""Where all of them live: every node keeps the chains of all."""
+"""The H3 cell of all mesh nodes. Sharing one cell makes every node store every chain."""
 _TOPIC: Final = topic_cell(HOME)
 _CIRCLES_MIN: Final = 5
 _OFFERS, _REQUESTS = 0.2, 0.1
 
 SaidEntry = tuple[int, int, float]
-"""(author's number, seq, Unix milliseconds before it was said)"""
+"""An entry that was written: (author's node number, seq, Unix ms just before writing)."""
 SeenHead = tuple[int, int, int, float]
-"""(author's number, first seq, last seq, Unix milliseconds at which they were on disk)"""
+"""A range of received entries: (author's number, first seq, last seq, Unix ms when stored)."""
 
 
 class MeshAuthor:
-    """What one author says in an ordinary life: offers, requests, and lots that change."""
+    """Generates a random mix of drafts for one author: offers, requests and stock adjustments."""
 
     def __init__(self, number: int, until_ms: int) -> None:
-        self._dice = random.Random(number)  # noqa: S311  # the same work each time
+        self._dice = random.Random(number)  # noqa: S311 - reproducible workload
         self._until_ms = until_ms
         self._lot: tuple[int, bytes] | None = None
         self._remaining = 0
@@ -60,7 +60,10 @@ class MeshAuthor:
         )
 
     def said(self, draft: Draft, entry: Entry) -> None:
-        """Note what a draft became; others may have been drawn meanwhile."""
+        """Record that `draft` was appended as `entry`, so that later drafts can adjust an offer.
+
+        Other drafts may have been generated since `draft`.
+        """
         if isinstance(draft.move, OpenStock):
             self._lot, self._remaining = (entry.seq, entry.id), draft.move.amount
 
@@ -82,13 +85,14 @@ class MeshAuthor:
 
 
 def circles(nodes: int, seed: int) -> list[tuple[int, int]]:
-    """Return who dials whom: two closed walks through all without a common step, so degree 4.
+    """Return the edges of a random mesh in which every node has four peers.
 
-    Where there are fewer than five, everybody is everybody's neighbour.
+    The mesh consists of two edge-disjoint cycles through all nodes, or is a complete graph if there
+    are fewer than five nodes. Each edge is (dialling node, target node).
     """
     if nodes < _CIRCLES_MIN:
         return list(combinations(range(nodes), 2))
-    dice = random.Random(seed)  # noqa: S311  # the same mesh each time
+    dice = random.Random(seed)  # noqa: S311 - reproducible topology
     while True:
         steps: list[tuple[int, int]] = []
         for _ in range(2):
@@ -108,15 +112,15 @@ def outcome(
     arrived: Mapping[int, Sequence[SeenHead]],
     cpu_s: float,
 ) -> dict[str, Any]:
-    """Return what came of a load.
+    """Return the achieved rate, delivery ratio, latency and CPU cost of one load test.
 
     Args:
-        nodes: how many there are; each entry is to reach all but its own.
-        start_ms: when it began, Unix milliseconds.
-        seconds: how long entries were to be made; it counts as longer where they came late.
-        made: when each entry was about to be said.
-        arrived: node -> what it has seen.
-        cpu_s: processor time that all processes used, to the end of the drain.
+        nodes: the number of nodes. Each entry should reach all nodes except its author's.
+        start_ms: the start of the load, in Unix milliseconds.
+        seconds: the planned duration. The actual duration is used if entries were written late.
+        made: the entries that were written.
+        arrived: the ranges of entries that each node received, by node number.
+        cpu_s: the CPU seconds that all processes used until the end of the drain period.
     """
     said_ms = {(author, seq): moment for author, seq, moment in made}
     late_s = (max(said_ms.values(), default=start_ms) - start_ms) / 1000
@@ -141,14 +145,15 @@ def outcome(
     }
 
 
-# --- How the processes of a mesh are told what to do, whichever kind of nodes they run -----------
-# A process gets one line of JSON with what to start, and answers with the addresses of its nodes.
-# Then commands come as lines of JSON on stdin, and each has one line as its answer. At the end of
-# stdin the process ends.
+# --- Worker protocol, shared by passby nodes and baseline nodes ---
+#
+# A worker process reads one line of JSON that says which nodes to start, and replies with their
+# addresses. It then reads commands from stdin, one line of JSON each, and replies to each with one
+# line. It exits when stdin is closed.
 
 
 class MeshMember(Protocol):
-    """What a node of either kind can do."""
+    """The interface that `serve` needs from a passby node or a baseline GossipSub node."""
 
     number: int
     made: list[SaidEntry]
@@ -156,16 +161,16 @@ class MeshMember(Protocol):
 
     @property
     def address(self) -> str:
-        """Where it listens."""
+        """The multiaddr on which the node listens."""
 
     async def live(self, *, task_status: trio.TaskStatus[None]) -> None:
-        """Take part until cancelled."""
+        """Run the node until cancelled, reporting to `task_status` once it has started."""
 
     async def join(self, address: str) -> None:
-        """Connect to another."""
+        """Connect to the node at `address`."""
 
     async def load(self, start_s: float, per_s: float, seconds: float) -> None:
-        """Say so much from `start_s` on, Unix seconds, spread over the time by chance."""
+        """Publish `per_s` entries a second at random times, from Unix time `start_s` for `seconds`."""
 
 
 N = TypeVar("N", bound=MeshMember)
@@ -179,11 +184,11 @@ async def serve(
     nodes: Sequence[N],
     do_more: Callable[[Sequence[N], str, dict[str, Any]], Awaitable[Any]] = _no_more,
 ) -> None:
-    """Start the nodes and do what stdin says, until it ends.
+    """Start the nodes and execute JSON commands from stdin until it is closed.
 
     Args:
-        nodes: those of this process.
-        do_more: takes the commands that only one kind of node knows.
+        nodes: the nodes of this worker process.
+        do_more: the handler for commands other than "join", "load" and "take".
     """
     async with trio.open_nursery() as nursery:
         for node in nodes:

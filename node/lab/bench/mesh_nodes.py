@@ -1,6 +1,7 @@
-"""Some nodes of a mesh in one process: all that a daemon runs but the API.
+"""Worker process of the mesh benchmark that runs several passby nodes.
 
-What they are told to do comes as `mesh_load` has it.
+Each node runs everything that a daemon does except the API. `mesh_load` defines the commands that
+the worker reads from stdin.
 """
 
 from __future__ import annotations
@@ -35,25 +36,25 @@ from passby.protocol.entry import Record, encode_record
 from passby.protocol.keys import Certificate, SigningKey
 
 FED_FROM = 1000
-"""The numbers of authors that live at no node begin here."""
+"""First author number for the synthetic "fed" authors, which have no node of their own."""
 FED_SEED = 7
 _FRAME_RECORDS = 400
-"""Less than FRAME_MAX, whatever they hold."""
+"""Records per frame, few enough that a frame always stays below `FRAME_MAX`."""
 _DAY_MS = 24 * 3600 * 1000
 
 
 def key_of(number: int) -> SigningKey:
-    """Return the device key of a node, by its number."""
+    """Return the deterministic device key of the mesh node with this number."""
     return SigningKey(sha256(f"device {number}".encode()).digest())
 
 
 def fed_authors(count: int) -> list[bytes]:
-    """Return the keys of authors that live at no node."""
+    """Return the public keys of `count` synthetic authors whose entries `MeshNode.feed` ingests."""
     return [lister.public for lister in listers(count, FED_SEED)]
 
 
 class MeshNode:
-    """One node: its participant, its author, and when it saw which head."""
+    """A passby node in the mesh benchmark that logs when it writes and receives each entry."""
 
     participant: Participant
     network: Libp2pNetwork
@@ -70,10 +71,10 @@ class MeshNode:
         self._numbers |= {author: FED_FROM + place for place, author in enumerate(fed_authors(fed))}
         self._stock: list[Record] = []
         self.is_fed = False
-        """Whether it is brought the entries of authors that live at no node."""
+        """Whether this node ingests the synthetic authors' entries directly, through `feed`."""
 
     async def live(self, *, task_status: trio.TaskStatus[None]) -> None:
-        """Take part until cancelled."""
+        """Create the node's storage and network, and run the node until cancelled."""
         self._folder.mkdir()
         begin(self._folder / GUARD_NAME)
         root = SigningKey(sha256(f"root {self.number}".encode()).digest())
@@ -95,7 +96,7 @@ class MeshNode:
                 following=following,
             )
             self.participant.chains.on_heads(self._moved)
-            # As a daemon does when it starts: the first offer would wait for the list of names.
+            # Preload the product lexicon as a daemon does, so the first offer does not wait for it.
             await trio.to_thread.run_sync(self.participant.market.meanings.prepare)
             await self.participant.run(task_status=task_status)
 
@@ -113,12 +114,15 @@ class MeshNode:
         return self.network.addresses()[0]
 
     async def join(self, address: str) -> None:
-        """Connect to another."""
+        """Connect to the node at `address`."""
         await self.network.connect(address)
 
     async def load(self, start_s: float, per_s: float, seconds: float) -> None:
-        """Say so much, spread over the time by chance; nothing waits for what was said before."""
-        dice = random.Random(self.number)  # noqa: S311  # the same times each run
+        """Append `per_s` entries a second at random times, from Unix time `start_s` for `seconds`.
+
+        The load is open-loop: an append does not wait for earlier ones to finish.
+        """
+        dice = random.Random(self.number)  # noqa: S311 - reproducible timing
         count = math.floor(per_s * seconds + dice.random())
         self.made, self.arrived = [], []
         async with trio.open_nursery() as nursery:
@@ -133,12 +137,16 @@ class MeshNode:
         self.made.append((self.number, record.entry.seq, now_ms))
 
     def make(self, count: int, authors: int) -> None:
-        """Make entries of others beforehand, to be brought to this node as they come."""
+        """Generate `count` records from `authors` synthetic authors for `feed` to ingest later."""
         self.is_fed = True
         self._stock = workload(count, run=1, seed=FED_SEED, authors=authors)
 
     async def feed(self, start_s: float, per_s: float, seconds: float) -> None:
-        """Take in so many of the entries made, as from a neighbour: some every TICK_MIN_S."""
+        """Ingest the records prepared by `make` as if they came from a peer, `per_s` a second.
+
+        The feed starts at Unix time `start_s`, lasts `seconds` and delivers a batch every
+        `TICK_MIN_S`.
+        """
         self.made, self.arrived = [], []
         count, line, sent = round(per_s * seconds), PeerFrames(), 0
         await trio.sleep(max(0.0, start_s - time.time()))
@@ -166,13 +174,13 @@ class MeshNode:
         del self._stock[:count]
 
     def heads(self) -> dict[int, int]:
-        """Return number -> seq of all chains of the mesh."""
+        """Return the head sequence number of every chain in the mesh, by author number."""
         chains = self.participant.chains
         return {number: chains.head_seq(author) for author, number in self._numbers.items()}
 
 
 async def _do_more(nodes: Sequence[MeshNode], do: str, args: dict[str, Any]) -> Any:
-    """Do what only these nodes can: take in entries that were made beforehand."""
+    """Handle the commands that only passby nodes support: "heads", "make" and "feed"."""
     match do:
         case "heads":
             return {node.number: node.heads() for node in nodes}

@@ -1,15 +1,16 @@
-"""How well names are understood: a file of things, each with the ways in which people write it.
+"""Benchmark of product name matching (`passby bench words --things FILE`).
 
-One way of each thing, drawn by chance, is on offer; every other way is asked for. The readings of
-the figures:
+The input file lists products, each with the names that people use for it. One random name of each
+product is treated as an offer, and each of its other names as a query. Two names match if their
+similarity is at least `SAME`.
 
-- `recall_at_5`: of all that is asked, the part whose thing is among the five likeliest offers.
-  Offers that are as likely as it count as before it.
-- `precision`: of the pairs of an asked way and an offer that are as alike as `SAME`, the part that
-  is one thing. `found`: of the pairs that are one thing, the part that is as alike.
-- `near`: of the things under "not", the part that is as alike as `SAME` to the thing's own name.
-- `named`: of all ways, the part that gets a category. `category`: of those, the part that gets the
-  thing's own.
+- `recall_at_5`: the fraction of queries that rank the right offer in the top five. Ties count
+  against the right offer.
+- `precision`: the fraction of matching (query, offer) pairs that are the same product.
+- `found`: the fraction of queries that match the right offer.
+- `near`: the fraction of the products listed under "not" that wrongly match the product's name.
+- `named`: the fraction of all names that are assigned a category.
+- `category`: the fraction of the assigned categories that are correct.
 """
 
 from __future__ import annotations
@@ -26,14 +27,14 @@ from passby.protocol.errors import UsageError
 
 
 class WrittenWay(msgspec.Struct):
-    """One way in which people write a thing."""
+    """One name that people use for a product, with an optional label such as its language."""
 
     text: str
     kind: str = ""
 
 
 class JudgedThing(msgspec.Struct):
-    """A thing, how people write it, and near things that it is not."""
+    """A test case: a product, its category, its names and similar products that must not match."""
 
     thing: str
     category: str
@@ -50,7 +51,11 @@ FORM: Final = (
 
 
 def run(progress: Callable[[str], None], things: Path | None) -> dict[str, Any]:
-    """Return the figures of the shipped list."""
+    """Evaluate the built-in product lexicon on the JSON file `things` and return the scores.
+
+    Raises:
+        UsageError: `things` is None, unreadable or malformed.
+    """
     if things is None:
         raise UsageError("Which things? Name a file with --things.", FORM)
     try:
@@ -62,7 +67,7 @@ def run(progress: Callable[[str], None], things: Path | None) -> dict[str, Any]:
 
 
 def figures(things: list[JudgedThing], names: ThingNames) -> dict[str, float]:
-    """Return the figures, each from 0 to 1."""
+    """Return the scores of the lexicon `names` on the test cases, each between 0 and 1."""
     dice = random.Random(SEED)  # noqa: S311  # a workload, not a secret
     ways = [[way.text for way in thing.ways] for thing in things]
     offers = [dice.choice(each) for each in ways]

@@ -1,9 +1,11 @@
-"""Two processes that take entries into one ledger, beside two that only check signatures.
+"""Benchmark of two processes ingesting entries into one ledger.
 
-Each process has half of the authors and does all there is to do for their entries: decoding,
-every single signature, link and stock rule, and the commit. They share the ledger's file, and
-so wait for each other while one commits; the file is whole at the end. The reference is
-libsodium's bare check of the same entries by the same two processes at the same time.
+Each process takes half of the authors. It decodes their entries, verifies every signature, hash
+link and stock change, and commits. The processes share the ledger file, so each waits while the
+other commits, and the file must contain all entries at the end.
+
+In the baseline, the same two processes concurrently verify the same signatures with libsodium and
+do nothing else.
 """
 
 from __future__ import annotations
@@ -28,12 +30,12 @@ PROCESSES: Final = 2
 
 
 def figures(records: Sequence[Record], group: int, pairs: int) -> dict[str, Any]:
-    """Return two_process_ratio and the rates it is of.
+    """Return the two-process ingest rate, the baseline rate and their ratio.
 
     Args:
-        records: of several authors, each chain from its first entry on.
-        group: entries of a transaction.
-        pairs: how often both sides are run, in turn; the median of the ratios is told.
+        records: the entries of several authors, each chain starting at its first entry.
+        group: the number of entries per transaction.
+        pairs: how many times to alternate between baseline and ingest. Medians are reported.
     """
     authors = list(dict.fromkeys(record.entry.author for record in records))
     halves = [
@@ -84,7 +86,7 @@ def _frames(records: Sequence[Record], group: int) -> list[bytes]:
 
 
 def _timed(ends: Sequence[Connection[Any, Any]], path: Path | None) -> float:
-    """Return the seconds until the last process is through with its half."""
+    """Send `path` to all workers, and return the seconds until the last one has finished."""
     started_s = time.perf_counter()
     for end in ends:
         end.send(path)
@@ -94,7 +96,11 @@ def _timed(ends: Sequence[Connection[Any, Any]], path: Path | None) -> float:
 
 
 def _work(end: Connection[Any, Any], frames: Sequence[bytes], group: int) -> None:
-    """Run what is asked for, the reference for None, until nobody asks."""
+    """Run a worker: for each ledger path received, ingest `frames` into that ledger.
+
+    If None is received instead, only verify the signatures (the baseline). Returns when the pipe
+    closes.
+    """
     signed = [
         (record.entry.raw, record.entry.author)
         for frame in frames

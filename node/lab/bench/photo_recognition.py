@@ -1,13 +1,17 @@
-"""How well photos are named: a folder of JPEGs, and `photos.csv` with what each shows.
+"""Benchmark of recognising products in photos (`passby bench photos --data FOLDER`).
 
-Its column `file` names the photo; `things` has all that count as right, as `tools/ladder`, parted
-by blanks, and is empty for a photo of no thing. Further columns, as credits, are not read. The
-model is fetched into the home if it is not there.
+The folder contains JPEG files and `photos.csv`. The column `file` names a photo. The column
+`things` lists the correct products, such as `tools/ladder`, separated by spaces, and is empty for a
+photo without a product. Other columns, such as credits, are ignored. The model is downloaded into
+the data directory if it is missing.
 
-- `first`, `among_three`: of the photos of things, those whose first name is right, or one of three.
-- `sure`, `sure_and_wrong`: of all photos, those whose name is filled in, and wrongly so.
-- `silent_of_things`, `silent_of_nothing`: of either kind of photo, those of which nothing is said.
-- `look_s`: from the start of the program that looks at one photo to its end, the median of three.
+- `first`, `among_three`: the fraction of product photos for which the first suggestion, or any of
+  the top three, is correct.
+- `sure`, `sure_and_wrong`: the fraction of all photos for which a name, or a wrong name, is filled
+  in automatically.
+- `silent_of_things`, `silent_of_nothing`: the fraction of photos with a product, and without one,
+  that get no suggestion.
+- `look_s`: the run time of the inference process for one photo, as the median of three runs.
 """
 
 from __future__ import annotations
@@ -32,7 +36,14 @@ from passby.protocol.errors import LocalError, UsageError
 
 
 def run(tell: Callable[[str], None], *, data: Path, home: Path) -> dict[str, Any]:
-    """Return the figures; `tell` hears what is being measured."""
+    """Evaluate the model on the photos in `data` and return the scores.
+
+    `tell` receives progress messages, and `home` is the data directory that stores the model.
+
+    Raises:
+        UsageError: the photos or `photos.csv` cannot be read.
+        LocalError: the model cannot be downloaded.
+    """
     try:
         with (data / "photos.csv").open(encoding="utf-8-sig", newline="") as table:
             rows = [
