@@ -102,7 +102,7 @@ class LedgerAuthor:
         self.key = SigningKey(dice.randbytes(32))
         self._start_ms = start_ms
         self._until_ms = until_ms
-        self._dice = dice
+        self._rng = dice
         self._number = number
         self._last: Record | None = None
         # `_lot` is the current offer: [ID, seq, seq of the last stock change, remaining, reserved].
@@ -118,8 +118,8 @@ class LedgerAuthor:
     def next(self) -> Record:
         """Sign and return the chain's next record: the genesis entry first, then random entries."""
         if self._last is None:
-            return self._say(EntryType.GENESIS, facts=(self._dice.randbytes(32),))
-        roll = self._dice.random()
+            return self._say(EntryType.GENESIS, facts=(self._rng.randbytes(32),))
+        roll = self._rng.random()
         if not self._lot or roll < 0.15:
             return self._offer()
         if roll < 0.45 and self._lot[3] >= 4:
@@ -136,7 +136,7 @@ class LedgerAuthor:
             )
         return self._say(
             EntryType.CANCEL,
-            refs=(self._dice.randbytes(32), self._dice.randbytes(32)),
+            refs=(self._rng.randbytes(32), self._rng.randbytes(32)),
             facts=(1,),
             payload=encode_payload(Note(text="Something came up, sorry.")),
         )
@@ -151,7 +151,7 @@ class LedgerAuthor:
             cell=CELL,
             text="Boskoop, unsprayed, picked this morning",
         )
-        amount = self._dice.randrange(500, 20_000)
+        amount = self._rng.randrange(500, 20_000)
         record = self._say(
             EntryType.OFFER,
             stock=(seq, 0, 0, amount, amount, 0),
@@ -163,41 +163,43 @@ class LedgerAuthor:
         return record
 
     def _reserve(self) -> Record:
-        amount = self._dice.randrange(1, self._lot[3] // 2)
-        propose = self._dice.randbytes(32)
+        amount = self._rng.randrange(1, self._lot[3] // 2)
+        propose = self._rng.randbytes(32)
         record = self._say(
             EntryType.RESERVE,
             refs=(propose, self._lot[0]),
-            stock=self._move(0, amount, -amount, amount),
-            facts=(self._until_ms, self._dice.randbytes(32)),
+            stock=self._update_stock(0, amount, -amount, amount),
+            facts=(self._until_ms, self._rng.randbytes(32)),
         )
         self._open.append((record, propose, amount))
         return record
 
     def _release(self) -> Record:
-        reserve, propose, amount = self._open.pop(self._dice.randrange(len(self._open)))
+        reserve, propose, amount = self._open.pop(self._rng.randrange(len(self._open)))
         return self._say(
             EntryType.RELEASE,
             refs=(propose, reserve.entry.id),
-            stock=self._move(reserve.entry.seq, amount, amount, -amount),
+            stock=self._update_stock(reserve.entry.seq, amount, amount, -amount),
             facts=(2,),
             payload=encode_payload(Note(text="Not confirmed in time.")),
         )
 
     def _adjust(self) -> Record:
-        amount = self._dice.randrange(1, 100)
+        amount = self._rng.randrange(1, 100)
         return self._say(
             EntryType.ADJUST,
             refs=(self._lot[0],),
-            stock=self._move(0, amount, amount, 0),
+            stock=self._update_stock(0, amount, amount, 0),
             payload=encode_payload(Note(text="Found some more under the tree.")),
         )
 
-    def _move(self, reserve_seq: int, amount: int, left: int, held: int) -> tuple[int, ...]:
+    def _update_stock(
+        self, reserve_seq: int, amount: int, remaining_delta: int, reserved_delta: int
+    ) -> tuple[int, ...]:
         lot = self._lot
         previous, lot[2] = lot[2], self._next_seq()
-        lot[3] += left
-        lot[4] += held
+        lot[3] += remaining_delta
+        lot[4] += reserved_delta
         return (lot[1], previous, reserve_seq, amount, lot[3], lot[4])
 
     def _next_seq(self) -> int:
@@ -211,7 +213,7 @@ class LedgerAuthor:
         facts: tuple[int | bytes, ...] = (),
         payload: bytes | None = None,
     ) -> Record:
-        salt = self._dice.randbytes(SALT_BYTES) if payload is not None else None
+        salt = self._rng.randbytes(SALT_BYTES) if payload is not None else None
         seq = self._next_seq()
         body = Body(
             self.key.public,
@@ -231,8 +233,8 @@ class LedgerAuthor:
 
 def listers(count: int, seed: int) -> list[LedgerAuthor]:
     """Return `count` synthetic authors, whose keys are determined by `seed`."""
-    dice = random.Random(seed)  # noqa: S311 - reproducible workload
-    return [LedgerAuthor(number, dice) for number in range(count)]
+    rng = random.Random(seed)  # noqa: S311 - reproducible workload
+    return [LedgerAuthor(number, rng) for number in range(count)]
 
 
 def workload(count: int, run: int, seed: int = 1, authors: int = AUTHORS) -> list[Record]:
@@ -262,11 +264,11 @@ def run(progress: Progress) -> dict[str, Any]:
     figures["record_bytes_mean"] = round(statistics.fmean(record.size for record in mixed))
     figures["stock_share"] = round(sum(bool(r.entry.body.stock) for r in mixed) / len(mixed), 2)
     progress("each signature verified")
-    figures |= _rates("verify_each", mixed, GROUP, SignatureCheck.EACH)
+    figures |= _ingest_rates("verify_each", mixed, GROUP, SignatureCheck.EACH)
     progress(f"one signature for {RUN_MAX}")
-    figures |= _rates("bulk", workload(ENTRIES, run=RUN_MAX), GROUP, SignatureCheck.RUNS)
+    figures |= _ingest_rates("bulk", workload(ENTRIES, run=RUN_MAX), GROUP, SignatureCheck.RUNS)
     progress("transactions of 5000")
-    figures |= _rates(
+    figures |= _ingest_rates(
         "bulk_5000", workload(BULK_ENTRIES, run=RUN_MAX), BULK_GROUP, SignatureCheck.RUNS
     )
     progress("two processes, each signature verified")
@@ -278,7 +280,7 @@ def run(progress: Progress) -> dict[str, Any]:
     return figures
 
 
-def _rates(
+def _ingest_rates(
     name: str, records: Sequence[Record], group: int, check: SignatureCheck
 ) -> dict[str, Any]:
     """Measure ingesting `records` in transactions of `group` entries.
@@ -286,46 +288,46 @@ def _rates(
     Returns the fields `<name>_ratio`, `<name>_per_s` and `<name>_reference_per_s`.
     """
     frames = [
-        b"".join(encode_record(record) for record in records[at : at + group])
-        for at in range(0, len(records), group)
+        b"".join(encode_record(record) for record in records[start : start + group])
+        for start in range(0, len(records), group)
     ]
     signed = [
-        [(record.entry.raw, record.entry.author) for record in records[at : at + group]]
-        for at in range(0, len(records), group)
+        [(record.entry.raw, record.entry.author) for record in records[start : start + group]]
+        for start in range(0, len(records), group)
     ]
-    ratios, ours, theirs = [], [], []
+    ratios, rates, baseline_rates = [], [], []
     for _ in range(PAIRS):
         with _folder() as folder:
             store = SqliteStore(folder / "ledger.db")
-            bare_s = taken_s = 0.0
+            baseline_s = ingest_s = 0.0
             # Alternate per frame, so that other load on the machine affects both sides equally.
-            for frame, members in zip(frames, signed, strict=True):
-                bare_s += _bare(members)
-                taken_s += _take(store, frame, group, check)
+            for frame, signatures in zip(frames, signed, strict=True):
+                baseline_s += _time_signatures(signatures)
+                ingest_s += _time_ingest(store, frame, group, check)
             if store.counts().entries != len(records):
                 raise AssertionError("not every entry was appended")
             # Closing checkpoints the write-ahead log, which is part of the cost.
             started = time.perf_counter()
             store.close()
-            taken_s += time.perf_counter() - started
-        ratios.append(bare_s / taken_s)
-        ours.append(len(records) / taken_s)
-        theirs.append(len(records) / bare_s)
+            ingest_s += time.perf_counter() - started
+        ratios.append(baseline_s / ingest_s)
+        rates.append(len(records) / ingest_s)
+        baseline_rates.append(len(records) / baseline_s)
     return {
         f"{name}_ratio": round(statistics.median(ratios), 3),
-        f"{name}_per_s": round(statistics.median(ours)),
-        f"{name}_reference_per_s": round(statistics.median(theirs)),
+        f"{name}_per_s": round(statistics.median(rates)),
+        f"{name}_reference_per_s": round(statistics.median(baseline_rates)),
     }
 
 
-def _bare(signed: Sequence[tuple[bytes, bytes]]) -> float:
+def _time_signatures(signed: Sequence[tuple[bytes, bytes]]) -> float:
     started = time.perf_counter()
     for raw, author in signed:
         crypto_sign_open(raw, author)
     return time.perf_counter() - started
 
 
-def _take(store: SqliteStore, frame: bytes, group: int, check: SignatureCheck) -> float:
+def _time_ingest(store: SqliteStore, frame: bytes, group: int, check: SignatureCheck) -> float:
     started = time.perf_counter()
     records = read_records(frame, group)
     batch = admit(store.view(records), records, check, side_by_side)
@@ -340,18 +342,19 @@ def _audit_figures(records: Sequence[Record]) -> dict[str, Any]:
         chains.setdefault(record.entry.author, []).append(record.entry.raw)
     with _folder() as folder:
         store = SqliteStore(folder / "ledger.db")
-        for at in range(0, len(records), BULK_GROUP):
-            group = records[at : at + BULK_GROUP]
+        for start in range(0, len(records), BULK_GROUP):
+            group = records[start : start + BULK_GROUP]
             store.commit([admit(store.view(group), group, SignatureCheck.RUNS)], durable=False)
         store.close()
-        ratios, ours, theirs = [], [], []
+        ratios, rates, baseline_rates = [], [], []
         with (
             closing(SqliteReader.open(folder / "ledger.db")) as reader,
             audit_processes(reader.path, os.cpu_count() or 1) as processes,
         ):
             for _ in range(PAIRS):
-                bare_s = sum(
-                    _bare([(raw, author) for raw in chain]) for author, chain in chains.items()
+                baseline_s = sum(
+                    _time_signatures([(raw, author) for raw in chain])
+                    for author, chain in chains.items()
                 )
                 started = time.perf_counter()
                 replayed = processes.replay(reader, signatures=False)
@@ -365,52 +368,52 @@ def _audit_figures(records: Sequence[Record]) -> dict[str, Any]:
                     report.verified for report in reports
                 ):
                     raise AssertionError("not every entry was verified")
-                ratios.append(bare_s / audited_s)
-                ours.append(len(records) / audited_s)
-                theirs.append(len(records) / bare_s)
+                ratios.append(baseline_s / audited_s)
+                rates.append(len(records) / audited_s)
+                baseline_rates.append(len(records) / baseline_s)
     return {
         "audit_ratio": round(statistics.median(ratios), 2),
-        "audit_per_s": round(statistics.median(ours)),
-        "audit_reference_per_s": round(statistics.median(theirs)),
+        "audit_per_s": round(statistics.median(rates)),
+        "audit_reference_per_s": round(statistics.median(baseline_rates)),
     }
 
 
 def _append_figures() -> dict[str, Any]:
     """Measure the latency of durable appends, against plain fsynced inserts of the same bytes."""
     records = workload(APPENDS, run=APPENDS)
-    ours, theirs = [], []
+    append_times, baseline_times = [], []
     with _folder() as folder:
-        plain = plain_table(folder / "plain.db")
+        plain_insert = plain_table(folder / "plain.db")
 
         async def appends() -> None:
-            own = records[0].entry.author
+            author = records[0].entry.author
             begin(folder / GUARD_NAME)
-            async with open_storage(folder / "ledger.db", own) as storage:
+            async with open_storage(folder / "ledger.db", author) as storage:
                 for record in records:
                     started = time.perf_counter()
-                    await storage.append(own, partial(_already_made, record))
-                    ours.append(time.perf_counter() - started)
+                    await storage.append(author, partial(_prepared_records, record))
+                    append_times.append(time.perf_counter() - started)
                     started = time.perf_counter()
-                    plain(record.entry.raw)
-                    theirs.append(time.perf_counter() - started)
+                    plain_insert(record.entry.raw)
+                    baseline_times.append(time.perf_counter() - started)
 
         # Use the same thread switch interval as the daemon.
-        before = sys.getswitchinterval()
+        previous_interval = sys.getswitchinterval()
         sys.setswitchinterval(SWITCH_INTERVAL_S)
         try:
             trio.run(appends)
         finally:
-            sys.setswitchinterval(before)
+            sys.setswitchinterval(previous_interval)
     return {
-        "append_p99_ratio": round(p99(ours) / p99(theirs), 2),
-        "append_p50_ms": round(statistics.median(ours) * 1e3, 3),
-        "append_p99_ms": round(p99(ours) * 1e3, 3),
-        "append_reference_p50_ms": round(statistics.median(theirs) * 1e3, 3),
-        "append_reference_p99_ms": round(p99(theirs) * 1e3, 3),
+        "append_p99_ratio": round(p99(append_times) / p99(baseline_times), 2),
+        "append_p50_ms": round(statistics.median(append_times) * 1e3, 3),
+        "append_p99_ms": round(p99(append_times) * 1e3, 3),
+        "append_reference_p50_ms": round(statistics.median(baseline_times) * 1e3, 3),
+        "append_reference_p99_ms": round(p99(baseline_times) * 1e3, 3),
     }
 
 
-def _already_made(record: Record, _: View) -> list[Record]:
+def _prepared_records(record: Record, _: View) -> list[Record]:
     return [record]
 
 
@@ -422,7 +425,7 @@ def _folder() -> Iterator[Path]:
 
 def main() -> None:
     """Run the benchmark, printing progress to stderr and the results as JSON to stdout."""
-    figures = run(lambda what: print(what, file=sys.stderr))  # noqa: T201 - command output
+    figures = run(lambda line: print(line, file=sys.stderr))  # noqa: T201 - command output
     print(json.dumps(figures, indent=2))  # noqa: T201 - command output
 
 

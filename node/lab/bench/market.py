@@ -106,24 +106,24 @@ class City(NamedTuple):
 
     def lot(self, side: Side) -> BookLot:
         """Return a random offer or request, depending on `side`, located anywhere in the city."""
-        dice = self.dice
-        aside = self.side_m / _DEGREE_M
-        latitude = CENTRE[0] + (dice.random() - 0.5) * aside
-        longitude = CENTRE[1] + (dice.random() - 0.5) * aside / math.cos(math.radians(CENTRE[0]))
+        rng = self.dice
+        side_deg = self.side_m / _DEGREE_M
+        latitude = CENTRE[0] + (rng.random() - 0.5) * side_deg
+        longitude = CENTRE[1] + (rng.random() - 0.5) * side_deg / math.cos(math.radians(CENTRE[0]))
         is_offer = side is Side.OFFER
         return BookLot(
             side=side,
-            id=dice.randbytes(32),
-            author=dice.choice(self.authors),
-            at_ms=NOW_MS - dice.randrange(30 * DAY_MS),
-            until_ms=NOW_MS + dice.randrange(DAY_MS, 30 * DAY_MS),
-            category=dice.choices(_CATEGORIES, _WEIGHTS)[0],
-            unit=Unit.PIECE if dice.random() < 0.7 else Unit.GRAM,
-            remaining=dice.randint(1, 40),
-            price=Price(dice.randrange(2_000) if is_offer else 1_000, 1, "EUR"),
+            id=rng.randbytes(32),
+            author=rng.choice(self.authors),
+            at_ms=NOW_MS - rng.randrange(30 * DAY_MS),
+            until_ms=NOW_MS + rng.randrange(DAY_MS, 30 * DAY_MS),
+            category=rng.choices(_CATEGORIES, _WEIGHTS)[0],
+            unit=Unit.PIECE if rng.random() < 0.7 else Unit.GRAM,
+            remaining=rng.randint(1, 40),
+            price=Price(rng.randrange(2_000) if is_offer else 1_000, 1, "EUR"),
             cell=cell_at(latitude, longitude, self.resolution),
-            best_before_ms=NOW_MS + dice.randrange(40 * DAY_MS)
-            if is_offer and dice.random() < 0.5
+            best_before_ms=NOW_MS + rng.randrange(40 * DAY_MS)
+            if is_offer and rng.random() < 0.5
             else None,
         )
 
@@ -138,13 +138,13 @@ def matching_figures() -> dict[str, Any]:
     The top-level fields are for the first H3 resolution in `RESOLUTIONS`, and `by_resolution` has
     the results for all of them.
     """
-    found = {str(resolution): _at(LOTS, resolution) for resolution in RESOLUTIONS}
-    small = _at(LOTS // 10, RESOLUTIONS[0])
-    headline = found[str(RESOLUTIONS[0])]
+    by_resolution = {str(resolution): _book_figures(LOTS, resolution) for resolution in RESOLUTIONS}
+    small = _book_figures(LOTS // 10, RESOLUTIONS[0])
+    headline = by_resolution[str(RESOLUTIONS[0])]
     return {
         **headline,
         "growth": round(headline["query_us"]["p50"] / small["query_us"]["p50"], 2),
-        "by_resolution": found,
+        "by_resolution": by_resolution,
     }
 
 
@@ -155,58 +155,58 @@ def city_of(lots: int, dice: random.Random, resolution: int = RESOLUTIONS[0]) ->
     return City(dice, side_m, authors, resolution)
 
 
-def _at(lots: int, resolution: int) -> dict[str, Any]:
-    dice = random.Random(lots + resolution)  # noqa: S311  # a workload, not a secret
-    city = city_of(lots, dice, resolution)
+def _book_figures(lots: int, resolution: int) -> dict[str, Any]:
+    rng = random.Random(lots + resolution)  # noqa: S311  # a workload, not a secret
+    city = city_of(lots, rng, resolution)
     gc.collect()
-    before = memory_mib(os.getpid())
+    initial_mib = memory_mib(os.getpid())
     book = Book(Side.OFFER)
-    inserting: list[float] = []
-    filling: list[float] = []
+    insert_times: list[float] = []
+    update_times: list[float] = []
     for start in range(0, lots, INSERTS):
-        fresh = [city.lot(Side.OFFER) for _ in range(min(INSERTS, lots - start))]
+        batch = [city.lot(Side.OFFER) for _ in range(min(INSERTS, lots - start))]
         started = time.perf_counter()
-        for lot in fresh:
+        for lot in batch:
             book.insert(lot)
-        inserting.append((time.perf_counter() - started) / len(fresh))
+        insert_times.append((time.perf_counter() - started) / len(batch))
         started = time.perf_counter()
-        for lot in fresh:
+        for lot in batch:
             book.set_remaining(lot.id, lot.remaining)
-        filling.append((time.perf_counter() - started) / len(fresh))
-        del fresh
+        update_times.append((time.perf_counter() - started) / len(batch))
+        del batch
     gc.collect()
-    grown = memory_mib(os.getpid()) - before
+    growth_mib = memory_mib(os.getpid()) - initial_mib
     wishes = [city.lot(Side.REQUEST) for _ in range(2 * WISHES)]
     for wish in wishes[:WISHES]:
         best_for(book, wish, NOW_MS, TOP)
-    asking = min(
+    query_times = min(
         (_asked(book, wishes[WISHES:]) for _ in range(ROUNDS)),
         key=statistics.median,
     )
     column = np.arange(lots, dtype=np.float32)
-    passing = []
+    baseline_times = []
     for _ in range(50):
         started = time.perf_counter()
         np.flatnonzero(column < 0)
-        passing.append(time.perf_counter() - started)
+        baseline_times.append(time.perf_counter() - started)
     return {
         "lots": lots,
-        "query_us": spread_us(asking),
-        "reference_pass_us": as_us(statistics.median(passing)),
-        "insert_us": as_us(statistics.median(inserting)),
-        "partial_us": as_us(statistics.median(filling)),
-        "memory_mib": round(grown),
+        "query_us": spread_us(query_times),
+        "reference_pass_us": as_us(statistics.median(baseline_times)),
+        "insert_us": as_us(statistics.median(insert_times)),
+        "partial_us": as_us(statistics.median(update_times)),
+        "memory_mib": round(growth_mib),
     }
 
 
 def _asked(book: Book, wishes: Sequence[BookLot]) -> list[float]:
     """Return the seconds that each query took. The queries differ, to keep caches cold."""
-    asking = []
+    times = []
     for wish in wishes:
         started = time.perf_counter()
         best_for(book, wish, NOW_MS, TOP)
-        asking.append(time.perf_counter() - started)
-    return asking
+        times.append(time.perf_counter() - started)
+    return times
 
 
 # --- Matching by product name among NAMED_LOTS offers in one city ---
@@ -225,59 +225,73 @@ def name_figures(lots: int = NAMED_LOTS) -> dict[str, Any]:
 
     `name_us` is the time to classify the name of one offer.
     """
-    dice = random.Random(lots)  # noqa: S311  # a workload, not a secret
-    city, lines, names = city_of(lots, dice), _lines(), shipped_names()
+    rng = random.Random(lots)  # noqa: S311  # a workload, not a secret
+    city, lines, names = city_of(lots, rng), _lexicon_lines(), shipped_names()
 
     def lot(side: Side) -> tuple[BookLot, str]:
-        line = dice.choice(lines)
-        name = dice.choice([way for cell in line.ways for way in cell])
-        if dice.randrange(UNKNOWN_ONE_IN) == 0:
-            name = f"{dice.choice(_MADE_UP)}{dice.choice(_MADE_UP)} {dice.randrange(100)}"
+        line = rng.choice(lines)
+        name = rng.choice([synonym for synonyms in line.ways for synonym in synonyms])
+        if rng.randrange(UNKNOWN_ONE_IN) == 0:
+            name = f"{rng.choice(_SYLLABLES)}{rng.choice(_SYLLABLES)} {rng.randrange(100)}"
         category = line.thing.partition("/")[0]
         return structs.replace(city.lot(side), category=category), name
 
     by_name, by_category = Book(Side.OFFER), Book(Side.OFFER)
-    reading = []
+    classify_times = []
     for _ in range(lots):
         offer, name = lot(Side.OFFER)
         started = time.perf_counter()
         kind = kind_of(Side.OFFER, name, offer.category, names)
-        reading.append(time.perf_counter() - started)
+        classify_times.append(time.perf_counter() - started)
         by_name.insert(structs.replace(offer, kind=kind))
         by_category.insert(offer)
     wishes = [lot(Side.REQUEST) for _ in range(WISHES)]
 
-    def named(wish: BookLot, name: str) -> None:
+    def match_by_name(wish: BookLot, name: str) -> None:
         kind = kind_of(Side.REQUEST, name, wish.category, names)
         best_for(by_name, structs.replace(wish, kind=kind), NOW_MS, TOP)
 
-    asking = _timed(named, wishes)
+    query_times = _timed(match_by_name, wishes)
     reference = _timed(lambda wish, _: best_for(by_category, wish, NOW_MS, TOP), wishes)
     return {
         "lots": lots,
-        "wish_us": spread_us(asking),
+        "wish_us": spread_us(query_times),
         "reference_wish_us": spread_us(reference),
-        "name_us": spread_us(reading),
+        "name_us": spread_us(classify_times),
     }
 
 
-_MADE_UP: Final = ("zor", "gle", "plim", "tak", "vex", "umbo", "rill", "ost", "quan", "dwe", "fip")
+_SYLLABLES: Final = (
+    "zor",
+    "gle",
+    "plim",
+    "tak",
+    "vex",
+    "umbo",
+    "rill",
+    "ost",
+    "quan",
+    "dwe",
+    "fip",
+)
 
 
-def _timed(ask: Callable[[BookLot, str], object], wishes: list[tuple[BookLot, str]]) -> list[float]:
-    taken = []
+def _timed(
+    query: Callable[[BookLot, str], object], wishes: list[tuple[BookLot, str]]
+) -> list[float]:
+    times = []
     for wish, name in wishes:
         started = time.perf_counter()
-        ask(wish, name)
-        taken.append(time.perf_counter() - started)
-    return taken
+        query(wish, name)
+        times.append(time.perf_counter() - started)
+    return times
 
 
-def _lines() -> list[ThingLine]:
+def _lexicon_lines() -> list[ThingLine]:
     things = files("passby.geo.lexicon") / "things"
     return [
         line
-        for file in sorted(things.iterdir(), key=lambda one: one.name)
+        for file in sorted(things.iterdir(), key=lambda resource: resource.name)
         for line in read_lines(file.read_text("utf-8"), file.name.removesuffix(".txt"))
     ]
 
@@ -299,43 +313,43 @@ def word_figures(data: Path, lots: int = LOTS) -> dict[str, Any]:
 
     `data` is the directory that contains `products.csv`.
     """
-    dice = random.Random(lots)  # noqa: S311  # a workload, not a secret
+    rng = random.Random(lots)  # noqa: S311  # a workload, not a secret
     names = [name for _, name in products(data)]
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         index = TextIndex(Path(folder) / "words.db")
         try:
-            inserting = []
-            said = (_lot(dice, names[at % len(names)]) for at in range(lots))
-            while batch := list(islice(said, TEXT_BATCH)):
+            insert_times = []
+            offers = (_lot(rng, names[position % len(names)]) for position in range(lots))
+            while batch := list(islice(offers, TEXT_BATCH)):
                 started = time.perf_counter()
                 index.put(batch)
-                inserting.append((time.perf_counter() - started) / len(batch))
+                insert_times.append((time.perf_counter() - started) / len(batch))
             size = (Path(folder) / "words.db").stat().st_size
-            asking = []
+            query_times = []
             home = cell_at(*CENTRE, RESOLUTION)
-            for typed in _typed(dice, names):
+            for query in _search_queries(rng, names):
                 started = time.perf_counter()
-                found = ranked(index, Side.OFFER, typed, home)
-                ids = index.ids_of([number for number, _ in found[:TOP]])
-                asking.append(time.perf_counter() - started)
+                matches = ranked(index, Side.OFFER, query, home)
+                ids = index.ids_of([number for number, _ in matches[:TOP]])
+                query_times.append(time.perf_counter() - started)
                 if not ids:
-                    raise AssertionError(f"nothing was found for {typed}")
+                    raise AssertionError(f"nothing was found for {query}")
         finally:
             index.close()
-    everything = [names[at % len(names)] for at in range(lots)]
+    all_names = [names[position % len(names)] for position in range(lots)]
     started = time.perf_counter()
-    sum("peppermint" in name for name in everything)
-    passed = time.perf_counter() - started
+    sum("peppermint" in name for name in all_names)
+    baseline_s = time.perf_counter() - started
     return {
-        "text_query_us": spread_us(asking),
-        "text_reference_pass_us": as_us(passed),
-        "text_insert_us": as_us(statistics.median(inserting)),
+        "text_query_us": spread_us(query_times),
+        "text_reference_pass_us": as_us(baseline_s),
+        "text_insert_us": as_us(statistics.median(insert_times)),
         "text_file_mib": round(size / 2**20),
     }
 
 
 def _lot(dice: random.Random, name: str) -> LotText:
-    latitude, longitude = (at + (dice.random() - 0.5) * WIDE_DEG for at in CENTRE)
+    latitude, longitude = (degrees + (dice.random() - 0.5) * WIDE_DEG for degrees in CENTRE)
     kind = dice.randrange(25)
     return LotText(
         dice.randbytes(32),
@@ -348,11 +362,11 @@ def _lot(dice: random.Random, name: str) -> LotText:
     )
 
 
-def _typed(dice: random.Random, names: list[str]) -> list[str]:
-    found: list[str] = []
-    while len(found) < SEARCHES:
-        words = [word for word in re.findall(r"[^\W_]+", dice.choice(names)) if len(word) > 2]
+def _search_queries(rng: random.Random, names: list[str]) -> list[str]:
+    queries: list[str] = []
+    while len(queries) < SEARCHES:
+        words = [word for word in re.findall(r"[^\W_]+", rng.choice(names)) if len(word) > 2]
         if len(words) > 1:
-            first, last = dice.sample(words, 2)
-            found.append(f"{first} {last[: max(3, len(last) - 2)]}")
-    return found
+            first, last = rng.sample(words, 2)
+            queries.append(f"{first} {last[: max(3, len(last) - 2)]}")
+    return queries

@@ -70,18 +70,18 @@ def figures(data: Path) -> dict[str, Any]:
     """
     kinds = kinds_with_liars(PEOPLE_SEED, market_efficiency_town.PEOPLE)
     memory = Memory()
-    days = [_of_day(seed, data, kinds, memory) for seed in SEEDS]
-    found = {
-        name: round(sum(day[part] for day in days) / sum(day[against] for day in days), 3)
-        for name, part, against in (
+    days = [_day_figures(seed, data, kinds, memory) for seed in SEEDS]
+    ratios = {
+        name: round(sum(day[numerator] for day in days) / sum(day[denominator] for day in days), 3)
+        for name, numerator, denominator in (
             ("welfare_ratio", "nodes_minor", "solver_minor"),
             ("welfare_ratio_fcfs", "fcfs_minor", "solver_minor"),
             ("welfare_ratio_liars", "liars_minor", "solver_honest_minor"),
             ("welfare_ratio_liars_strict", "liars_strict_minor", "solver_honest_minor"),
         )
     }
-    refuse_the_easy(found["welfare_ratio_fcfs"])
-    return {**found, "welfare_days": days}
+    refuse_the_easy(ratios["welfare_ratio_fcfs"])
+    return {**ratios, "welfare_days": days}
 
 
 def refuse_the_easy(fcfs: float) -> None:
@@ -97,23 +97,23 @@ def refuse_the_easy(fcfs: float) -> None:
         )
 
 
-def _of_day(seed: int, data: Path, kinds: list[Behaviour], memory: Memory) -> dict[str, int]:
+def _day_figures(seed: int, data: Path, kinds: list[Behaviour], memory: Memory) -> dict[str, int]:
     town = market_efficiency_town.build(seed, data)
     honest = [Behaviour.HONEST for _ in kinds]
     truthful = {number for number, kind in enumerate(kinds) if kind is Behaviour.HONEST}
-    nodes = trade_all(town, seed, honest)
+    with_bids = trade_all(town, seed, honest)
     first_come = trade_all(town, seed, honest, first_come=True)
-    lied_to = trade_all(town, seed, kinds, memory=memory)
+    with_liars = trade_all(town, seed, kinds, memory=memory)
     return {
         "lots": len(town.lots),
         "wishes": len(town.wishes),
-        "trades": nodes.trades,
-        "bids": nodes.bids,
-        "entries": nodes.entries,
-        "nodes_minor": nodes.welfare_minor,
+        "trades": with_bids.trades,
+        "bids": with_bids.bids,
+        "entries": with_bids.entries,
+        "nodes_minor": with_bids.welfare_minor,
         "fcfs_minor": first_come.welfare_minor,
-        "liars_minor": lied_to.welfare_minor,
-        "liars_strict_minor": lied_to.between_honest_minor,
+        "liars_minor": with_liars.welfare_minor,
+        "liars_strict_minor": with_liars.between_honest_minor,
         "solver_minor": best_minor(town, range(len(kinds))),
         "solver_honest_minor": best_minor(town, truthful),
     }
@@ -125,9 +125,9 @@ def kinds_with_liars(seed: int, count: int) -> list[Behaviour]:
     The dishonest people are divided evenly among the dishonest behaviours.
     """
     liars: list[Behaviour] = [kind for kind in Behaviour if kind is not Behaviour.HONEST]
-    many = round(count * LIARS)
-    kinds: list[Behaviour] = [liars[number % len(liars)] for number in range(many)]
-    kinds += [Behaviour.HONEST] * (count - many)
+    liar_count = round(count * LIARS)
+    kinds: list[Behaviour] = [liars[number % len(liars)] for number in range(liar_count)]
+    kinds += [Behaviour.HONEST] * (count - liar_count)
     random.Random(seed).shuffle(kinds)  # noqa: S311  # a workload, not a secret
     return kinds
 
@@ -142,14 +142,14 @@ def best_minor(town: Town, among: Collection[int]) -> int:
     from scipy.optimize import Bounds, LinearConstraint, milp
     from scipy.sparse import coo_array
 
-    plans = _plans(town, among)
+    plans = _possible_trades(town, among)
     pairs = {pair: number for number, pair in enumerate(sorted({plan[:2] for plan in plans}))}
-    lots = len(town.wishes)
-    first_pair = lots + len(town.lots)
+    first_lot_row = len(town.wishes)
+    first_pair = first_lot_row + len(town.lots)
     rows: list[int] = []
     factors: list[int] = []
     for wish, lot, amount, _ in plans:
-        rows += [wish, lots + lot, first_pair + pairs[wish, lot]]
+        rows += [wish, first_lot_row + lot, first_pair + pairs[wish, lot]]
         factors += [amount, amount, 1]
     columns = np.repeat(np.arange(len(plans)), 3)
     bounds = [wish.request.amount for wish in town.wishes]
@@ -157,7 +157,7 @@ def best_minor(town: Town, among: Collection[int]) -> int:
     if not plans:
         return 0
     matrix = coo_array((factors, (rows, columns)), shape=(len(bounds), len(plans)))
-    with _quiet():
+    with _stdout_to_stderr():
         solved = milp(
             [-gain for *_, gain in plans],
             constraints=LinearConstraint(matrix.tocsr(), ub=bounds),
@@ -169,31 +169,31 @@ def best_minor(town: Town, among: Collection[int]) -> int:
 
 
 @contextmanager
-def _quiet() -> Iterator[None]:
+def _stdout_to_stderr() -> Iterator[None]:
     """Redirect file descriptor 1 to stderr, so that HiGHS's output cannot corrupt `--json`."""
     sys.stdout.flush()
-    kept = os.dup(1)
+    saved_stdout = os.dup(1)
     try:
         os.dup2(2, 1)
         yield
     finally:
-        os.dup2(kept, 1)
-        os.close(kept)
+        os.dup2(saved_stdout, 1)
+        os.close(saved_stdout)
 
 
-def _plans(town: Town, among: Collection[int]) -> list[tuple[int, int, int, int]]:
+def _possible_trades(town: Town, among: Collection[int]) -> list[tuple[int, int, int, int]]:
     """Return (request index, offer index, quantity, welfare) of each beneficial possible trade."""
-    found = []
-    for at, wish in enumerate(town.wishes):
+    plans = []
+    for wish_index, wish in enumerate(town.wishes):
         request = in_book(
             bytes(32), bytes([1]), wish.entered_ms, wish.until_ms, wish.request.amount, wish.request
         )
-        for number, lot in enumerate(town.lots):
+        for lot_index, lot in enumerate(town.lots):
             offer = in_book(
                 bytes(32), bytes([2]), lot.entered_ms, lot.until_ms, lot.pieces, lot.offer
             )
-            apart = wish.taker != lot.lister and wish.taker in among and lot.lister in among
-            if not apart or same_product(offer, request) is None:
+            eligible = wish.taker != lot.lister and wish.taker in among and lot.lister in among
+            if not eligible or same_product(offer, request) is None:
                 continue
             trip = true_trip(town, wish, lot)
             if trip is None:
@@ -201,8 +201,8 @@ def _plans(town: Town, among: Collection[int]) -> list[tuple[int, int, int, int]
             for amount in range(1, min(wish.request.amount, lot.pieces) + 1):
                 gain = welfare_minor(wish, lot.offer.price.minor, trip, amount)
                 if gain > 0:
-                    found.append((at, number, amount, gain))
-    return found
+                    plans.append((wish_index, lot_index, amount, gain))
+    return plans
 
 
 # --- Simulating one day of trading ---
@@ -237,25 +237,25 @@ def trade_all(
         first_come: whether to allocate first come, first served instead of collecting bids.
         memory: the reputation record from earlier days, which is updated in place.
     """
-    post = EventQueue(random.Random(seed))  # noqa: S311 - simulation, not a secret
-    remembered = Memory() if memory is None else memory
+    events = EventQueue(random.Random(seed))  # noqa: S311 - simulation, not a secret
+    reputation = Memory() if memory is None else memory
     nodes = [
-        Node(number, town, post, kind, remembered, first_come=first_come)
+        Node(number, town, events, kind, reputation, first_come=first_come)
         for number, kind in enumerate(kinds)
     ]
     for node in nodes:
         node.neighbours = [other for other in nodes if other is not node]
     for lot in town.lots:
         # lambda default
-        post.at(lot.entered_ms, lambda lot=lot: nodes[lot.lister].list_lot(lot))  # type: ignore[misc]
+        events.at(lot.entered_ms, lambda lot=lot: nodes[lot.lister].list_lot(lot))  # type: ignore[misc]
     for wish in town.wishes:
         # lambda default
-        post.at(wish.entered_ms, lambda wish=wish: nodes[wish.taker].want(wish))  # type: ignore[misc]
-    post.run(max(lot.until_ms for lot in town.lots) + 2 * COMES_LATE_MS)
-    return _count(town, nodes)
+        events.at(wish.entered_ms, lambda wish=wish: nodes[wish.taker].want(wish))  # type: ignore[misc]
+    events.run(max(lot.until_ms for lot in town.lots) + 2 * COMES_LATE_MS)
+    return _tally(town, nodes)
 
 
-def _count(town: Town, nodes: list[Node]) -> TownOutcome:
+def _tally(town: Town, nodes: list[Node]) -> TownOutcome:
     total = strict = trades = 0
     sold: dict[bytes, int] = {}
     for node in nodes:
@@ -266,9 +266,9 @@ def _count(town: Town, nodes: list[Node]) -> TownOutcome:
                 continue
             if leg.release is None:
                 sold[leg.lot] = sold.get(leg.lot, 0) + leg.amount
-            for_honest, of_both = _parts(town, node, deal, trade)
+            for_honest, for_strict = _parts(town, node, deal, trade)
             total += for_honest
-            strict += of_both
+            strict += for_strict
             trades += 1
     bids, entries = sum(node.asked for node in nodes), sum(node.said for node in nodes)
     return TownOutcome(total, strict, trades, bids, entries, sold)
@@ -284,17 +284,17 @@ def _parts(town: Town, taker: Node, deal: Deal, trade: Trade) -> tuple[int, int]
     leg, lister = trade.legs[0], deal.other
     wish, lot = deal.seeking.wish, lister.sellings[leg.lot].lot
     honest = [kind for kind in (taker.kind, lister.kind) if kind is Behaviour.HONEST]
-    away = Behaviour.STAYS_AWAY in (taker.kind, lister.kind)
-    trip = None if away else true_trip(town, wish, lot, trade.propose.at_ms)
+    no_show = Behaviour.STAYS_AWAY in (taker.kind, lister.kind)
+    trip = None if no_show else true_trip(town, wish, lot, trade.propose.at_ms)
     if trip is None:
         # An honest buyer still bears the cost of a wasted trip.
-        lost = -deal.agreed.way_minor if taker.kind is Behaviour.HONEST else 0
-        return lost, lost
-    asked = lot.offer.price.minor
-    worth = welfare_minor(wish, asked, trip, leg.amount)
-    above = deal.terms.lots[0].total_minor - leg.amount * asked
+        wasted_minor = -deal.agreed.way_minor if taker.kind is Behaviour.HONEST else 0
+        return wasted_minor, wasted_minor
+    price_minor = lot.offer.price.minor
+    worth = welfare_minor(wish, price_minor, trip, leg.amount)
+    premium_minor = deal.terms.lots[0].total_minor - leg.amount * price_minor
     if len(honest) == 2:
         return worth, worth
     if taker.kind is Behaviour.HONEST:
-        return worth - above, 0
-    return (min(above, max(worth, 0)) if honest else 0), 0
+        return worth - premium_minor, 0
+    return (min(premium_minor, max(worth, 0)) if honest else 0), 0

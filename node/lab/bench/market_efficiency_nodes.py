@@ -77,7 +77,7 @@ TAKERS_MAX: Final = 512
 
 
 @dataclass(eq=False)
-class _Selling:
+class _SellerState:
     """The seller's state for one offer: its entry, its auction and the bidders."""
 
     lot: Lot
@@ -90,7 +90,7 @@ class _Selling:
 
 
 @dataclass(eq=False)
-class _SoughtWish:
+class _BuyerState:
     """The buyer's state for one request: its bidding strategy and the trips to matching offers."""
 
     wish: TakerWish
@@ -102,7 +102,7 @@ class _SoughtWish:
     """Number of bid responses received, by offer ID. A change shows that the seller replied."""
 
 
-class _HeardLot(NamedTuple):
+class _RemoteOffer(NamedTuple):
     """An offer as other nodes receive it, together with the seller's node."""
 
     lister: Node
@@ -123,8 +123,8 @@ class Deal:
     terms: Terms
     salt: bytes
     other: Node
-    selling: _Selling | None
-    seeking: _SoughtWish | None
+    selling: _SellerState | None
+    seeking: _BuyerState | None
     entries: dict[bytes, Entry]
     agreed: Trip
     is_over: bool = False
@@ -147,23 +147,23 @@ class Node:
         self.kind = kind
         self.key = SigningKey(sha256(b"town %d" % number).digest())
         self.neighbours: list[Node] = []
-        self.sellings: dict[bytes, _Selling] = {}
+        self.sellings: dict[bytes, _SellerState] = {}
         self.deals: dict[bytes, Deal] = {}
         self.asked = 0
         self.said = 0
         self._town = town
-        self._post = post
+        self._events = post
         self._first_come = first_come
-        self._memory = memory
+        self._reputation = memory
         self._view = Overlay(MemoryStore())
-        self._seekings: list[_SoughtWish] = []
-        self._seen: dict[bytes, _HeardLot] = {}
+        self._requests: list[_BuyerState] = []
+        self._known_offers: dict[bytes, _RemoteOffer] = {}
         self._salts = 0
         commitment = sha256(b"root of town %d" % number).digest()
-        self._say(Draft(EntryType.GENESIS, facts=(commitment,)))
+        self._append(Draft(EntryType.GENESIS, facts=(commitment,)))
 
-    def _say(self, draft: Draft) -> Record:
-        (record,) = compose(self.key, self._view, [draft], self._post.now_ms, self._salt)
+    def _append(self, draft: Draft) -> Record:
+        (record,) = compose(self.key, self._view, [draft], self._events.now_ms, self._salt)
         verdict = ingest(self._view, record.entry)
         assert isinstance(verdict, Append)
         self._view.append(record, verdict)
@@ -178,7 +178,7 @@ class Node:
 
     def list_lot(self, lot: Lot) -> None:
         """Publish an offer, open its auction and gossip the offer to all other nodes."""
-        record = self._say(
+        record = self._append(
             Draft(
                 EntryType.OFFER,
                 facts=(topic_cell(lot.offer.cell), lot.until_ms),
@@ -186,8 +186,8 @@ class Node:
                 move=OpenStock(lot.pieces),
             )
         )
-        entry, now_ms = record.entry, self._post.now_ms
-        selling = self.sellings[entry.id] = _Selling(
+        entry, now_ms = record.entry, self._events.now_ms
+        selling = self.sellings[entry.id] = _SellerState(
             lot,
             entry,
             QueueKeeper(
@@ -201,12 +201,12 @@ class Node:
                 first_come=self._first_come,
             ),
         )
-        self._look_when_due(selling)
+        self._schedule_deadline(selling)
         book = in_book(entry.id, self.key.public, entry.at_ms, lot.until_ms, lot.pieces, lot.offer)
-        seen = _HeardLot(self, lot, entry, book)
+        announcement = _RemoteOffer(self, lot, entry, book)
         for node in self.neighbours:
             # lambda default
-            self._post.gossip(lambda node=node: node.hear(seen))  # type: ignore[misc]
+            self._events.gossip(lambda node=node: node.hear(announcement))  # type: ignore[misc]
 
     def asked_for(
         self, lot: bytes, who: bytes, taker: Node, bid: Bidder, answer: Callable[..., None]
@@ -220,102 +220,104 @@ class Node:
             return
         selling = self.sellings[lot]
         selling.bidders[who] = taker
-        if self._doubts(taker):
-            self._post.send(lambda: answer(lot, held=False, floors={}))
+        if self._distrusts(taker):
+            self._events.send(lambda: answer(lot, held=False, floors={}))
             return
-        said = selling.counter.bid(who, bid.needs[0], bid.worth, self._post.now_ms)
-        match said[0]:
+        messages = selling.counter.bid(who, bid.needs[0], bid.worth, self._events.now_ms)
+        match messages[0]:
             case Told(_, held, floors):
-                self._post.send(lambda: answer(lot, held=held, floors=floors))
-                self._speak(selling, said[1:])
+                self._events.send(lambda: answer(lot, held=held, floors=floors))
+                self._dispatch(selling, messages[1:])
             case _:
-                self._speak(selling, said)
+                self._dispatch(selling, messages)
 
     def left(self, lot: bytes, who: bytes) -> None:
         """Handle the withdrawal of bidder `who` from an offer, and notify the outbid bidders."""
         selling = self.sellings[lot]
         if self.kind is not Behaviour.VANISHES:
-            self._speak(selling, selling.counter.left(who, self._post.now_ms))
+            self._dispatch(selling, selling.counter.left(who, self._events.now_ms))
 
-    def _speak(self, selling: _Selling, said: Iterable[QueueAnswer]) -> None:
+    def _dispatch(self, selling: _SellerState, messages: Iterable[QueueAnswer]) -> None:
         """Deliver an auction's messages to the bidders, and schedule its next deadline check."""
-        for word in said:
-            who, node = word.who, selling.bidders[word.who]
-            match word:
+        for message in messages:
+            bidder, node = message.who, selling.bidders[message.who]
+            match message:
                 case Told(held=held, floors=floors):
-                    if not held and not self._doubts(node):
-                        self._tell_beaten(selling, who, node, floors)
+                    if not held and not self._distrusts(node):
+                        self._notify_outbid(selling, bidder, node, floors)
                 case Invited():
-                    for tries in range(ASKS_MAX):
-                        again_ms = self._post.now_ms + tries * ASKS_AGAIN_MS
+                    for attempt in range(ASKS_MAX):
+                        again_ms = self._events.now_ms + attempt * ASKS_AGAIN_MS
                         # lambda default
-                        self._post.at(again_ms, lambda w=who, n=node: self._invite(selling, w, n))  # type: ignore[misc]
+                        self._events.at(
+                            again_ms, lambda w=bidder, n=node: self._invite(selling, w, n)
+                        )  # type: ignore[misc]
                 case Lapsed():
-                    self._memory.did_not_answer(node.number, self.number)
+                    self._reputation.did_not_answer(node.number, self.number)
                 case _:
-                    assert_never(word)
-        self._look_when_due(selling)
+                    assert_never(message)
+        self._schedule_deadline(selling)
 
-    def _tell_beaten(
-        self, selling: _Selling, who: bytes, node: Node, floors: dict[int, int]
+    def _notify_outbid(
+        self, selling: _SellerState, bidder: bytes, node: Node, floors: dict[int, int]
     ) -> None:
-        self._post.send(lambda: node.beaten(selling.entry.id, who, floors))
+        self._events.send(lambda: node.beaten(selling.entry.id, bidder, floors))
 
-    def _look_when_due(self, selling: _Selling) -> None:
+    def _schedule_deadline(self, selling: _SellerState) -> None:
         due_ms = selling.counter.due_ms
         if due_ms is not None and due_ms != selling.looks_ms:
             selling.looks_ms = due_ms
-            self._post.at(due_ms, lambda: self._look(selling))
+            self._events.at(due_ms, lambda: self._on_deadline(selling))
 
-    def _look(self, selling: _Selling) -> None:
-        self._speak(selling, selling.counter.work(self._post.now_ms))
+    def _on_deadline(self, selling: _SellerState) -> None:
+        self._dispatch(selling, selling.counter.work(self._events.now_ms))
 
-    def _invite(self, selling: _Selling, who: bytes, node: Node) -> None:
-        if who in selling.counter.promised:
-            self._post.send(lambda: node.invited(selling.entry.id, who))
+    def _invite(self, selling: _SellerState, bidder: bytes, node: Node) -> None:
+        if bidder in selling.counter.promised:
+            self._events.send(lambda: node.invited(selling.entry.id, bidder))
 
     # --- Buying ---
 
-    def hear(self, seen: _HeardLot) -> None:
+    def hear(self, seen: _RemoteOffer) -> None:
         """Handle a newly received offer: evaluate it for each of our requests and update the bids."""
-        self._seen[seen.entry.id] = seen
-        for seeking in self._seekings:
-            self._weigh(seeking, seen)
-            self._seek(seeking)
+        self._known_offers[seen.entry.id] = seen
+        for seeking in self._requests:
+            self._evaluate(seeking, seen)
+            self._update_bids(seeking)
 
     def want(self, wish: TakerWish) -> None:
         """Register a new request, evaluate all known offers for it and start bidding."""
         self._salts += 1
-        at_ms = self._post.now_ms
+        at_ms = self._events.now_ms
         wish_id = sha256(b"wish %d %d" % (self.number, self._salts)).digest()
         request = in_book(
             wish_id, self.key.public, at_ms, wish.until_ms, wish.request.amount, wish.request
         )
-        seeking = _SoughtWish(wish, wish_id, request, Seeker(wish.request.amount))
-        self._seekings.append(seeking)
-        for seen in self._seen.values():
-            self._weigh(seeking, seen)
-        self._seek(seeking)
+        seeking = _BuyerState(wish, wish_id, request, Seeker(wish.request.amount))
+        self._requests.append(seeking)
+        for seen in self._known_offers.values():
+            self._evaluate(seeking, seen)
+        self._update_bids(seeking)
 
-    def _weigh(self, seeking: _SoughtWish, seen: _HeardLot) -> None:
+    def _evaluate(self, seeking: _BuyerState, offer: _RemoteOffer) -> None:
         """Estimate the gain from each quantity of an offer, and pass it to the bidding strategy."""
-        lot, wish, now_ms = seen.entry.id, seeking.wish, self._post.now_ms
+        lot, wish, now_ms = offer.entry.id, seeking.wish, self._events.now_ms
         trip = None
-        if self._may_match(seeking, seen) and not self._doubts(seen.lister):
-            trip = guessed_trip(self._town, wish, seen.lot, now_ms)
+        if self._may_match(seeking, offer) and not self._distrusts(offer.lister):
+            trip = guessed_trip(self._town, wish, offer.lot, now_ms)
         gains: dict[int, int] = {}
         if trip is not None:
             seeking.trips[lot] = trip
-            believed = wish if self.kind is Behaviour.HONEST else _overstated(wish)
-            asked = seen.lot.offer.price.minor_at(now_ms)
-            for amount in range(1, min(seeking.seeker.wanted, seen.lot.pieces) + 1):
-                gains[amount] = welfare_minor(believed, asked, trip, amount)
+            claimed_wish = wish if self.kind is Behaviour.HONEST else _overstated(wish)
+            price_minor = offer.lot.offer.price.minor_at(now_ms)
+            for amount in range(1, min(seeking.seeker.wanted, offer.lot.pieces) + 1):
+                gains[amount] = welfare_minor(claimed_wish, price_minor, trip, amount)
         seeking.seeker.knows(lot, gains)
 
-    def _doubts(self, other: Node) -> bool:
-        return self._memory.is_doubted(other.number, self.number)
+    def _distrusts(self, other: Node) -> bool:
+        return self._reputation.is_doubted(other.number, self.number)
 
-    def _may_match(self, seeking: _SoughtWish, seen: _HeardLot) -> bool:
+    def _may_match(self, seeking: _BuyerState, offer: _RemoteOffer) -> bool:
         """Return whether an offer satisfies all hard constraints of a request.
 
         For a buyer with a route, the distance check is skipped, because `meeting` checks the detour
@@ -323,26 +325,26 @@ class Node:
         """
         request = seeking.request
         if self._town.people[self.number].way is not None:
-            request = msgspec.structs.replace(request, cell=seen.book.cell)
+            request = msgspec.structs.replace(request, cell=offer.book.cell)
         if self.kind is not Behaviour.HONEST:
             price = msgspec.structs.replace(request.price, minor=request.price.minor * OVERSTATED)
             request = msgspec.structs.replace(request, price=price)
-        return isinstance(fit(seen.book, request, self._post.now_ms), Match)
+        return isinstance(fit(offer.book, request, self._events.now_ms), Match)
 
-    def _seek(self, seeking: _SoughtWish) -> None:
+    def _update_bids(self, seeking: _BuyerState) -> None:
         moves = seeking.seeker.moves(seeking.id)
         for lot in moves.leave:
-            lister = self._seen[lot].lister
+            lister = self._known_offers[lot].lister
             # lambda default
-            self._post.send(lambda lister=lister, lot=lot: lister.left(lot, seeking.id))  # type: ignore[misc]
+            self._events.send(lambda lister=lister, lot=lot: lister.left(lot, seeking.id))  # type: ignore[misc]
         for lot, bid in moves.bids.items():
-            self._ask(seeking, lot, bid, 1)
+            self._send_bid(seeking, lot, bid, 1)
 
-    def _ask(self, seeking: _SoughtWish, lot: bytes, bid: Bidder, tries: int) -> None:
+    def _send_bid(self, seeking: _BuyerState, lot: bytes, bid: Bidder, attempt: int) -> None:
         if seeking.seeker.held.get(lot) != bid or self._is_agreed(seeking, lot):
             return
         self.asked += 1
-        lister, before = self._seen[lot].lister, seeking.answered.get(lot, 0)
+        lister, initial_responses = self._known_offers[lot].lister, seeking.answered.get(lot, 0)
 
         def answer(lot: bytes, *, held: bool, floors: dict[int, int]) -> None:
             seeking.answered[lot] = seeking.answered.get(lot, 0) + 1
@@ -351,56 +353,58 @@ class Node:
             if not held:
                 self.beaten(lot, seeking.id, floors)
 
-        def look() -> None:
+        def check_response() -> None:
             if seeking.seeker.held.get(lot) != bid or self._is_agreed(seeking, lot):
                 return
-            if seeking.answered.get(lot, 0) != before:
-                again_ms = self._post.now_ms + REFRESH_MS
-                self._post.at(again_ms, lambda: self._ask(seeking, lot, bid, 1))
-            elif tries < ASKS_MAX:
-                self._ask(seeking, lot, bid, tries + 1)
+            if seeking.answered.get(lot, 0) != initial_responses:
+                again_ms = self._events.now_ms + REFRESH_MS
+                self._events.at(again_ms, lambda: self._send_bid(seeking, lot, bid, 1))
+            elif attempt < ASKS_MAX:
+                self._send_bid(seeking, lot, bid, attempt + 1)
             else:
                 self._give_up(seeking, lot)
 
-        self._post.send(lambda: lister.asked_for(lot, seeking.id, self, bid, answer))
-        self._post.at(self._post.now_ms + ASKS_AGAIN_MS, look)
+        self._events.send(lambda: lister.asked_for(lot, seeking.id, self, bid, answer))
+        self._events.at(self._events.now_ms + ASKS_AGAIN_MS, check_response)
 
-    def _is_agreed(self, seeking: _SoughtWish, lot: bytes) -> bool:
+    def _is_agreed(self, seeking: _BuyerState, lot: bytes) -> bool:
         return any(
             deal.seeking is seeking and deal.propose.body.refs[0] == lot and not deal.is_over
             for deal in self.deals.values()
         )
 
-    def _give_up(self, seeking: _SoughtWish, lot: bytes) -> None:
+    def _give_up(self, seeking: _BuyerState, lot: bytes) -> None:
         seeking.seeker.beaten(lot, {})
         seeking.seeker.knows(lot, {})
-        self._seek(seeking)
+        self._update_bids(seeking)
 
     def beaten(self, lot: bytes, wish_id: bytes, floors: dict[int, int]) -> None:
         """Handle a notice that our bid for `lot` is not winning, and bid again if worthwhile.
 
         `floors` maps each quantity to the bid value that now has to be beaten.
         """
-        for seeking in self._seekings:
+        for seeking in self._requests:
             if seeking.id == wish_id and not self._is_agreed(seeking, lot):
-                if self._post.now_ms > STARTS_MS:
-                    self._weigh(seeking, self._seen[lot])
+                if self._events.now_ms > STARTS_MS:
+                    self._evaluate(seeking, self._known_offers[lot])
                 seeking.seeker.beaten(lot, floors)
-                self._seek(seeking)
+                self._update_bids(seeking)
 
     def invited(self, lot: bytes, wish_id: bytes) -> None:
         """Handle an invitation to buy `lot`: propose a trade if our bid for it still stands."""
-        for seeking in self._seekings:
+        for seeking in self._requests:
             bid = seeking.seeker.held.get(lot)
             if seeking.id == wish_id and bid is not None and not self._is_agreed(seeking, lot):
                 self._propose(seeking, lot, bid)
 
-    def _propose(self, seeking: _SoughtWish, lot: bytes, bid: Bidder) -> None:
-        seen, now_ms, amount = self._seen[lot], self._post.now_ms, bid.needs[0]
+    def _propose(self, seeking: _BuyerState, lot: bytes, bid: Bidder) -> None:
+        offer, now_ms, amount = self._known_offers[lot], self._events.now_ms, bid.needs[0]
         trip = seeking.trips[lot]
-        terms = with_bid(terms_of([(lot, seen.lot.offer, amount)], now_ms, None), self._pays(bid))
+        terms = with_bid(
+            terms_of([(lot, offer.lot.offer, amount)], now_ms, None), self._premium(bid)
+        )
         salt = self._salt(16)
-        record = self._say(
+        record = self._append(
             Draft(
                 EntryType.PROPOSE,
                 (lot,),
@@ -415,8 +419,8 @@ class Node:
             )
         )
         entry = record.entry
-        known = {entry.id: entry, seen.entry.id: seen.entry}
-        deal = Deal(entry.id, entry, terms, salt, seen.lister, None, seeking, known, trip)
+        known = {entry.id: entry, offer.entry.id: offer.entry}
+        deal = Deal(entry.id, entry, terms, salt, offer.lister, None, seeking, known, trip)
         self.deals[deal.id] = deal
         seeking.seeker.bind(lot)
         self._advance(deal)
@@ -437,9 +441,9 @@ class Node:
             if invited is None or propose.body.facts[2] != invited.bid.needs[0]:
                 return
             bid = invited.bid
-            named = [(selling.entry.id, selling.lot.offer, bid.needs[0])]
-            due = with_bid(terms_of(named, propose.at_ms, None), self._pays(bid))
-            if terms != due or terms_hash(said.salt, terms) != propose.body.facts[0]:
+            lots = [(selling.entry.id, selling.lot.offer, bid.needs[0])]
+            expected_terms = with_bid(terms_of(lots, propose.at_ms, None), self._premium(bid))
+            if terms != expected_terms or terms_hash(said.salt, terms) != propose.body.facts[0]:
                 return
             selling.counter.taken(wish_id)
             known = {selling.entry.id: selling.entry}
@@ -453,7 +457,7 @@ class Node:
 
     def trade(self, deal: Deal) -> Trade:
         """Return the state of a trade, computed from its known entries at the current time."""
-        return fold(deal.propose, deal.entries.values(), self._post.now_ms)
+        return fold(deal.propose, deal.entries.values(), self._events.now_ms)
 
     def _advance(self, deal: Deal) -> None:
         """Take all our due steps, send our entries to the counterparty and schedule a re-check."""
@@ -461,57 +465,57 @@ class Node:
             return
         trade = self.trade(deal)
         while (step := self._next_step(deal, trade)) is not None:
-            entry = self._say(draft_of(trade, step, self._post.now_ms)).entry
+            entry = self._append(draft_of(trade, step, self._events.now_ms)).entry
             deal.entries[entry.id] = entry
             trade = self.trade(deal)
-        self._tell(deal)
+        self._send_entries(deal)
         match trade.state:
             case TradeState.PROPOSED | TradeState.RESERVED:
-                self._post.at(self._post.now_ms + ASKS_AGAIN_MS, lambda: self._advance(deal))
+                self._events.at(self._events.now_ms + ASKS_AGAIN_MS, lambda: self._advance(deal))
             case TradeState.CONFIRMED:
                 late_ms = trade.legs[0].handover_until_ms + 1
-                if self._post.now_ms < late_ms:
-                    self._post.at(deal.agreed.at_ms, lambda: self._meet(deal))
-                    self._post.at(late_ms, lambda: self._advance(deal))
+                if self._events.now_ms < late_ms:
+                    self._events.at(deal.agreed.at_ms, lambda: self._meet(deal))
+                    self._events.at(late_ms, lambda: self._advance(deal))
             case _:
-                self._end(deal)
+                self._close_failed(deal)
 
     def _next_step(self, deal: Deal, trade: Trade) -> Step | None:
-        for step in turns(trade, self._post.now_ms):
-            mine = step.party == self.key.public
-            if not mine or (self.kind is Behaviour.VANISHES and step.type == EntryType.CONFIRM):
+        for step in turns(trade, self._events.now_ms):
+            is_ours = step.party == self.key.public
+            if not is_ours or (self.kind is Behaviour.VANISHES and step.type == EntryType.CONFIRM):
                 continue
             if step.automatic or (step.type == EntryType.RESERVE and deal.selling is not None):
                 return step
         return None
 
-    def _pays(self, bid: Bidder) -> int:
+    def _premium(self, bid: Bidder) -> int:
         """Return the premium that a winning bidder pays: their bid, or 0 without an auction."""
         return 0 if self._first_come else bid.worth
 
-    def _tell(self, deal: Deal) -> None:
+    def _send_entries(self, deal: Deal) -> None:
         entries = [deal.propose, *(e for e in deal.entries.values() if e.author == self.key.public)]
         wish_id = deal.seeking.id if deal.seeking is not None else b""
-        self._post.send(lambda: deal.other.receive(self, wish_id, deal, entries))
+        self._events.send(lambda: deal.other.receive(self, wish_id, deal, entries))
 
     def _meet(self, deal: Deal) -> None:
         """Complete the handover, unless either party stays away."""
         if self.kind is not Behaviour.STAYS_AWAY and deal.other.kind is not Behaviour.STAYS_AWAY:
             deal.is_over = True
-            self._memory.kept(self.number, deal.other.number)
+            self._reputation.kept(self.number, deal.other.number)
 
-    def _end(self, deal: Deal) -> None:
+    def _close_failed(self, deal: Deal) -> None:
         """Close a failed trade: the seller frees the stock and the buyer bids elsewhere."""
         if deal.is_over:
             return
         deal.is_over = True
         if let_down(self.trade(deal), self.key.public):
-            self._memory.broke(deal.other.number, self.number)
+            self._reputation.broke(deal.other.number, self.number)
         lot = deal.propose.body.refs[0]
         if deal.selling is not None:
             if self.trade(deal).legs[0].reserves:
                 amount = uint_fact(deal.propose, 2)
-                self._speak(deal.selling, deal.selling.counter.free(amount, self._post.now_ms))
+                self._dispatch(deal.selling, deal.selling.counter.free(amount, self._events.now_ms))
         elif deal.seeking is not None:
             self._give_up(deal.seeking, lot)
 

@@ -143,21 +143,21 @@ def welfare_minor(wish: TakerWish, asked_minor: int, trip: Trip, pieces: int) ->
 def worth_minor(wish: TakerWish, at_ms: int) -> int:
     """Return the buyer's valuation of one piece received at `at_ms`, in minor currency units."""
     late_ms = max(at_ms - STARTS_MS, 0)
-    gone = round(wish.request.price.minor * FADES_PER_DAY * late_ms / DAY_MS)
-    return wish.request.price.minor - gone
+    lost_minor = round(wish.request.price.minor * FADES_PER_DAY * late_ms / DAY_MS)
+    return wish.request.price.minor - lost_minor
 
 
 def build(seed: int, data: Path) -> Town:
     """Generate the town for `seed` from the products and GPS trips in the directory `data`."""
-    dice = random.Random(seed)  # noqa: S311  # a workload, not a secret
+    rng = random.Random(seed)  # noqa: S311  # a workload, not a secret
     usable = _usable_trips(data)
-    products = _assortment(data, dice)
-    people = [_person(dice, usable) for _ in range(PEOPLE)]
-    lots = [_lot(dice, people, products) for _ in range(LOTS)]
+    products = _sample_products(data, rng)
+    people = [_random_person(rng, usable) for _ in range(PEOPLE)]
+    lots = [_random_lot(rng, people, products) for _ in range(LOTS)]
     supply = sum(lot.pieces for lot in lots)
     wishes: list[TakerWish] = []
     while (wanted := sum(wish.request.amount for wish in wishes)) < DEMAND * supply:
-        wishes.append(_wish(dice, people, lots, math.ceil(DEMAND * supply) - wanted))
+        wishes.append(_random_wish(rng, people, lots, math.ceil(DEMAND * supply) - wanted))
     return Town(seed, people, lots, wishes)
 
 
@@ -167,11 +167,11 @@ def true_trip(town: Town, wish: TakerWish, lot: Lot, now_ms: int = OPENS_MS) -> 
     if window is None:
         return None
     if person.way is None:
-        return _from_home(distance_m(_fine(person.home), _fine(lot.place)), window)
+        return _from_home(distance_m(_finest_cell(person.home), _finest_cell(lot.place)), window)
     extra_m, left_at = detours_m(person.way, place_on_sphere(*lot.place), window, SPEED_KM_H)
     if extra_m[0] == math.inf:
         return None
-    return Trip(_way_minor(float(extra_m[0])), int(person.way.at_ms[left_at[0]]))
+    return Trip(_travel_cost_minor(float(extra_m[0])), int(person.way.at_ms[left_at[0]]))
 
 
 def guessed_trip(town: Town, wish: TakerWish, lot: Lot, now_ms: int = OPENS_MS) -> Trip | None:
@@ -183,23 +183,23 @@ def guessed_trip(town: Town, wish: TakerWish, lot: Lot, now_ms: int = OPENS_MS) 
     if window is None:
         return None
     if person.way is None:
-        apart_m = distance_m(_fine(person.home), lot.offer.cell)
-        return _from_home(apart_m, window) if apart_m <= RADIUS_M else None
-    stop = _stop(town.seed, wish.taker, person.way, lot.offer.cell, window)
+        direct_m = distance_m(_finest_cell(person.home), lot.offer.cell)
+        return _from_home(direct_m, window) if direct_m <= RADIUS_M else None
+    stop = _cached_meeting(town.seed, wish.taker, person.way, lot.offer.cell, window)
     if stop is None:
         return None
-    return Trip(_way_minor(stop.detour_s * SPEED_KM_H / 3.6), stop.passing_ms)
+    return Trip(_travel_cost_minor(stop.detour_s * SPEED_KM_H / 3.6), stop.passing_ms)
 
 
-_STOPS: Final[dict[tuple[int, int, int, Window], Meeting | None]] = {}
+_MEETING_CACHE: Final[dict[tuple[int, int, int, Window], Meeting | None]] = {}
 
 
-def _stop(seed: int, taker: int, way: Way, cell: int, window: Window) -> Meeting | None:
+def _cached_meeting(seed: int, taker: int, way: Way, cell: int, window: Window) -> Meeting | None:
     """Return the result of `meeting`, cached because all runs on a town repeat the same calls."""
     key = (seed, taker, cell, window)
-    if key not in _STOPS:
-        _STOPS[key] = meeting(way, cell, window, DETOUR_MAX_S, SPEED_KM_H)
-    return _STOPS[key]
+    if key not in _MEETING_CACHE:
+        _MEETING_CACHE[key] = meeting(way, cell, window, DETOUR_MAX_S, SPEED_KM_H)
+    return _MEETING_CACHE[key]
 
 
 def _window(lot: Lot, now_ms: int) -> Window | None:
@@ -211,15 +211,15 @@ def _window(lot: Lot, now_ms: int) -> Window | None:
     return Window(max(window.from_ms, now_ms), window.until_ms)
 
 
-def _from_home(apart_m: int, window: Window) -> Trip:
-    return Trip(_way_minor(2 * apart_m * CIRCUITY), max(window.from_ms, STARTS_MS))
+def _from_home(direct_m: int, window: Window) -> Trip:
+    return Trip(_travel_cost_minor(2 * direct_m * CIRCUITY), max(window.from_ms, STARTS_MS))
 
 
-def _way_minor(metres: float) -> int:
+def _travel_cost_minor(metres: float) -> int:
     return round(metres * WAY_MINOR_PER_KM / 1000)
 
 
-def _fine(place: Coordinates) -> int:
+def _finest_cell(place: Coordinates) -> int:
     return cell_at(*place, CELL_RESOLUTION_MAX)
 
 
@@ -229,85 +229,83 @@ def _fine(place: Coordinates) -> int:
 @lru_cache(maxsize=2)
 def _usable_trips(data: Path) -> list[list[Fix]]:
     (south, north), (west, east) = _BOX
-    found = []
+    usable = []
     for fixes in trips(data):
         if not all(south < fix[0] < north and west < fix[1] < east for fix in fixes):
             continue
         shift_ms = MIDNIGHT_MS - (fixes[0][2] - MIDNIGHT_MS) // DAY_MS * DAY_MS - MIDNIGHT_MS
-        moved = [(fix[0], fix[1], fix[2] + shift_ms) for fix in fixes]
-        if moved[0][2] >= STARTS_MS:
-            found.append(moved)
-    return found
+        shifted = [(fix[0], fix[1], fix[2] + shift_ms) for fix in fixes]
+        if shifted[0][2] >= STARTS_MS:
+            usable.append(shifted)
+    return usable
 
 
-def _assortment(data: Path, dice: random.Random) -> list[tuple[str, str, str]]:
+def _sample_products(data: Path, rng: random.Random) -> list[tuple[str, str, str]]:
     """Return (GTIN, name, category) for `PRODUCTS_EACH` random products of each category."""
     path = data / "products.csv"
-    found: dict[str, list[tuple[str, str, str]]] = {word: [] for word in WORDS}
+    by_category: dict[str, list[tuple[str, str, str]]] = {word: [] for word in WORDS}
     try:
         with path.open(encoding="utf-8", newline="") as lines:
             for row in csv.DictReader(lines):
-                named = row["name"].lower().replace(",", " ").split()
+                name_words = row["name"].lower().replace(",", " ").split()
                 for word in WORDS:
-                    if word in named:
-                        found[word].append((row["gtin"], row["name"][:80], f"food/{word}"))
+                    if word in name_words:
+                        by_category[word].append((row["gtin"], row["name"][:80], f"food/{word}"))
                         break
     except OSError as error:
         raise UsageError(f"{path} cannot be read.", "Name its folder with --data.") from error
-    return [product for word in WORDS for product in dice.sample(found[word], PRODUCTS_EACH)]
+    return [product for word in WORDS for product in rng.sample(by_category[word], PRODUCTS_EACH)]
 
 
-def _person(dice: random.Random, usable: Sequence[list[Fix]]) -> Person:
-    latitude, longitude, _ = dice.choice(dice.choice(usable))
-    aside = _JITTER_M / _DEGREE_M
+def _random_person(rng: random.Random, usable: Sequence[list[Fix]]) -> Person:
+    latitude, longitude, _ = rng.choice(rng.choice(usable))
+    jitter_deg = _JITTER_M / _DEGREE_M
     home = (
-        dice.gauss(latitude, aside),
-        dice.gauss(longitude, aside / math.cos(math.radians(latitude))),
+        rng.gauss(latitude, jitter_deg),
+        rng.gauss(longitude, jitter_deg / math.cos(math.radians(latitude))),
     )
-    return Person(home, recorded(dice.choice(usable)) if dice.random() < 0.5 else None)
+    return Person(home, recorded(rng.choice(usable)) if rng.random() < 0.5 else None)
 
 
-def _lot(
-    dice: random.Random, people: Sequence[Person], products: Sequence[tuple[str, str, str]]
+def _random_lot(
+    rng: random.Random, people: Sequence[Person], products: Sequence[tuple[str, str, str]]
 ) -> Lot:
-    lister = dice.randrange(len(people))
-    gtin, name, category = dice.choice(products)
+    lister = rng.randrange(len(people))
+    gtin, name, category = rng.choice(products)
     place = people[lister].home
-    from_ms = STARTS_MS + dice.randrange(8 * HOUR_MS)
+    from_ms = STARTS_MS + rng.randrange(8 * HOUR_MS)
     offer = Offer(
         name=name,
         category=category,
         unit=Unit.PIECE,
-        price=Price(dice.randint(*ASKED_MINOR), 1, "EUR"),
+        price=Price(rng.randint(*ASKED_MINOR), 1, "EUR"),
         cell=cell_at(*place, PUBLISHED),
         gtin=gtin,
         window=Window(from_ms, from_ms + OPEN_MS),
     )
-    return Lot(
-        lister, offer, dice.randint(*LOT_PIECES), from_ms + OPEN_MS, _entered_ms(dice), place
-    )
+    return Lot(lister, offer, rng.randint(*LOT_PIECES), from_ms + OPEN_MS, _entered_ms(rng), place)
 
 
-def _wish(
-    dice: random.Random, people: Sequence[Person], lots: Sequence[Lot], most: int
+def _random_wish(
+    rng: random.Random, people: Sequence[Person], lots: Sequence[Lot], max_amount: int
 ) -> TakerWish:
-    like = dice.choice(lots).offer
-    taker = dice.randrange(len(people))
+    template = rng.choice(lots).offer
+    taker = rng.randrange(len(people))
     request = Request(
-        name=like.category,
-        category=like.category,
+        name=template.category,
+        category=template.category,
         unit=Unit.PIECE,
-        amount=min(dice.randint(*WISH_PIECES), most),
-        price=Price(round(WORTH_MINOR * math.exp(dice.gauss(0, WORTH_SPREAD))), 1, "EUR"),
+        amount=min(rng.randint(*WISH_PIECES), max_amount),
+        price=Price(round(WORTH_MINOR * math.exp(rng.gauss(0, WORTH_SPREAD))), 1, "EUR"),
         cell=cell_at(*people[taker].home, PUBLISHED),
-        gtin=like.gtin if dice.random() < BY_PRODUCT else None,
+        gtin=template.gtin if rng.random() < BY_PRODUCT else None,
         radius_m=RADIUS_M,
     )
-    return TakerWish(taker, request, MIDNIGHT_MS + DAY_MS, _entered_ms(dice))
+    return TakerWish(taker, request, MIDNIGHT_MS + DAY_MS, _entered_ms(rng))
 
 
-def _entered_ms(dice: random.Random) -> int:
-    return OPENS_MS + dice.randrange(ENTERED_WITHIN_MS)
+def _entered_ms(rng: random.Random) -> int:
+    return OPENS_MS + rng.randrange(ENTERED_WITHIN_MS)
 
 
 # --- Simulated network, behaviour and reputation ---
@@ -342,29 +340,29 @@ class EventQueue:
 
     def __init__(self, dice: random.Random) -> None:
         self.now_ms = OPENS_MS
-        self._dice = dice
-        self._due: list[tuple[int, int, Callable[[], None]]] = []
+        self._rng = dice
+        self._heap: list[tuple[int, int, Callable[[], None]]] = []
         self._count = 0
 
     def at(self, at_ms: int, act: Callable[[], None]) -> None:
         """Schedule `act` for the virtual time `at_ms`, or for now if that time has passed."""
         self._count += 1
-        heapq.heappush(self._due, (max(at_ms, self.now_ms), self._count, act))
+        heapq.heappush(self._heap, (max(at_ms, self.now_ms), self._count, act))
 
     def send(self, arrive: Callable[[], None]) -> None:
         """Simulate a direct message: call `arrive` after a random delay, unless it is lost."""
-        if self._dice.random() >= LOSS:
-            self.at(self.now_ms + self._dice.randint(*DELAY_MS), arrive)
+        if self._rng.random() >= LOSS:
+            self.at(self.now_ms + self._rng.randint(*DELAY_MS), arrive)
 
     def gossip(self, arrive: Callable[[], None]) -> None:
         """Simulate gossip: call `arrive` after a short delay, or a sync interval if it is lost."""
-        late = self._dice.random() < LOSS
-        self.at(self.now_ms + self._dice.randint(*(SYNC_MS if late else DELAY_MS)), arrive)
+        late = self._rng.random() < LOSS
+        self.at(self.now_ms + self._rng.randint(*(SYNC_MS if late else DELAY_MS)), arrive)
 
     def run(self, until_ms: int) -> None:
         """Run all events scheduled up to and including `until_ms`, advancing the virtual clock."""
-        while self._due and self._due[0][0] <= until_ms:
-            self.now_ms, _, act = heapq.heappop(self._due)
+        while self._heap and self._heap[0][0] <= until_ms:
+            self.now_ms, _, act = heapq.heappop(self._heap)
             act()
 
 
@@ -378,13 +376,13 @@ class Memory:
     """
 
     def __init__(self) -> None:
-        self._broken: dict[int, set[int]] = {}
+        self._complainants: dict[int, set[int]] = {}
         self._kept: dict[int, set[int]] = {}
         self._silent: set[tuple[int, int]] = set()
 
     def broke(self, who: int, by: int) -> None:
         """Record publicly that person `who` failed to take a trade step that `by` was waiting for."""
-        self._broken.setdefault(who, set()).add(by)
+        self._complainants.setdefault(who, set()).add(by)
 
     def kept(self, one: int, other: int) -> None:
         """Record that two people completed a handover with each other."""
@@ -397,7 +395,7 @@ class Memory:
 
     def is_doubted(self, who: int, by: int) -> bool:
         """Return whether person `by` distrusts person `who` and refuses to trade with them."""
-        broken, kept = self._broken.get(who, set()), self._kept.get(who, set())
+        broken, kept = self._complainants.get(who, set()), self._kept.get(who, set())
         return by in broken or (who, by) in self._silent or len(broken) > len(kept)
 
 
@@ -422,8 +420,8 @@ def draft_of(trade: Trade, step: Step, now_ms: int) -> Draft:
             return Draft(EntryType.RESERVE, (trade.id, leg.lot), facts, move=move)
         case EntryType.CONFIRM:
             assert leg.reserve is not None
-            promised = (trade.id, leg.reserve.id)
-            return Draft(EntryType.CONFIRM, promised, (trade.commit_by_ms or 0, _SECRET))
+            confirm_refs = (trade.id, leg.reserve.id)
+            return Draft(EntryType.CONFIRM, confirm_refs, (trade.commit_by_ms or 0, _SECRET))
         case EntryType.COMMIT:
             assert trade.confirm is not None
             assert leg.reserve is not None
@@ -433,8 +431,8 @@ def draft_of(trade: Trade, step: Step, now_ms: int) -> Draft:
         case EntryType.RELEASE:
             reserve = leg.reserve or leg.reserves[0]
             refs = (trade.id, reserve.id, *release_causes(trade, leg))
-            undone = Resolve(_seq(leg), reserve.seq, leg.amount, 0)
-            return Draft(EntryType.RELEASE, refs, (2,), move=undone)
+            release_move = Resolve(_seq(leg), reserve.seq, leg.amount, 0)
+            return Draft(EntryType.RELEASE, refs, (2,), move=release_move)
         case _:
             raise AssertionError(f"an automatic {step.type.name} that no node takes")
 

@@ -65,14 +65,14 @@ def run(
         figures |= mesh.rest(IDLE_S)
         tried = mesh.climb(OURS_PER_S, seconds)
         figures["at_15_per_s"] = tried[0]
-        figures["ours"] = _held(tried)
+        figures["ours"] = _best_sustained(tried)
         figures["ours_tried"] = tried
         figures["memory_mib_busy"] = round(mesh.memory_mib() / nodes, 1)
     figures["two_process_live"] = two_process_live(progress)
     with _mesh("mesh_baseline", nodes, processes, progress) as mesh:
         time.sleep(SETTLE_S)
         tried = mesh.climb(STOCK_PER_S, seconds)
-        figures["stock"] = _held(tried)
+        figures["stock"] = _best_sustained(tried)
         figures["stock_tried"] = tried
     figures["load_after"] = round(os.getloadavg()[0], 2)
     return figures
@@ -103,7 +103,7 @@ def two_process_live(progress: Progress) -> dict[str, Any]:
             tried.append(mesh.feed(rate_per_s, FEED_SECONDS))
             if not holds(tried[-1]):
                 break
-    return {**_held(tried), "authors": FED_AUTHORS, "tried": tried}
+    return {**_best_sustained(tried), "authors": FED_AUTHORS, "tried": tried}
 
 
 def holds(tried: dict[str, Any]) -> bool:
@@ -111,7 +111,7 @@ def holds(tried: dict[str, Any]) -> bool:
     return bool(tried["delivery"] == 1.0 and tried["p99_ms"] <= P99_MAX_MS)
 
 
-def _held(tried: Sequence[dict[str, Any]]) -> dict[str, Any]:
+def _best_sustained(tried: Sequence[dict[str, Any]]) -> dict[str, Any]:
     """Return the last attempt that sustained its rate, or the first attempt if none did."""
     return next(filter(holds, reversed(tried)), tried[0])
 
@@ -124,7 +124,7 @@ class _Mesh:
         self._progress = progress
         self._name = kind
         self._folder = Path(tempfile.mkdtemp(prefix="passby-bench-"))
-        self._shares = [list(range(nodes))[at::processes] for at in range(processes)]
+        self._node_numbers = [list(range(nodes))[offset::processes] for offset in range(processes)]
         self._children = [
             subprocess.Popen(  # noqa: S603  # our own interpreter and module
                 [sys.executable, "-m", f"passby.node.lab.bench.{kind}"],
@@ -132,7 +132,7 @@ class _Mesh:
                 stdout=subprocess.PIPE,
                 text=True,
             )
-            for _ in self._shares
+            for _ in self._node_numbers
         ]
 
     def join(self, fed: int) -> None:
@@ -143,27 +143,29 @@ class _Mesh:
                 follow.
         """
         self._progress(f"starting {self._nodes} nodes ({self._name})")
-        for child, share in zip(self._children, self._shares, strict=True):
+        for child, share in zip(self._children, self._node_numbers, strict=True):
             folder = str(self._folder)
-            self._tell(child, nodes=self._nodes, numbers=share, folder=folder, fed=fed)
+            self._send(child, nodes=self._nodes, numbers=share, folder=folder, fed=fed)
         addresses: dict[str, str] = {}
         for child in self._children:
-            addresses |= self._hear(child)
-        steps = circles(self._nodes, _SEED)
-        for child, share in zip(self._children, self._shares, strict=True):
-            dial = [(one, addresses[str(other)]) for one, other in steps if one in share]
-            self._tell(child, do="join", dial=dial)
+            addresses |= self._receive(child)
+        edges = circles(self._nodes, _SEED)
+        for child, share in zip(self._children, self._node_numbers, strict=True):
+            dial = [
+                (dialler, addresses[str(target)]) for dialler, target in edges if dialler in share
+            ]
+            self._send(child, do="join", dial=dial)
         for child in self._children:
-            self._hear(child)
+            self._receive(child)
 
     def rest(self, seconds: float) -> dict[str, Any]:
         """Measure the CPU and memory use per node while the mesh is idle for `seconds`."""
         time.sleep(SETTLE_S)
         self._progress("an idle mesh")
-        before_s = self.cpu_s()
+        initial_cpu_s = self.cpu_s()
         time.sleep(seconds)
         return {
-            "idle_cpu": round((self.cpu_s() - before_s) / seconds / self._nodes, 4),
+            "idle_cpu": round((self.cpu_s() - initial_cpu_s) / seconds / self._nodes, 4),
             "memory_mib_per_node": round(self.memory_mib() / self._nodes, 1),
         }
 
@@ -171,8 +173,8 @@ class _Mesh:
         """Try each rate until one fails `TRIES` times, and return the results of all attempts."""
         tried: list[dict[str, Any]] = []
         for rate_per_s in rates_per_s:
-            for again in range(TRIES):
-                time.sleep(REST_S if again else 0)
+            for attempt in range(TRIES):
+                time.sleep(REST_S if attempt else 0)
                 self._progress(f"{rate_per_s} entries a second in all ({self._name})")
                 tried.append(self.load(rate_per_s, seconds))
                 if holds(tried[-1]):
@@ -182,39 +184,39 @@ class _Mesh:
         return tried
 
     def load(self, rate_per_s: float, seconds: float) -> dict[str, Any]:
-        start_s, before_s, stolen_s = time.time() + 0.5, self.cpu_s(), stolen_cpu_s()
+        start_s, initial_cpu_s, stolen_s = time.time() + 0.5, self.cpu_s(), stolen_cpu_s()
         per_s = rate_per_s / self._nodes
-        self._all(do="load", start_s=start_s, per_s=per_s, seconds=seconds)
+        self._broadcast(do="load", start_s=start_s, per_s=per_s, seconds=seconds)
         stolen_s = stolen_cpu_s() - stolen_s
-        came = self._came(rate_per_s, start_s, seconds, before_s)
-        return {**came, "stolen_cpu_s": round(stolen_s, 2)}
+        result = self._collect_result(rate_per_s, start_s, seconds, initial_cpu_s)
+        return {**result, "stolen_cpu_s": round(stolen_s, 2)}
 
     def feed(self, rate_per_s: float, seconds: float) -> dict[str, Any]:
         """Feed prepared entries into the first node, and measure their delivery to the others."""
-        start_s, before_s = time.time() + 0.5, self.cpu_s()
+        start_s, initial_cpu_s = time.time() + 0.5, self.cpu_s()
         first = self._children[0]
-        self._tell(first, do="feed", start_s=start_s, per_s=rate_per_s, seconds=seconds)
-        self._hear(first)
-        return self._came(rate_per_s, start_s, seconds, before_s)
+        self._send(first, do="feed", start_s=start_s, per_s=rate_per_s, seconds=seconds)
+        self._receive(first)
+        return self._collect_result(rate_per_s, start_s, seconds, initial_cpu_s)
 
     def make(self, count: int, authors: int) -> None:
         """Have the first worker generate `count` entries from `authors` authors for `feed`."""
-        self._tell(self._children[0], do="make", count=count, authors=authors)
-        self._hear(self._children[0])
+        self._send(self._children[0], do="make", count=count, authors=authors)
+        self._receive(self._children[0])
 
-    def _came(
-        self, rate_per_s: float, start_s: float, seconds: float, before_s: float
+    def _collect_result(
+        self, rate_per_s: float, start_s: float, seconds: float, initial_cpu_s: float
     ) -> dict[str, Any]:
         time.sleep(DRAIN_S)
-        cpu_s = self.cpu_s() - before_s
-        made, arrived = [], {}
-        for answer in self._all(do="take"):
-            for number, (said, seen) in answer.items():
-                made += said
-                arrived[int(number)] = seen
+        cpu_s = self.cpu_s() - initial_cpu_s
+        written, arrived = [], {}
+        for response in self._broadcast(do="take"):
+            for number, (node_written, node_arrived) in response.items():
+                written += node_written
+                arrived[int(number)] = node_arrived
         return {
             "asked_per_s": rate_per_s,
-            **outcome(self._nodes, start_s * 1000, seconds, made, arrived, cpu_s),
+            **outcome(self._nodes, start_s * 1000, seconds, written, arrived, cpu_s),
         }
 
     def cpu_s(self) -> float:
@@ -242,12 +244,12 @@ class _Mesh:
                 child.wait()
         shutil.rmtree(self._folder, ignore_errors=True)
 
-    def _all(self, **command: Any) -> list[Any]:
+    def _broadcast(self, **command: Any) -> list[Any]:
         for child in self._children:
-            self._tell(child, **command)
-        return [self._hear(child) for child in self._children]
+            self._send(child, **command)
+        return [self._receive(child) for child in self._children]
 
-    def _tell(self, child: subprocess.Popen[str], **command: Any) -> None:
+    def _send(self, child: subprocess.Popen[str], **command: Any) -> None:
         assert child.stdin is not None
         try:
             child.stdin.write(json.dumps(command) + "\n")
@@ -255,7 +257,7 @@ class _Mesh:
         except OSError as error:
             raise LocalError("A process of the mesh ended early.", str(error)) from error
 
-    def _hear(self, child: subprocess.Popen[str]) -> Any:
+    def _receive(self, child: subprocess.Popen[str]) -> Any:
         assert child.stdout is not None
         line = child.stdout.readline()
         if not line:

@@ -34,8 +34,8 @@ FROZEN_S: Final = 22.0
 DOWN_S: Final = 3.0
 CONVERGED_WITHIN_S: Final = 120.0
 _SEED: Final = 1
-_AT_ONCE: Final = 6
-_SAY_EVERY_S: Final = 0.5
+_START_BATCH: Final = 6
+_PUBLISH_INTERVAL_S: Final = 0.5
 
 
 def run(progress: Progress, nodes: int = 30, seconds: float = 300.0) -> dict[str, Any]:
@@ -60,7 +60,7 @@ class _ChurnedMesh:
 
     def __init__(self, folder: Path, nodes: int, progress: Progress) -> None:
         self._progress = progress
-        self._dice = random.Random(_SEED)  # noqa: S311 - reproducible faults
+        self._rng = random.Random(_SEED)  # noqa: S311 - reproducible faults
         now_ms = time.time_ns() // 1_000_000
         self._nodes = [
             Household(folder / f"node-{number}", f"node {number}", CELL, port, now_ms)
@@ -80,22 +80,22 @@ class _ChurnedMesh:
     def start(self) -> None:
         """Start all daemons, a few at a time, and connect each to its peers."""
         numbers = range(len(self._nodes))
-        for at in range(0, len(self._nodes), _AT_ONCE):
-            self._progress(f"starting node {at + 1} of {len(self._nodes)} and the next")
-            few = numbers[at : at + _AT_ONCE]
-            for number in few:
+        for start in range(0, len(self._nodes), _START_BATCH):
+            self._progress(f"starting node {start + 1} of {len(self._nodes)} and the next")
+            batch = numbers[start : start + _START_BATCH]
+            for number in batch:
                 self._nodes[number].start()
-            for number in few:
+            for number in batch:
                 self._nodes[number].wait_until_up()
         for number in numbers:
             self._dial(number)
 
     def _dial(self, number: int) -> None:
-        for one, other in self._dials:
-            if one == number:
+        for dialler, target in self._dials:
+            if dialler == number:
                 # If the peer is down, the connection is dialled again once it is back.
                 with suppress(LocalError):
-                    self._nodes[one].post("/v1/join", {"address": self._nodes[other].address})
+                    self._nodes[dialler].post("/v1/join", {"address": self._nodes[target].address})
 
     def churn(self, seconds: float) -> None:
         """Kill and freeze random nodes for `seconds`, while publishing offers on the others."""
@@ -107,17 +107,17 @@ class _ChurnedMesh:
                 self._progress(
                     f"{until_s - time.monotonic():.0f} s to go, {len(self._acknowledged)} said"
                 )
-                self._strike()
-            self._bring_back(time.monotonic())
-            self._say()
-            time.sleep(_SAY_EVERY_S)
+                self._inject_faults()
+            self._revive_due(time.monotonic())
+            self._publish_offer()
+            time.sleep(_PUBLISH_INTERVAL_S)
 
-    def _strike(self) -> None:
-        here = self._here()
-        victims = self._dice.sample(here, min(len(here), max(1, len(self._nodes) // 10)))
+    def _inject_faults(self) -> None:
+        running = self._running()
+        victims = self._rng.sample(running, min(len(running), max(1, len(self._nodes) // 10)))
         for number in victims:
             node, now_s = self._nodes[number], time.monotonic()
-            if self._dice.random() < 1 / 2:
+            if self._rng.random() < 1 / 2:
                 node.kill()
                 self._down[number] = now_s + DOWN_S
                 self.counts["killed"] += 1
@@ -126,10 +126,10 @@ class _ChurnedMesh:
                 self._frozen[number] = now_s + FROZEN_S
                 self.counts["frozen"] += 1
 
-    def _bring_back(self, now_s: float) -> None:
-        for number in _due(self._frozen, now_s):
+    def _revive_due(self, now_s: float) -> None:
+        for number in _pop_due(self._frozen, now_s):
             _signal(self._nodes[number], signal.SIGCONT)
-        for number in _due(self._down, now_s):
+        for number in _pop_due(self._down, now_s):
             # Use a thread, because dialling a frozen peer is slow and must not delay the next
             # fault.
             self._starting[number] = threading.Thread(target=self._restart, args=(number,))
@@ -145,15 +145,15 @@ class _ChurnedMesh:
         self._dial(number)
         self._starting.pop(number, None)
 
-    def _here(self) -> list[int]:
-        away = {**self._down, **self._frozen, **self._starting}
-        return [number for number in range(len(self._nodes)) if number not in away]
+    def _running(self) -> list[int]:
+        unavailable = {**self._down, **self._frozen, **self._starting}
+        return [number for number in range(len(self._nodes)) if number not in unavailable]
 
-    def _say(self) -> None:
-        here = self._here()
-        if not here:
+    def _publish_offer(self) -> None:
+        running = self._running()
+        if not running:
             return
-        node = self._nodes[self._dice.choice(here)]
+        node = self._nodes[self._rng.choice(running)]
         try:
             (listed,) = node.post("/v1/lots", {"lots": [LOT]})["results"]
         except LocalError:
@@ -166,28 +166,28 @@ class _ChurnedMesh:
         """Bring all nodes back, wait for their heads to converge and return the results."""
         self._progress("waiting until all hold the same")
         ended_s = time.monotonic()
-        self._bring_back(float("inf"))
+        self._revive_due(float("inf"))
         for thread in list(self._starting.values()):
             thread.join()
         if self._failed:
             raise self._failed[0]
         up_s = time.monotonic()
-        differ = self._differ()
-        while differ and time.monotonic() < up_s + CONVERGED_WITHIN_S:
+        diverged = self._heads_differ()
+        while diverged and time.monotonic() < up_s + CONVERGED_WITHIN_S:
             time.sleep(0.2)
-            differ = self._differ()
+            diverged = self._heads_differ()
         converged_s = time.monotonic() - up_s
         return {
             "nodes": len(self._nodes),
             **self.counts,
             "acknowledged": len(self._acknowledged),
             "lost": self._lost(),
-            "converged": not differ,
+            "converged": not diverged,
             "all_up_s": round(up_s - ended_s, 1),
             "converged_s": round(converged_s, 1),
         }
 
-    def _differ(self) -> bool:
+    def _heads_differ(self) -> bool:
         return any(heads != self._heads(self._nodes[0]) for heads in map(self._heads, self._nodes))
 
     def _heads(self, node: Household) -> dict[bytes, bytes]:
@@ -213,7 +213,7 @@ class _ChurnedMesh:
             node.kill()
 
 
-def _due(until_s: dict[int, float], now_s: float) -> Sequence[int]:
+def _pop_due(until_s: dict[int, float], now_s: float) -> Sequence[int]:
     """Remove from `until_s` the nodes whose time has been reached, and return their numbers."""
     due = [number for number, at_s in until_s.items() if at_s <= now_s]
     for number in due:
@@ -221,7 +221,7 @@ def _due(until_s: dict[int, float], now_s: float) -> Sequence[int]:
     return due
 
 
-def _signal(node: Household, number: signal.Signals) -> None:
+def _signal(node: Household, signal_number: signal.Signals) -> None:
     if node.pid is not None:
         with suppress(ProcessLookupError):
-            os.kill(node.pid, number)
+            os.kill(node.pid, signal_number)

@@ -22,8 +22,8 @@ from passby.protocol.units import Unit
 HOME: Final = 0x881F_B466_25FF_FFF
 """The H3 cell of all mesh nodes. Sharing one cell makes every node store every chain."""
 _TOPIC: Final = topic_cell(HOME)
-_CIRCLES_MIN: Final = 5
-_OFFERS, _REQUESTS = 0.2, 0.1
+_CYCLE_NODES_MIN: Final = 5
+_OFFER_SHARE, _REQUEST_SHARE = 0.2, 0.1
 
 SaidEntry = tuple[int, int, float]
 """An entry that was written: (author's node number, seq, Unix ms just before writing)."""
@@ -35,23 +35,23 @@ class MeshAuthor:
     """Generates a random mix of drafts for one author: offers, requests and stock adjustments."""
 
     def __init__(self, number: int, until_ms: int) -> None:
-        self._dice = random.Random(number)  # noqa: S311 - reproducible workload
+        self._rng = random.Random(number)  # noqa: S311 - reproducible workload
         self._until_ms = until_ms
         self._lot: tuple[int, bytes] | None = None
         self._remaining = 0
 
     def next(self) -> Draft:
-        roll = self._dice.random()
-        if self._lot is None or roll < _OFFERS:
+        roll = self._rng.random()
+        if self._lot is None or roll < _OFFER_SHARE:
             return self._offer()
-        if roll < _OFFERS + _REQUESTS:
+        if roll < _OFFER_SHARE + _REQUEST_SHARE:
             return Draft(
                 EntryType.REQUEST,
                 facts=(_TOPIC, self._until_ms),
                 payload=encode_payload(Note(text="Wanted: a bicycle pump for an afternoon")),
             )
         lot_seq, lot_id = self._lot
-        self._remaining += self._dice.randrange(1, 100)
+        self._remaining += self._rng.randrange(1, 100)
         return Draft(
             EntryType.ADJUST,
             refs=(lot_id,),
@@ -80,7 +80,7 @@ class MeshAuthor:
             EntryType.OFFER,
             facts=(_TOPIC, self._until_ms),
             payload=encode_payload(offer),
-            move=OpenStock(self._dice.randrange(500, 20_000)),
+            move=OpenStock(self._rng.randrange(500, 20_000)),
         )
 
 
@@ -90,18 +90,18 @@ def circles(nodes: int, seed: int) -> list[tuple[int, int]]:
     The mesh consists of two edge-disjoint cycles through all nodes, or is a complete graph if there
     are fewer than five nodes. Each edge is (dialling node, target node).
     """
-    if nodes < _CIRCLES_MIN:
+    if nodes < _CYCLE_NODES_MIN:
         return list(combinations(range(nodes), 2))
-    dice = random.Random(seed)  # noqa: S311 - reproducible topology
+    rng = random.Random(seed)  # noqa: S311 - reproducible topology
     while True:
-        steps: list[tuple[int, int]] = []
+        edges: list[tuple[int, int]] = []
         for _ in range(2):
-            order = dice.sample(range(nodes), nodes)
-            steps += [
+            order = rng.sample(range(nodes), nodes)
+            edges += [
                 (min(pair), max(pair)) for pair in zip(order, (*order[1:], order[0]), strict=True)
             ]
-        if len(set(steps)) == len(steps):
-            return steps
+        if len(set(edges)) == len(edges):
+            return edges
 
 
 def outcome(
@@ -122,26 +122,26 @@ def outcome(
         arrived: the ranges of entries that each node received, by node number.
         cpu_s: the CPU seconds that all processes used until the end of the drain period.
     """
-    said_ms = {(author, seq): moment for author, seq, moment in made}
-    late_s = (max(said_ms.values(), default=start_ms) - start_ms) / 1000
-    times_ms: list[float] = []
-    for seen in arrived.values():
+    written_ms = {(author, seq): at_ms for author, seq, at_ms in made}
+    late_s = (max(written_ms.values(), default=start_ms) - start_ms) / 1000
+    latencies_ms: list[float] = []
+    for ranges in arrived.values():
         first_ms: dict[tuple[int, int], float] = {}
-        for author, from_seq, to_seq, moment in seen:
+        for author, from_seq, to_seq, at_ms in ranges:
             for seq in range(from_seq, to_seq + 1):
-                if (author, seq) in said_ms:
-                    first_ms.setdefault((author, seq), moment)
-        times_ms += [moment - said_ms[key] for key, moment in first_ms.items()]
-    times_ms.sort()
-    wanted = len(said_ms) * (nodes - 1)
-    if not times_ms:
+                if (author, seq) in written_ms:
+                    first_ms.setdefault((author, seq), at_ms)
+        latencies_ms += [at_ms - written_ms[key] for key, at_ms in first_ms.items()]
+    latencies_ms.sort()
+    expected = len(written_ms) * (nodes - 1)
+    if not latencies_ms:
         return {"entries_per_s": 0.0, "delivery": 0.0}
     return {
-        "entries_per_s": round(len(said_ms) / max(seconds, late_s), 1),
-        "delivery": len(times_ms) / wanted,
-        "p50_ms": round(times_ms[len(times_ms) // 2]),
-        "p99_ms": round(times_ms[int(len(times_ms) * 0.99)]),
-        "cpu_us_per_delivery": round(1e6 * cpu_s / len(times_ms)),
+        "entries_per_s": round(len(written_ms) / max(seconds, late_s), 1),
+        "delivery": len(latencies_ms) / expected,
+        "p50_ms": round(latencies_ms[len(latencies_ms) // 2]),
+        "p99_ms": round(latencies_ms[int(len(latencies_ms) * 0.99)]),
+        "cpu_us_per_delivery": round(1e6 * cpu_s / len(latencies_ms)),
     }
 
 
@@ -176,13 +176,13 @@ class MeshMember(Protocol):
 N = TypeVar("N", bound=MeshMember)
 
 
-async def _no_more(_nodes: object, do: str, _args: dict[str, Any]) -> Any:
-    raise AssertionError(do)
+async def _unknown_command(_nodes: object, command: str, _args: dict[str, Any]) -> Any:
+    raise AssertionError(command)
 
 
 async def serve(
     nodes: Sequence[N],
-    do_more: Callable[[Sequence[N], str, dict[str, Any]], Awaitable[Any]] = _no_more,
+    do_more: Callable[[Sequence[N], str, dict[str, Any]], Awaitable[Any]] = _unknown_command,
 ) -> None:
     """Start the nodes and execute JSON commands from stdin until it is closed.
 
@@ -193,20 +193,20 @@ async def serve(
     async with trio.open_nursery() as nursery:
         for node in nodes:
             await nursery.start(node.live)
-        _answer({node.number: node.address for node in nodes})
+        _reply({node.number: node.address for node in nodes})
         while line := await trio.to_thread.run_sync(sys.stdin.readline):
             command = json.loads(line)
-            _answer(await _do(nodes, do_more, command.pop("do"), command))
+            _reply(await _execute(nodes, do_more, command.pop("do"), command))
         nursery.cancel_scope.cancel()
 
 
-async def _do(
+async def _execute(
     nodes: Sequence[N],
-    do_more: Callable[[Sequence[N], str, dict[str, Any]], Awaitable[Any]],
-    do: str,
+    fallback: Callable[[Sequence[N], str, dict[str, Any]], Awaitable[Any]],
+    command: str,
     args: dict[str, Any],
 ) -> Any:
-    match do:
+    match command:
         case "join":
             by_number = {node.number: node for node in nodes}
             for number, address in args["dial"]:
@@ -218,10 +218,10 @@ async def _do(
         case "take":
             return {node.number: (node.made, node.arrived) for node in nodes}
         case _:
-            return await do_more(nodes, do, args)
+            return await fallback(nodes, command, args)
     return None
 
 
-def _answer(value: Any) -> None:
+def _reply(value: Any) -> None:
     sys.stdout.write(json.dumps(value) + "\n")
     sys.stdout.flush()

@@ -65,10 +65,10 @@ class MeshNode:
         self.lister = MeshAuthor(number, machine_clock() + _DAY_MS)
         self.made: list[SaidEntry] = []
         self.arrived: list[SeenHead] = []
-        self._seen: dict[int, int] = {}
+        self._last_seq: dict[int, int] = {}
         self._folder = folder / str(number)
         self._numbers = {key_of(other).public: other for other in range(nodes)}
-        self._numbers |= {author: FED_FROM + place for place, author in enumerate(fed_authors(fed))}
+        self._numbers |= {author: FED_FROM + index for index, author in enumerate(fed_authors(fed))}
         self._stock: list[Record] = []
         self.is_fed = False
         """Whether this node ingests the synthetic authors' entries directly, through `feed`."""
@@ -95,19 +95,19 @@ class MeshNode:
                 os.urandom,
                 following=following,
             )
-            self.participant.chains.on_heads(self._moved)
+            self.participant.chains.on_heads(self._on_heads)
             # Preload the product lexicon as a daemon does, so the first offer does not wait for it.
             await trio.to_thread.run_sync(self.participant.market.meanings.prepare)
             await self.participant.run(task_status=task_status)
 
-    def _moved(self, authors: Iterable[bytes]) -> None:
+    def _on_heads(self, authors: Iterable[bytes]) -> None:
         now_ms = time.time() * 1000
         for author in authors:
             number = self._numbers.get(author, self.number)
             if number != self.number and not (self.is_fed and number >= FED_FROM):
                 seq = self.participant.chains.head_seq(author)
-                self.arrived.append((number, self._seen.get(number, 0) + 1, seq, now_ms))
-                self._seen[number] = seq
+                self.arrived.append((number, self._last_seq.get(number, 0) + 1, seq, now_ms))
+                self._last_seq[number] = seq
 
     @property
     def address(self) -> str:
@@ -122,15 +122,15 @@ class MeshNode:
 
         The load is open-loop: an append does not wait for earlier ones to finish.
         """
-        dice = random.Random(self.number)  # noqa: S311 - reproducible timing
-        count = math.floor(per_s * seconds + dice.random())
+        rng = random.Random(self.number)  # noqa: S311 - reproducible timing
+        count = math.floor(per_s * seconds + rng.random())
         self.made, self.arrived = [], []
         async with trio.open_nursery() as nursery:
-            for due_s in sorted(dice.random() * seconds for _ in range(count)):
+            for due_s in sorted(rng.random() * seconds for _ in range(count)):
                 await trio.sleep(max(0.0, start_s + due_s - time.time()))
-                nursery.start_soon(self._say, time.time() * 1000)
+                nursery.start_soon(self._append, time.time() * 1000)
 
-    async def _say(self, now_ms: float) -> None:
+    async def _append(self, now_ms: float) -> None:
         draft = self.lister.next()
         (record,) = await self.participant.say([draft])
         self.lister.said(draft, record.entry)
@@ -148,26 +148,26 @@ class MeshNode:
         `TICK_MIN_S`.
         """
         self.made, self.arrived = [], []
-        count, line, sent = round(per_s * seconds), PeerFrames(), 0
+        count, peer_frames, sent = round(per_s * seconds), PeerFrames(), 0
         await trio.sleep(max(0.0, start_s - time.time()))
         while sent < count:
             due = min(count, round((time.time() - start_s) * per_s))
-            news = self._stock[sent:due]
-            for place, record in enumerate(news, sent):
+            batch = self._stock[sent:due]
+            for index, record in enumerate(batch, sent):
                 entry = record.entry
-                said_ms = (start_s + place / per_s) * 1000
-                self.made.append((self._numbers[entry.author], entry.seq, said_ms))
-            news.sort(key=lambda record: (record.entry.author, record.entry.seq))
-            if news:
-                packed = list(map(encode_record, news))
+                written_ms = (start_s + index / per_s) * 1000
+                self.made.append((self._numbers[entry.author], entry.seq, written_ms))
+            batch.sort(key=lambda record: (record.entry.author, record.entry.seq))
+            if batch:
+                packed = list(map(encode_record, batch))
                 frames = [
-                    b"".join(packed[at : at + _FRAME_RECORDS])
-                    for at in range(0, len(packed), _FRAME_RECORDS)
+                    b"".join(packed[start : start + _FRAME_RECORDS])
+                    for start in range(0, len(packed), _FRAME_RECORDS)
                 ]
-                intake = Intake(frames, line)
+                intake = Intake(frames, peer_frames)
                 await self.participant.chains.take(intake)
-                fault = intake.outcome().fault
-                assert fault is None, fault
+                error = intake.outcome().fault
+                assert error is None, error
                 await self.participant.chains.catch_up(intake)
             sent = due
             await trio.sleep(TICK_MIN_S)
@@ -179,9 +179,9 @@ class MeshNode:
         return {number: chains.head_seq(author) for author, number in self._numbers.items()}
 
 
-async def _do_more(nodes: Sequence[MeshNode], do: str, args: dict[str, Any]) -> Any:
+async def _extra_command(nodes: Sequence[MeshNode], command: str, args: dict[str, Any]) -> Any:
     """Handle the commands that only passby nodes support: "heads", "make" and "feed"."""
-    match do:
+    match command:
         case "heads":
             return {node.number: node.heads() for node in nodes}
         case "make":
@@ -189,7 +189,7 @@ async def _do_more(nodes: Sequence[MeshNode], do: str, args: dict[str, Any]) -> 
         case "feed":
             await nodes[0].feed(args["start_s"], args["per_s"], args["seconds"])
         case _:
-            raise AssertionError(do)
+            raise AssertionError(command)
     return None
 
 
@@ -199,4 +199,4 @@ if __name__ == "__main__":
     spec = json.loads(sys.stdin.readline())
     folder = Path(spec["folder"])
     nodes = [MeshNode(one, spec["nodes"], folder, spec["fed"]) for one in spec["numbers"]]
-    trio.run(serve, nodes, _do_more)
+    trio.run(serve, nodes, _extra_command)

@@ -59,44 +59,44 @@ def run(progress: Callable[[str], None], things: Path | None) -> dict[str, Any]:
     if things is None:
         raise UsageError("Which things? Name a file with --things.", FORM)
     try:
-        read = msgspec.json.decode(things.read_bytes(), type=list[JudgedThing])
+        cases = msgspec.json.decode(things.read_bytes(), type=list[JudgedThing])
     except (OSError, msgspec.DecodeError) as error:
         raise UsageError(f"{things} cannot be read as a list of things: {error}", FORM) from error
-    progress(f"{len(read)} things")
-    return dict(figures(read, shipped_names()))
+    progress(f"{len(cases)} things")
+    return dict(figures(cases, shipped_names()))
 
 
 def figures(things: list[JudgedThing], names: ThingNames) -> dict[str, float]:
     """Return the scores of the lexicon `names` on the test cases, each between 0 and 1."""
-    dice = random.Random(SEED)  # noqa: S311  # a workload, not a secret
-    ways = [[way.text for way in thing.ways] for thing in things]
-    offers = [dice.choice(each) for each in ways]
-    asked = first = passed = right = 0
-    for at, each in enumerate(ways):
-        for way in each:
-            if way == offers[at]:
+    rng = random.Random(SEED)  # noqa: S311  # a workload, not a secret
+    name_lists = [[way.text for way in thing.ways] for thing in things]
+    offers = [rng.choice(synonyms) for synonyms in name_lists]
+    queries = in_top = matches = correct = 0
+    for index, synonyms in enumerate(name_lists):
+        for way in synonyms:
+            if way == offers[index]:
                 continue
-            alike = [names.same(way, offer) for offer in offers]
-            asked += 1
-            first += sum(other >= alike[at] for other in alike) <= TOP
-            passed += sum(other >= SAME for other in alike)
-            right += alike[at] >= SAME
+            similarities = [names.same(way, offer) for offer in offers]
+            queries += 1
+            in_top += sum(other >= similarities[index] for other in similarities) <= TOP
+            matches += sum(other >= SAME for other in similarities)
+            correct += similarities[index] >= SAME
     near = [names.same(thing.thing, other) >= SAME for thing in things for other in thing.near]
     categories = [
         (names.meaning(way).category, thing.category)
-        for thing, each in zip(things, ways, strict=True)
-        for way in each
+        for thing, synonyms in zip(things, name_lists, strict=True)
+        for way in synonyms
     ]
-    named = [one == other for one, other in categories if one]
+    category_hits = [assigned == other for assigned, other in categories if assigned]
     return {
-        "recall_at_5": _part(first, asked),
-        "precision": _part(right, passed),
-        "found": _part(right, asked),
-        "near": _part(sum(near), len(near)),
-        "named": _part(len(named), len(categories)),
-        "category": _part(sum(named), len(named)),
+        "recall_at_5": _fraction(in_top, queries),
+        "precision": _fraction(correct, matches),
+        "found": _fraction(correct, queries),
+        "near": _fraction(sum(near), len(near)),
+        "named": _fraction(len(category_hits), len(categories)),
+        "category": _fraction(sum(category_hits), len(category_hits)),
     }
 
 
-def _part(some: int, every: int) -> float:
-    return some / every if every else 0.0
+def _fraction(count: int, total: int) -> float:
+    return count / total if total else 0.0

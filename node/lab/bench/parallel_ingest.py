@@ -45,43 +45,45 @@ def figures(records: Sequence[Record], group: int, pairs: int) -> dict[str, Any]
     context = multiprocessing.get_context("spawn")
     pipes = [context.Pipe() for _ in halves]
     workers = [
-        context.Process(target=_work, args=(far, _frames(half, group), group), daemon=True)
-        for (_, far), half in zip(pipes, halves, strict=True)
+        context.Process(
+            target=_worker_main, args=(child_end, _frames(half, group), group), daemon=True
+        )
+        for (_, child_end), half in zip(pipes, halves, strict=True)
     ]
     for worker in workers:
         worker.start()
-    ends = [near for near, _ in pipes]
+    ends = [parent_end for parent_end, _ in pipes]
     try:
         for end in ends:
             end.recv()
-        ratios, ours_s, bare_s = [], [], []
+        ratios, ingest_s, baseline_s = [], [], []
         for _ in range(pairs):
             with tempfile.TemporaryDirectory(prefix="passby-bench-") as folder:
                 path = Path(folder) / "ledger.db"
                 SqliteStore(path).close()
-                bare_s.append(_timed(ends, None))
-                ours_s.append(_timed(ends, path))
+                baseline_s.append(_timed(ends, None))
+                ingest_s.append(_timed(ends, path))
                 store = SqliteStore(path)
-                held = store.counts().entries
+                stored = store.counts().entries
                 store.close()
-            if held != len(records):
+            if stored != len(records):
                 raise AssertionError("not every entry was appended")
-            ratios.append(bare_s[-1] / ours_s[-1])
+            ratios.append(baseline_s[-1] / ingest_s[-1])
     finally:
         for end, worker in zip(ends, workers, strict=True):
             end.close()
             worker.join()
     return {
         "two_process_ratio": round(statistics.median(ratios), 3),
-        "two_process_per_s": round(len(records) / statistics.median(ours_s)),
-        "two_process_reference_per_s": round(len(records) / statistics.median(bare_s)),
+        "two_process_per_s": round(len(records) / statistics.median(ingest_s)),
+        "two_process_reference_per_s": round(len(records) / statistics.median(baseline_s)),
     }
 
 
 def _frames(records: Sequence[Record], group: int) -> list[bytes]:
     return [
-        b"".join(map(encode_record, records[at : at + group]))
-        for at in range(0, len(records), group)
+        b"".join(map(encode_record, records[start : start + group]))
+        for start in range(0, len(records), group)
     ]
 
 
@@ -95,7 +97,7 @@ def _timed(ends: Sequence[Connection[Any, Any]], path: Path | None) -> float:
     return time.perf_counter() - started_s
 
 
-def _work(end: Connection[Any, Any], frames: Sequence[bytes], group: int) -> None:
+def _worker_main(end: Connection[Any, Any], frames: Sequence[bytes], group: int) -> None:
     """Run a worker: for each ledger path received, ingest `frames` into that ledger.
 
     If None is received instead, only verify the signatures (the baseline). Returns when the pipe

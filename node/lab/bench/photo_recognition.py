@@ -57,7 +57,10 @@ def run(tell: Callable[[str], None], *, data: Path, home: Path) -> dict[str, Any
         tell(f"{len(rows)} photos")
         with np.load(home / FILE) as weights:
             network, names = Siglip(dict(weights)), ThingVectors()
-        said = [(seen(network, names, PhotoPart(file.read_bytes())), right) for file, right in rows]
+        results = [
+            (seen(network, names, PhotoPart(file.read_bytes())), expected)
+            for file, expected in rows
+        ]
     except FetchError as error:
         raise LocalError(why(error.args[0])) from None
     except (OSError, LookupError, ValueError) as error:
@@ -70,17 +73,23 @@ def run(tell: Callable[[str], None], *, data: Path, home: Path) -> dict[str, Any
         began_s = time.monotonic()
         trio.run(PhotoModel(home).look, [first])
         times.append(time.monotonic() - began_s)
-    things = [(one.things, right) for one, right in said if right]
+    product_results = [(result.things, expected) for result, expected in results if expected]
     return {
-        "photos": len(said),
-        "first": _share([bool(right & set(found[:1])) for found, right in things]),
-        "among_three": _share([bool(right & set(found)) for found, right in things]),
-        "sure": _share([one.is_sure for one, _ in said]),
-        "sure_and_wrong": _share(
-            [one.is_sure and one.things[0] not in right for one, right in said]
+        "photos": len(results),
+        "first": _share(
+            [bool(expected & set(suggested[:1])) for suggested, expected in product_results]
         ),
-        "silent_of_things": _share([not found for found, _ in things]),
-        "silent_of_nothing": _share([not one.things for one, right in said if not right]),
+        "among_three": _share(
+            [bool(expected & set(suggested)) for suggested, expected in product_results]
+        ),
+        "sure": _share([result.is_sure for result, _ in results]),
+        "sure_and_wrong": _share(
+            [result.is_sure and result.things[0] not in expected for result, expected in results]
+        ),
+        "silent_of_things": _share([not suggested for suggested, _ in product_results]),
+        "silent_of_nothing": _share(
+            [not result.things for result, expected in results if not expected]
+        ),
         "look_s": median(times),
     }
 
