@@ -53,6 +53,9 @@ def pytest_configure(config: pytest.Config) -> None:
     for name in [name for name in os.environ if name.startswith("PASSBY_")]:
         del os.environ[name]
 
+    # Editing the checkout during a test run must not restart the nodes under test.
+    os.environ["PASSBY_NO_AUTO_RESTART"] = "1"
+
     # Visitors who send every form fetch no model.
     os.environ["HF_HUB_OFFLINE"] = "1"
 

@@ -78,6 +78,9 @@ def up_command(
     renew_if_due(session)
     import gc
 
+    from passby.node import installation
+
+    installation.track()
     # What is loaded stays: looking for garbage in it took a tenth of the start, and more later.
     gc.disable()
     from passby.node.daemon.memory_tuning import loading_little
@@ -88,6 +91,8 @@ def up_command(
     gc.freeze()
     gc.enable()
     if serve(session.home, join=list(join), listen=list(listen)):
+        # The process id stays the same, so a shell or service manager keeps tracking the node.
+        sys.stdout.flush()
         os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])  # noqa: S606 - itself
 
 

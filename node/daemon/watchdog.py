@@ -17,6 +17,7 @@ from typing import Final
 
 import trio
 
+from passby.node import installation
 from passby.protocol.errors import LocalError
 from passby.protocol.limits import TEXT_MAX
 
@@ -40,6 +41,23 @@ def notify(words: str, environ: Mapping[str, str] = os.environ) -> None:
         manager.sendto(words.encode(), address)
 
 
+def notify_restarting(allowed_s: int, environ: Mapping[str, str] = os.environ) -> None:
+    """Announce a restart within this process id, and extend the watchdog to `allowed_s`.
+
+    After "STOPPING=1" systemd would kill the restarted node when its stop timeout expires.
+    """
+    notify(f"RELOADING=1\nMONOTONIC_USEC={time.monotonic_ns() // 1000}", environ)
+    if environ.get("WATCHDOG_USEC"):
+        notify(f"WATCHDOG_USEC={allowed_s * 1_000_000}", environ)
+
+
+def notify_ready(environ: Mapping[str, str] = os.environ) -> None:
+    """Announce that the node is up, and undo the watchdog extension of `notify_restarting`."""
+    notify("READY=1", environ)
+    if configured_us := environ.get("WATCHDOG_USEC"):
+        notify(f"WATCHDOG_USEC={configured_us}", environ)
+
+
 async def beat(environ: Mapping[str, str] = os.environ) -> None:
     """Tell the service manager that the node still works, twice in the time it allows."""
     within_us = int(environ.get("WATCHDOG_USEC") or 0)
@@ -61,8 +79,11 @@ async def keep_up(name: str, run: Callable[[], Awaitable[None]]) -> None:
         began_s = trio.current_time()
         try:
             await run()
-        except Exception:  # logged whole
-            log.exception("a bug ended %s; it starts again in %g s", name, wait_s)
+        except Exception as error:  # logged whole
+            if installation.is_replaced():
+                log.warning("%s failed during an update (%r); retry in %g s", name, error, wait_s)
+            else:
+                log.exception("a bug ended %s; it starts again in %g s", name, wait_s)
         else:
             return
         if trio.current_time() - began_s > TASK_RESTART_MAX_S:

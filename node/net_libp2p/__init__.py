@@ -1,8 +1,10 @@
 """The Network contract over py-libp2p: TCP, noise, yamux, GossipSub.
 
-Nothing else in passby knows libp2p. `loading` leaves most of it unloaded, `library` changes what
-no subclass can reach, `guards` and `gossip` are the subclasses without which one
-malformed message ends the process. `host` keeps the contract, with `stream`, `dial` and `relay`.
+No other package imports libp2p. `partial_import` leaves most of it unloaded, `patches` changes what
+a subclass cannot reach, and the subclasses in `hardening` and `gossip` keep a malformed message
+from ending the process. `host` implements the contract, using `stream`, `dial` and `relay`.
+
+docs/design/libp2p-patches.md lists every patch and override.
 """
 
 from __future__ import annotations

@@ -168,7 +168,7 @@ def relay_address(text: str) -> str:
 # py-libp2p's TCP, so mended that it knows IPv6 as it knows IPv4.
 #
 # It cannot bind one port for both, and does not see from where somebody comes by IPv6: neither
-# blocks nor limits would hold for them. It rests on `library.VERSION`.
+# blocks nor limits would hold for them. It rests on `patches.VERSION`.
 
 
 class SeenTcpStream(TrioTCPStream):  # type: ignore[misc]  # libp2p's classes are untyped here

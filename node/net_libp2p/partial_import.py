@@ -1,23 +1,25 @@
-"""Load of py-libp2p what passby calls: TCP, noise, yamux and gossip.
+"""Import only the parts of py-libp2p that passby uses: TCP, Noise, yamux and GossipSub.
 
-Imported as it comes, it brings QUIC, TLS, websockets, a DHT and three HTTP clients, which are a
-quarter of a node's memory and of the time that it takes to start.
+A plain import also loads QUIC, TLS, WebSockets, a DHT and three HTTP clients, which account for a
+quarter of a node's memory and start-up time. `PASSBY_NO_LAZY_IMPORTS=1` selects the plain import.
 """
 
 from __future__ import annotations
 
+import os
 from importlib import import_module
+from importlib.util import find_spec
 from typing import Final
 
-from passby.node.lazy_imports import open_package, stand_ins
+from passby.node.net_libp2p.lazy_imports import open_package, stand_ins
 
 _PACKAGES: Final = ("", ".transport", ".security", ".relay", ".relay.circuit_v2")
-"""Their `__init__` imports all that there is of their kind."""
-_LATE: Final = (
-    # Of peers whose keys are of another kind than those of passby's nodes.
+"""Packages whose `__init__` imports every implementation that they contain."""
+_DEFERRED: Final = (
+    # Needed only for peers with key types that passby nodes do not use.
     "libp2p.crypto.rsa",
     "libp2p.crypto.secp256k1",
-    # Of what passby never switches on.
+    # Features that passby never enables, and libp2p's dependencies for them.
     "libp2p.discovery.bootstrap.bootstrap",
     "libp2p.discovery.mdns.mdns",
     "libp2p.discovery.upnp.upnp",
@@ -33,16 +35,28 @@ _LATE: Final = (
     "prometheus_client",
     "psutil",
 )
+_NOT_PACKAGED: Final = (
+    "coincurve",
+    "fastecdsa",
+    "fastecdsa.encoding",
+    "fastecdsa.encoding.sec1",
+    "miniupnpc",
+)
+"""Dependencies of libp2p that passby's release packages leave out."""
 
-for _package in _PACKAGES:
-    open_package(f"libp2p{_package}")
-with stand_ins(*_LATE):
-    import_module("libp2p.host.basic_host")
-    import_module("libp2p.transport.tcp.tcp")
-    _swarm = import_module("libp2p.network.swarm")
-# Each swarm makes one and never asks it.
-vars(_swarm)["DNSResolver"] = lambda: None
-# The package's `__init__` calls this, which would cut libp2p's log off from ours whenever it runs.
-_logging = import_module("libp2p.utils.logging")
-_logging.setup_logging()
-vars(_logging)["setup_logging"] = lambda: None
+if os.environ.get("PASSBY_NO_LAZY_IMPORTS"):
+    with stand_ins(*(name for name in _NOT_PACKAGED if not find_spec(name.partition(".")[0]))):
+        import_module("libp2p")
+else:
+    for _package in _PACKAGES:
+        open_package(f"libp2p{_package}")
+    with stand_ins(*_DEFERRED):
+        import_module("libp2p.host.basic_host")
+        import_module("libp2p.transport.tcp.tcp")
+        _swarm = import_module("libp2p.network.swarm")
+    # Each swarm creates a resolver that passby never uses, which would load dnspython.
+    vars(_swarm)["DNSResolver"] = lambda: None
+    # The deferred `__init__` calls this, which would detach libp2p's logger from ours again.
+    _logging = import_module("libp2p.utils.logging")
+    _logging.setup_logging()
+    vars(_logging)["setup_logging"] = lambda: None

@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 import trio
 
 from passby.ledger.lot_views import said_in
-from passby.node import kept_code
+from passby.node import installation
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.peer_identity import PeerIdentities
@@ -372,8 +372,10 @@ async def ask_reader(module: str, photo: bytes) -> bytes | None:
             capture_stdout=True,
             stderr=subprocess.DEVNULL,
             check=False,
-            env=kept_code.environment(),
+            env=installation.child_environment(),
         )
+        if done.returncode and installation.is_replaced():
+            raise installation.CodeReplacedError  # the photo is not at fault
         return done.stdout if done.returncode == 0 else None
     return None
 

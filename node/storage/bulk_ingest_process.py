@@ -34,7 +34,7 @@ import msgspec
 
 from passby.ledger.frame_ingest import Digest, Frames, Places, places_in
 from passby.ledger.store_sqlite import SqliteStore
-from passby.node import kept_code
+from passby.node import installation
 from passby.node.storage.writer import BulkWriterGoneError
 from passby.node.storage.writer_tasks import side_by_side
 from passby.protocol.errors import Exit, LocalError
@@ -106,13 +106,15 @@ class BulkProcess:
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 bufsize=0,
-                env=kept_code.environment(),
+                env=installation.child_environment(),
             )
             os.set_blocking(self._to.fileno(), False)
             if hasattr(fcntl, "F_SETPIPE_SZ"):
                 # Else each 64 KiB would wake this thread, which then waits for Python's lock.
                 with suppress(OSError):
                     fcntl.fcntl(self._to, fcntl.F_SETPIPE_SZ, BULK_PIPE)
+        except installation.CodeReplacedError:
+            pass  # the writer thread does the work itself until the node restarts
         except OSError as error:
             log.warning("the bulk process cannot be started: %s", error)
 

@@ -125,6 +125,14 @@ class Upgrade:
 
     # --- steps -------------------------------------------------------------------------
 
+    def newer_databases(self) -> list[str]:
+        """Return the databases that a later version has migrated. Needs no lock."""
+        return [
+            name
+            for name, (version, _open) in _FORMS.items()
+            if (self._home / name).exists() and version_of(self._home / name) > version
+        ]
+
     def _is_old(self, name: str) -> bool:
         path = self._home / name
         try:

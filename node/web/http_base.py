@@ -16,6 +16,7 @@ from starlette.responses import FileResponse, Response
 from starlette.staticfiles import StaticFiles
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+from passby.node import installation
 from passby.node.home.backup import BACKUP_MAX
 from passby.node.manifest import manifests
 from passby.node.web.security import HEADERS
@@ -40,12 +41,14 @@ _RIGHT_TO_LEFT: Final = frozenset({"ar", "fa", "he", "qps", "ur"})
 
 
 class _Templates(BaseLoader):
-    """Those of this folder and of the features, wherever they lie by now; see `kept_code`."""
+    """Loads the templates of the web app and the features, unless an upgrade replaced them."""
 
     def get_source(
         self, environment: Environment, template: str
     ) -> tuple[str, str, Callable[[], bool]]:
-        return self._now().get_source(environment, template)
+        source, path, _is_current = self._now().get_source(environment, template)
+        installation.require_unchanged(path)
+        return source, path, lambda: True  # never reload: the file may be of a newer version
 
     def list_templates(self) -> list[str]:
         return self._now().list_templates()
@@ -170,7 +173,7 @@ class _Files(StaticFiles):
     """Files of which a browser asks for most once. The look and the script change with passby."""
 
     def lookup_path(self, path: str) -> tuple[str, os.stat_result | None]:
-        """Find a file, wherever its folder lies by now; see `kept_code`."""
+        """Find a static file of the web app or of a feature."""
         self.all_directories = [
             FOLDER / "static",
             *(manifest.path(manifest.static) for manifest in manifests() if manifest.static),

@@ -1,5 +1,13 @@
 """A real-time micro-marketplace with nobody in the middle."""
 
+import os
+
 from passby.node import import_aliases
 
 import_aliases.install()
+
+# A child process of a node must run the same version as the node.
+if "PASSBY_PARENT_CODE" in os.environ:
+    from passby.node.installation import follow_parent
+
+    follow_parent()

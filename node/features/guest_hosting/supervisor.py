@@ -10,7 +10,7 @@ from contextlib import suppress
 
 import trio
 
-from passby.node import kept_code
+from passby.node import installation
 from passby.node.features.guest_hosting.limits import HOST_AGAIN_S, HOST_ENDS_WITHIN_S, HOST_LOOK_S
 from passby.node.home.config import Config
 from passby.node.home.data_directory import Home
@@ -69,7 +69,7 @@ class GuestSupervisor:
             str(self._home.path),
             neighbour,
         ]
-        own = kept_code.environment()
+        own = installation.child_environment()
         kept = {key: value for key, value in own.items() if key not in _FOR_US_ALONE}
         return subprocess.Popen(  # noqa: S603 - passby itself
             command,

@@ -17,7 +17,7 @@ import trio
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.lexicon.classify import listed_categories
 from passby.geo.product_kinds import is_way
-from passby.node import kept_code
+from passby.node import installation
 from passby.node.api.service import Service
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
@@ -266,7 +266,7 @@ class Learner:
                     [*named, *told],
                     check=False,
                     capture_stderr=True,
-                    env=kept_code.environment(),
+                    env=installation.child_environment(),
                 )
             if scope.cancelled_caught:
                 raise LocalError("Learning took too long.", "See whether the machine is busy.")

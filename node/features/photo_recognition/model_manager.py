@@ -13,7 +13,7 @@ from typing import Final
 import msgspec
 import trio
 
-from passby.node import kept_code
+from passby.node import installation
 from passby.node.features.photo_recognition.limits import (
     FETCH_WITHIN_S,
     FETCHED,
@@ -83,7 +83,7 @@ class PhotoModel:
             self._wanted, failed = trio.Event(), int(Failed.UNREACHED)
             if (fetching := self._fetching) is None:
                 continue
-            with fetching, suppress(OSError):
+            with fetching, suppress(OSError, installation.CodeReplacedError):
                 failed = (await self._program("download")).returncode
             if fetching is self._fetching:
                 self._fetching, self._failed = None, failed
@@ -114,7 +114,7 @@ class PhotoModel:
             capture_stdout=True,
             check=False,
             # On a busy machine, threads that wait for each other are slower than one.
-            env={"OPENBLAS_NUM_THREADS": "1", **kept_code.environment()},
+            env={"OPENBLAS_NUM_THREADS": "1", **installation.child_environment()},
         )
 
 

@@ -16,17 +16,26 @@ import sys
 import time
 from contextlib import AsyncExitStack
 from hashlib import sha256
+from importlib.util import find_spec
 
 import trio
 
-from passby.node.lazy_imports import stand_ins
-
-# Nothing here calls them, and passby's packages may leave them out.
-with stand_ins(
-    "coincurve", "miniupnpc", "fastecdsa", "fastecdsa.encoding", "fastecdsa.encoding.sec1"
+# ruff: noqa: E402
+# passby's release packages leave out these dependencies of libp2p, and nothing here calls them.
+# net_libp2p's lazy imports are not an option: importing that package patches libp2p.
+for _name in (
+    "coincurve",
+    "miniupnpc",
+    "fastecdsa.encoding.sec1",
+    "fastecdsa.encoding",
+    "fastecdsa",
 ):
-    from libp2p import create_yamux_muxer_option, new_host
+    if not find_spec(_name.partition(".")[0]):
+        from unittest.mock import MagicMock
 
+        sys.modules[_name] = MagicMock()
+
+from libp2p import create_yamux_muxer_option, new_host
 from libp2p.crypto.ed25519 import create_new_key_pair
 from libp2p.crypto.x25519 import create_new_key_pair as new_x25519
 from libp2p.peer.peerinfo import info_from_p2p_addr

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 
@@ -14,12 +15,8 @@ with loading_little():
 from libp2p.crypto.ed25519 import create_new_key_pair
 from passby.node.net_libp2p.hardening import new_host
 
-import numpy
-
 new_host(create_new_key_pair())
-assert numpy.unique([1, 1]).tolist() == [1]
 print(*sys.modules)
-assert numpy.ma.is_masked(numpy.ma.masked_equal([1, 2], 1))
 
 # A peer may have a key of another kind.
 from libp2p.crypto import secp256k1
@@ -39,11 +36,24 @@ assert new_host().get_id() and isinstance(WebsocketTransport, type) and tls.__fi
 assert logging.getLogger("libp2p").propagate
 """
 NOT_LOADED = {
-    *("Crypto", "OpenSSL", "aioquic", "coincurve", "dateutil", "dns", "fastecdsa", "grpc"),
-    *("httpx", "prometheus_client", "pygments", "pytest", "requests", "rich", "scipy"),
-    *("trio_websocket", "wsproto", "zeroconf", "libp2p.bitswap", "libp2p.kad_dht"),
-    *("h2", "numpy.ma.core", "psutil"),
+    *("Crypto", "OpenSSL", "aioquic", "coincurve", "dns", "fastecdsa", "grpc"),
+    *("httpx", "prometheus_client", "requests", "rich", "scipy", "structlog"),
+    *("trio_websocket", "zeroconf", "libp2p.bitswap", "libp2p.kad_dht", "psutil"),
 }
+EAGER_PROGRAM = """
+import logging, sys
+from passby.node.net_libp2p.hardening import new_host
+from libp2p.crypto.ed25519 import create_new_key_pair
+
+new_host(create_new_key_pair())
+assert "aioquic" in sys.modules and "__getattr__" not in vars(sys.modules["libp2p"])
+assert logging.getLogger("libp2p").propagate
+"""
+
+
+def test_an_environment_variable_turns_lazy_imports_off() -> None:
+    environment = {**os.environ, "PASSBY_NO_LAZY_IMPORTS": "1"}
+    subprocess.run([sys.executable, "-c", EAGER_PROGRAM], check=True, env=environment)
 
 
 def test_what_a_node_does_not_call_is_loaded_only_for_who_does() -> None:

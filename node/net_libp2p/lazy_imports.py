@@ -1,7 +1,7 @@
-"""Have a library load its parts when they are first used, though it imports them all at once.
+"""Defer the parts of py-libp2p that it imports eagerly and passby rarely needs.
 
-Nothing is taken away: whoever uses such a part, here or in a program of their own, gets the real
-one, a moment later.
+Deferred code is loaded on first use. Only `partial_import` uses these helpers. Everywhere else, use
+an import inside the function.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ from typing import Any
 
 @contextmanager
 def stand_ins(*modules: str) -> Iterator[None]:
-    """Give what is imported within this block stand-ins for modules that are not loaded yet.
+    """Replace these modules with placeholders within the block, unless they are already loaded.
 
-    They serve for classes and functions that are called or named in annotations; not for constants,
-    base classes, exceptions or `isinstance`. After the block the modules import as ever.
+    A name imported from a placeholder loads the real object when it is called, and it works in
+    annotations. It does not work as a constant, a base class, an exception or in `isinstance`.
     """
     missing = [name for name in modules if name not in sys.modules]
     sys.modules.update((name, _StandInModule(name)) for name in missing)
@@ -39,7 +39,7 @@ class _StandInModule(ModuleType):
 
 
 class _StandIn(type):
-    """A class, so that `One | None` can be written of it. Its name is that of the real thing."""
+    """A placeholder named after the real object. It is a class so that `X | None` works."""
 
     def __getattr__(cls, name: str) -> type:
         return _stand_in(cls.__name__, name)
@@ -49,15 +49,15 @@ class _StandIn(type):
 
 
 def _stand_in(within: str, name: str) -> type:
-    if name.startswith("_"):  # `typing` and the import system ask what kind of thing this is
+    if name.startswith("_"):  # `typing` and the import system probe for special attributes
         raise AttributeError(name)
     return _StandIn(f"{within}.{name}", (), {})
 
 
 def open_package(name: str) -> None:
-    """Let the modules of a package be imported; its `__init__` runs once a name of it is asked for.
+    """Make a package's submodules importable, and run its `__init__` on first attribute access.
 
-    The package above it is imported as ever, unless it was opened before.
+    The parent package is imported normally unless it was opened first.
     """
     if name in sys.modules:
         return
@@ -67,12 +67,12 @@ def open_package(name: str) -> None:
     package, run = module_from_spec(spec), spec.loader.exec_module
     running, begun = threading.RLock(), list[str]()
 
-    def first_asked(asked: str) -> Any:
-        if asked.startswith("__") and asked not in ("__all__", "__version__"):
-            raise AttributeError(asked)
-        if not asked.startswith("__") and find_spec(f"{name}.{asked}") is not None:
-            return import_module(f"{name}.{asked}")
-        # Another thread waits until all is there; after a failure the next to ask tries again.
+    def load_attribute(attribute: str) -> Any:
+        if attribute.startswith("__") and attribute not in ("__all__", "__version__"):
+            raise AttributeError(attribute)
+        if not attribute.startswith("__") and find_spec(f"{name}.{attribute}") is not None:
+            return import_module(f"{name}.{attribute}")
+        # Other threads wait for the import. After a failure, the next access retries it.
         with running:
             if not begun:
                 begun.append(name)
@@ -81,11 +81,11 @@ def open_package(name: str) -> None:
                 except BaseException:
                     begun.clear()
                     raise
-        if asked not in vars(package):
-            raise AttributeError(f"module {name!r} has no attribute {asked!r}")
-        return vars(package)[asked]
+        if attribute not in vars(package):
+            raise AttributeError(f"module {name!r} has no attribute {attribute!r}")
+        return vars(package)[attribute]
 
-    vars(package)["__getattr__"] = first_asked
+    vars(package)["__getattr__"] = load_attribute
     sys.modules[name] = package
     above, _, own = name.rpartition(".")
     if above:

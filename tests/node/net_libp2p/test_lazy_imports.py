@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.lazy_imports import open_package
+from passby.node.net_libp2p.lazy_imports import open_package
 
 
 def test_a_package_that_failed_to_load_says_why_and_is_tried_again(

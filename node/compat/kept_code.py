@@ -1,0 +1,71 @@
+"""Deprecated. Nodes no longer copy their code to a cache: they restart after an upgrade.
+
+Use `passby.node.installation` instead.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import subprocess
+import sys
+from pathlib import Path
+from typing import Final
+
+from passby.node import installation
+
+log = logging.getLogger(__name__)
+KEPT: Final = ("passby",)
+"""The packages that `sources` returns."""
+
+
+class KeptCode:
+    """The installation as it was when this object was created. Nothing is written to `below`."""
+
+    def __init__(self, below: Path) -> None:
+        del below
+        self._original = installation.snapshot()
+
+    @property
+    def folder(self) -> Path:
+        """The directory that contains the passby package."""
+        return installation.PACKAGE_DIRECTORY.parent
+
+    def keep(self) -> None:
+        """Do nothing."""
+
+    def read_there(self) -> None:
+        """Do nothing."""
+
+    def is_outdated(self) -> bool:
+        """Return whether the installation has changed since this object was created."""
+        return installation.snapshot() != self._original
+
+
+def keep(below: Path) -> None:
+    """Call `installation.track`. Nothing is written to `below`."""
+    del below
+    installation.track()
+
+
+def is_outdated() -> bool:
+    """Return `installation.is_replaced()`."""
+    return installation.is_replaced()
+
+
+def can_begin_anew() -> bool:
+    """Return whether the installation was replaced and the new `passby version` runs."""
+    if not is_outdated():
+        return False
+    command = [sys.executable, "-P", "-m", "passby.node.cli", "version"]
+    return subprocess.run(command, check=False, capture_output=True).returncode == 0  # noqa: S603
+
+
+def environment() -> dict[str, str]:
+    """Return a copy of this process's environment."""
+    return dict(os.environ)
+
+
+def sources() -> dict[str, Path]:
+    """Return the directory of each package in `KEPT`."""
+    return {"passby": installation.PACKAGE_DIRECTORY}
