@@ -1,4 +1,4 @@
-"""demo, simulate and bench: passby shows how it works, whether it holds, and how fast it is."""
+"""The `passby demo`, `passby simulate` and `passby bench` commands."""
 
 from __future__ import annotations
 
@@ -262,7 +262,7 @@ _THINGS_A_HOME: Final = 50
 
 
 def _recall(session: Session, nodes: int, seeds: Iterable[int]) -> int:
-    """Have a maker recall a batch; return 1 if not every owner heard, or the maker learnt who."""
+    """Run the product recall scenario for each seed, and return 1 if any run fails its checks."""
     import msgspec
 
     from passby.node.lab.simulate.recall import recall
@@ -277,7 +277,7 @@ def _recall(session: Session, nodes: int, seeds: Iterable[int]) -> int:
 
 
 def _market(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
-    """Have a market day; return 1 if a buyer was not warned, or an honest seller was marked."""
+    """Run the second-hand fraud scenario for each seed, and return 1 if any run fails its checks."""
     import msgspec
 
     from passby.node.lab.simulate.counterfeit_market import HOMES, HOMES_LEAST, market_day
@@ -291,7 +291,10 @@ def _market(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
 
 
 def _people(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
-    """Have people trade at random; return 1 if two of them see something else of one trade."""
+    """Run the random trading scenario for each seed, and return 1 if users' views disagree.
+
+    Each disagreement is reduced to a short sequence of steps before it is printed.
+    """
     from passby.node.lab.simulate.random_trading import PEOPLE, live, shortened
 
     people = PEOPLE if nodes is None else nodes

@@ -1,14 +1,19 @@
-"""How soon a node with a full ledger is ready, and how soon a wish entered there has its matches.
+"""Benchmark of start-up time and request latency for a node with a large ledger.
 
-A ledger of LOTS open lots, of LISTED a lister, is made by the store itself. In process: from
-opening it to books that are whole, held against the ledger lot by lot: by what a stop put away
-(`ready_s`), by what lay there before MISSED more lots came and the node was killed
-(`ready_after_kill_s`), and by reading every lot (`ready_by_reading_s`). The reference is one pass
-of SQLite over the rows that the latter reads.
+The first part writes a ledger of `LOTS` open offers, `LISTED` per seller, through the real store.
+It then measures in process the time from opening the ledger until the order books are complete and
+checked against it:
 
-Live: a daemon with WISHED open lots, and `passby request` as a process of its own, from its start
-to its end, which shows the matches. The reference is `passby version`: the interpreter and the
-command line, without a node.
+- `ready_s`: starting from the snapshot that a clean shutdown saved.
+- `ready_after_kill_s`: starting from a snapshot that lacks the last `MISSED` offers, as after a
+  kill.
+- `ready_by_reading_s`: without a snapshot, reading every offer from the ledger.
+
+The baseline is one SQLite scan over the open offers.
+
+The second part starts a daemon with `WISHED` open offers. It times a whole `passby request`
+process, which publishes a request and prints its matches. The baseline is `passby version`, which
+starts the interpreter and the CLI but does not contact the node.
 """
 
 from __future__ import annotations
@@ -57,7 +62,7 @@ WISHES: Final = 15
 UP_WITHIN_S: Final = 300.0
 LISTED: Final = 250
 MISSED: Final = 10_000
-"""Lots that came after the books were last put away before a kill."""
+"""Number of offers added after the last order book snapshot, to simulate a killed node."""
 CATEGORIES: Final = 25
 DENSITY_KM2: Final = 1_000
 CENTRE: Final = (52.52, 13.4)
@@ -69,7 +74,10 @@ _DEGREE_M: Final = 111_195
 
 
 def figures(data: Path, lots: int = LOTS, wished: int = WISHED) -> dict[str, Any]:
-    """Return the figures."""
+    """Return start-up times with `lots` offers and request latency with `wished` offers.
+
+    `data` is the directory that contains `products.csv`.
+    """
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         return {
             **_ready(Path(folder) / "ready", lots, data),
@@ -85,7 +93,7 @@ def _ready(folder: Path, lots: int, data: Path) -> dict[str, Any]:
     put_in(database, islice(records, lots + -(-lots // LISTED)))
     reading_s = trio.run(_open, database, books, lots)
     away_s = trio.run(_open, database, books, lots)
-    # As after a kill: the books lie there as they were some time before.
+    # Simulate a kill: the ledger has offers that the saved snapshot lacks.
     put_in(database, records)
     killed_s = trio.run(_open, database, books, lots + MISSED)
     with closing(SqliteReader.open(database)) as reader:
@@ -102,7 +110,7 @@ def _ready(folder: Path, lots: int, data: Path) -> dict[str, Any]:
 
 
 async def _open(database: Path, books: Path, lots: int) -> float:
-    """Return how long it takes until the books are whole; put them away at the end."""
+    """Return the seconds until the order books are fully loaded, then save a snapshot."""
     key = SigningKey(bytes(32))
     started = time.perf_counter()
     async with open_storage(database, key.public) as storage, trio.open_nursery() as nursery:
@@ -114,7 +122,7 @@ async def _open(database: Path, books: Path, lots: int) -> float:
         if found is not None:
             market.adopt(*found)
         nursery.start_soon(market.run)
-        while not market.is_whole:  # noqa: ASYNC110  # nobody else waits for that
+        while not market.is_whole:  # noqa: ASYNC110 - there is no event for this
             await trio.sleep(_LOOK_EVERY_S)
         ready_s = time.perf_counter() - started
         if len(market.offers) != lots:
@@ -164,12 +172,12 @@ def _timed(home: Path, *words: str) -> tuple[float, bytes]:
 
 
 def fill(path: Path, lots: int, now_ms: int, data: Path) -> None:
-    """Make a ledger at `path` with `lots` open lots of named products."""
+    """Create a ledger at `path` with `lots` open offers of the products in `data`/products.csv."""
     put_in(path, listed_records(lots, now_ms, products(data)))
 
 
 def put_in(path: Path, records: Iterator[Record]) -> None:
-    """Take records into the ledger at `path`, as a node does in bulk."""
+    """Ingest records directly into the ledger at `path`, using the bulk ingest path."""
     store = SqliteStore(path)
     try:
         while group := list(islice(records, GROUP)):
@@ -179,7 +187,11 @@ def put_in(path: Path, records: Iterator[Record]) -> None:
 
 
 def products(data: Path) -> list[tuple[str, str]]:
-    """Return (GTIN, name) of the products."""
+    """Return (GTIN, name) for each row of products.csv in the directory `data`.
+
+    Raises:
+        UsageError: the file cannot be read.
+    """
     try:
         with (data / "products.csv").open(encoding="utf-8", newline="") as rows:
             return [(row["gtin"], row["name"]) for row in csv.DictReader(rows)]
@@ -192,13 +204,13 @@ def products(data: Path) -> list[tuple[str, str]]:
 def listed_records(
     lots: int, now_ms: int, products: Sequence[tuple[str | None, str]], listed: int = LISTED
 ) -> Iterator[Record]:
-    """Yield the chains of neighbours who offer `lots` products, `listed` each.
+    """Yield the signed chains of synthetic sellers, each a genesis entry followed by offers.
 
     Args:
-        lots: how many offers there are in all.
-        now_ms: when they are read; Unix milliseconds.
-        products: GTIN, if there is one, and name.
-        listed: offers of each neighbour.
+        lots: the total number of offers.
+        now_ms: a time at which all offers are open, in Unix milliseconds.
+        products: the (GTIN or None, name) pairs to offer, used in rotation.
+        listed: the number of offers per seller.
     """
     dice = random.Random(lots)  # noqa: S311  # a workload, not a secret
     aside = math.sqrt(lots / DENSITY_KM2) * 1000 / _DEGREE_M

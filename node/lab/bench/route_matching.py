@@ -1,18 +1,20 @@
-"""Passing by: of the stops that are worth it, how many a passer-by's own node finds.
+"""Benchmark of finding offers along a route, using real GPS trips.
 
-Real trips, each with LISTERS lots placed by seed around it. Whoever knew every lot's exact point
-would find the stops within LIMIT_S of detour and within the lot's hours; that is the reference. The
-passer-by's node knows its own track and the cell that each lot publishes. `recall` is the share of
-the reference that it finds, `false` the share of what it finds that is none.
+`LISTERS` offers are placed at random around each trip. An offer is a true stop if its exact
+location can be reached during its pickup window with a detour of at most `LIMIT_S` seconds. The
+traveller's node knows only its own track and the H3 cell that each offer publishes.
 
-`asked` is what is found where the listers of all lots that are WORTH_ASKING are asked, and tell by
-a sealed quote where they are; nothing of that is false.
+- `recall`: the fraction of the true stops that the node finds.
+- `false`: the fraction of the stops that it finds that are not true stops.
+- `asked`: the recall if the node asks the seller of each offer with a likelihood of at least
+  `WORTH_ASKING` for the exact location, which arrives in an encrypted quote. This leaves no false
+  positives.
 
-`published` is the other choice, a wish told to everybody: what an observer learns of each trip.
-Of where it leads, cells of `resolution` and no points: how many (`cells_p50`, `cells_max`), how
-much land they are (`km2_p50`), how far from the true ends the middle of the first and of the last
-one lies (`ends_off`), and how many of the trips say the same cells (`alike_p50`). Of when, whole
-hours.
+`published` measures what an observer would learn if the traveller published the route instead. A
+published route consists of cells of the given `resolution` and whole hours. The fields give the
+number of cells (`cells_p50`, `cells_max`), their area (`km2_p50`), the distance from the trip's
+true ends to the centres of its first and last cell (`ends_off_*`), and the number of trips with
+identical cells (`alike_p50`).
 """
 
 from __future__ import annotations
@@ -44,21 +46,25 @@ from passby.protocol.payloads import Window
 
 LISTERS: Final = 6
 AROUND_M: Final = 2_000
-"""Lots lie in the trip's bounding box, so much wider on each side."""
+"""Margin in metres around a trip's bounding box within which offers are placed."""
 SPEED_KM_H: Final = 30.0
 LIMIT_S: Final = 300
 HOURS_MS: Final = 2 * 3_600_000
-"""How long each lot can be had; when that begins is drawn around the trip."""
+"""Length of each offer's pickup window in milliseconds. It overlaps the trip at random."""
 RESOLUTIONS: Final = (7, 8, 9)
 PUBLISHED: Final = 8
 WORTH_ASKING: Final = 0.2
-"""How likely a lot must be a meeting for its lister to be asked where exactly it is."""
+"""Minimum likelihood that an offer is on the route before asking for its exact location."""
 SEED: Final = 1
 _DEGREE_M: Final = 111_195
 
 
 def trips(data: Path) -> Iterator[list[Fix]]:
-    """Yield the fixes of each trip of `tracks.csv.gz`."""
+    """Yield the GPS fixes of each trip in `data`/tracks.csv.gz.
+
+    Raises:
+        UsageError: the file does not exist.
+    """
     path = data / "tracks.csv.gz"
     if not path.exists():
         raise UsageError(f"{path} is not there.", "Name its folder with --data.")
@@ -66,7 +72,11 @@ def trips(data: Path) -> Iterator[list[Fix]]:
 
 
 def figures(data: Path) -> dict[str, Any]:
-    """Return `recall` and `false` at the resolution that lots publish, and the curve around it."""
+    """Run the route matching benchmark on the GPS trips in `data` and return its results.
+
+    The top-level `recall` and `false` are for the default H3 resolution of offers, and `curve` has
+    them for each of `RESOLUTIONS`.
+    """
     dice = random.Random(SEED)  # noqa: S311  # a workload, not a secret
     true = 0
     found = dict.fromkeys(RESOLUTIONS, 0)
@@ -124,7 +134,7 @@ def figures(data: Path) -> dict[str, Any]:
 
 
 def _observed(published: Sequence[Sequence[Stretch]]) -> dict[str, Any]:
-    """Return what is to be read in the wishes of all trips."""
+    """Return statistics on how much the published routes reveal to an observer."""
     ways = [frozenset(one.cell for one in said) for said in published]
     alike = Counter(ways)
     hours = [(said[-1].until_ms - said[0].from_ms) / 3_600_000 for said in published]

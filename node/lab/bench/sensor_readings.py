@@ -1,13 +1,14 @@
-"""What readings cost a node, and what a household's year of them weighs.
+"""Benchmark of the CPU and disk cost of sensor readings (`passby bench sensors`).
 
-A Mosquitto on this machine sends PER_S messages a second for SECONDS, a quarter of them signed by
-their devices. Each is checked, stored, rolled up and only then acknowledged. `core` is the share of
-one processor core that this takes, `stored_within_s` how long after the last was sent all were on
-disk. Beside it, in the same run, stands the bare work: the MQTT library, which acknowledges the
-same messages, and libsodium, which checks the same signatures.
+A local Mosquitto broker delivers `PER_S` messages a second for `SECONDS` seconds, a quarter of them
+signed by their devices. Each message is verified, stored and aggregated before it is acknowledged.
+`core` is the fraction of one CPU core that this takes, and `stored_within_s` the time from sending
+the last message until all are on disk. The baseline only acknowledges the same messages and
+verifies the same signatures.
 
-`year_mib` is the file of SENSORS_AT_HOME sensors with a reading a minute, after a year: a reading
-an hour, and one a minute in the last week, leave the same rows as one a minute all the time.
+`year_mib` is the database size after a year of `SENSORS_AT_HOME` sensors that each report once a
+minute. To save time, the benchmark writes hourly readings except in the last week. This leaves the
+same rows, because older readings are kept only as aggregates.
 """
 
 from __future__ import annotations
@@ -41,17 +42,17 @@ PER_S: Final = 2_000
 SECONDS: Final = 10
 SENSORS: Final = 400
 SIGNING: Final = 4
-"""Each of so many sensors signs."""
+"""One in this many sensors signs its readings."""
 SENSORS_AT_HOME: Final = 50
 _STEP_S: Final = 0.05
 _WITHIN_S: Final = 120
-"""So long all may take on a machine that has other work to do."""
+"""Timeout in seconds for processing all messages. Generous, to allow for a busy machine."""
 _READY: Final = "ready"
 _Sent = Sequence[tuple[str, bytes]]
 
 
 def run(progress: Callable[[str], None]) -> dict[str, Any]:
-    """Return the figures."""
+    """Start a Mosquitto broker, run the sensor benchmark and return its results."""
     messages = spoken(PER_S * SECONDS)
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         broker = Mosquitto(Path(folder))
@@ -81,7 +82,10 @@ def _device(number: int) -> SigningKey:
 
 
 def spoken(count: int) -> _Sent:
-    """Return so many messages of sensors, in the order of sending; every SIGNINGth sensor signs."""
+    """Return `count` synthetic sensor messages as (MQTT topic, payload), in sending order.
+
+    One in every `SIGNING` sensors sends signed readings, and the others send plain JSON.
+    """
     at_ms, keys = machine_clock(), {at: _device(at) for at in range(0, SENSORS, SIGNING)}
     found = []
     for number in range(count):
@@ -101,7 +105,7 @@ def _name(sensor: int) -> str:
 
 
 async def _hear(port: int, messages: _Sent, path: Path) -> dict[str, Any]:
-    """Take messages as a node does; return what that costs."""
+    """Receive, verify and store the messages as a node does, and return the cost."""
     sensors, topics = Sensors(path, machine_clock), Topics(UTC)
     for at in range(SENSORS):
         key = _device(at).public if at % SIGNING == 0 else None
@@ -135,7 +139,7 @@ async def _hear(port: int, messages: _Sent, path: Path) -> dict[str, Any]:
 
 
 async def _hear_bare(port: int, messages: _Sent) -> tuple[float, float]:
-    """Take messages, and acknowledge them."""
+    """Receive and acknowledge the messages without processing them, as the baseline."""
     heard = 0
 
     async def take(came: Sequence[BrokerMessage]) -> None:
@@ -151,11 +155,13 @@ async def _sent(
     take: Callable[[Sequence[BrokerMessage]], Any],
     taken: Callable[[], int],
 ) -> tuple[float, float]:
-    """Have messages sent by another process.
+    """Publish `messages` from another process, and pass the received batches to `take`.
+
+    `taken` must return the number of messages processed so far.
 
     Returns:
-        The processor time that it took to take them, and how long after the last one was sent that
-        was done, in seconds.
+        The CPU seconds that this process used, and the seconds from sending the last message until
+        all were processed.
     """
     context = multiprocessing.get_context("spawn")
     near, far = context.Pipe()
@@ -166,13 +172,13 @@ async def _sent(
         async with trio.open_nursery() as nursery:
             nursery.start_soon(broker.run)
             await trio.to_thread.run_sync(near.recv)
-            while broker.fault is not None:  # noqa: ASYNC110  # the library tells nobody
+            while broker.fault is not None:  # noqa: ASYNC110 - there is no connect event
                 await trio.sleep(_STEP_S)
             begun_s = time.process_time()
             near.send(_READY)
             ended_s = await trio.to_thread.run_sync(near.recv)
             with trio.move_on_after(_WITHIN_S):
-                while taken() < len(messages):  # noqa: ASYNC110  # another process counts
+                while taken() < len(messages):  # noqa: ASYNC110 - polling a counter
                     await trio.sleep(_STEP_S / 5)
             used_s, late_s = time.process_time() - begun_s, time.time() - ended_s
             nursery.cancel_scope.cancel()
@@ -183,7 +189,7 @@ async def _sent(
 
 
 def _send(pipe: Any, port: int, messages: _Sent) -> None:
-    """Send messages at PER_S, each acknowledged by the broker; tell when the last one went."""
+    """Publish `PER_S` messages a second with QoS 1, then send the finishing time to `pipe`."""
     from paho.mqtt.client import Client
     from paho.mqtt.enums import CallbackAPIVersion
 
@@ -207,7 +213,7 @@ def _send(pipe: Any, port: int, messages: _Sent) -> None:
 
 
 def _waited(until_s: float) -> bool:
-    """Wait until a time, if it is to come; return True."""
+    """Sleep until the monotonic time `until_s` unless it is very close. Always returns True."""
     ahead_s = until_s - time.monotonic()
     if ahead_s > _STEP_S / 10:
         time.sleep(ahead_s)
@@ -215,7 +221,7 @@ def _waited(until_s: float) -> bool:
 
 
 def _year() -> dict[str, Any]:
-    """Return what is on disk after a year."""
+    """Return the size of the sensor database after a simulated year of readings."""
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         path = Path(folder) / "series.db"
         store = SeriesStore(path)

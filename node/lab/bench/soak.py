@@ -1,11 +1,12 @@
-"""A night's soak, compressed: a million entries through one node that prunes.
+"""Soak test that sends a million entries through a node that prunes (`passby bench soak`).
 
-Two daemons with homes of their own, over libp2p on loopback. The one is fed, round by round,
-with chains of many authors that grew long ago, and hands them on; it is a witness too. The
-other vouches for the authors, follows none of them, and trusts that witness: it takes every
-entry, and lets go of the old ones after each round. Measured is what a night must not move:
-its memory, its open files, the size of its ledger. The feeder is stopped and started again for
-each round, so that connections come and go as well.
+Two daemons connect over libp2p on loopback. In each round, the feeder receives more entries of many
+authors, all with old timestamps, and serves them. It also acts as a witness. The node under test
+vouches for the authors without following them and trusts that witness, so it accepts every entry
+and can prune old ones after each round.
+
+The test records the values that must not grow over time: the node's memory, its open files and its
+ledger size. The feeder restarts for each round, so that connections are opened and closed as well.
 """
 
 from __future__ import annotations
@@ -41,10 +42,11 @@ _OLD: Final = {"keep_days": KEEP_DAYS, "dry_run": False}
 
 
 def run(progress: Progress, entries: int = ENTRIES, rounds: int = ROUNDS) -> dict[str, Any]:
-    """Soak; return figures by name, those `by_round` one for each.
+    """Run the soak test and return its results, including one set per round in `by_round`.
 
-    `memory_mib` is the resident size of the daemon and of its helper after the round,
-    `memory_growth_mib` the last third of the rounds less the second (medians).
+    `memory_mib` is the resident memory of the daemon and its subprocesses after each round.
+    `memory_growth_mib` is its median in the last third of the rounds minus its median in the middle
+    third.
     """
     with tempfile.TemporaryDirectory(prefix="passby-bench-") as name:
         soak = _Soak(Path(name))
@@ -82,7 +84,7 @@ def run(progress: Progress, entries: int = ENTRIES, rounds: int = ROUNDS) -> dic
 class _Soak:
     def __init__(self, folder: Path) -> None:
         now_ms = time.time_ns() // 1_000_000
-        dice = random.Random(1)  # noqa: S311  # the same work each time
+        dice = random.Random(1)  # noqa: S311 - reproducible workload
         self._listers = [
             LedgerAuthor(number, dice, now_ms - AGE_MS, now_ms - AGE_MS + LASTS_MS)
             for number in range(AUTHORS)
@@ -94,7 +96,7 @@ class _Soak:
         follow(self.feeder, self._lengths, now_ms)
 
     def start(self) -> None:
-        """Start both, and let the one trust the other and vouch for the authors."""
+        """Start the node, make it trust the feeder as a witness and vouch for all authors."""
         for each in (self.feeder, self.node):
             each.start()
             each.wait_until_up()
@@ -106,7 +108,7 @@ class _Soak:
         self.feeder.stop()
 
     def round(self, count: int) -> dict[str, Any]:
-        """Let the chains grow, and the node take them and let go of what is old."""
+        """Add `count` entries to the feeder, sync and prune them, and return the node's usage."""
         self._grow(count)
         self.feeder.start()
         self.feeder.wait_until_up()
@@ -119,7 +121,7 @@ class _Soak:
             reader.close()
         synced_s = time.perf_counter() - started_s
         pruned, more = 0, True
-        while more:  # one call takes no longer than somebody would wait
+        while more:  # each call is time-limited
             freed = self.node.post("/v1/ledger/prune", _OLD)
             pruned, more = pruned + freed["entries"], freed["more"] and freed["entries"] > 0
         pruned_s = time.perf_counter() - started_s - synced_s
@@ -139,7 +141,7 @@ class _Soak:
         }
 
     def _grow(self, count: int) -> None:
-        """Append to the feeder's ledger while nobody else has it open."""
+        """Append `count` entries to the feeder's ledger. The feeder must be stopped."""
         store = SqliteStore(self.feeder.home.database_path)
         try:
             for lister in self._listers:
@@ -167,6 +169,6 @@ class _Soak:
         return [pid, *children(pid)] if pid else []
 
     def stop(self) -> None:
-        """End both daemons."""
+        """Stop both daemons."""
         for each in (self.feeder, self.node):
             each.stop()

@@ -1,10 +1,13 @@
-"""What sync costs between two real nodes, beside what taking the same entries in costs alone.
+"""Benchmark of sync between two real daemons (`passby bench sync`).
 
-Two daemons on this machine, each a process with its own home, over libp2p's streams on
-loopback; a third, their neighbour, has news while the two are busy. Both follow 200
-authors; the one side holds 100,000 entries of theirs, the other none. Measured is the way from
-one store to the other: read, send, decode, verify, judge, commit. The reference is bulk ingest
-of the same records from memory, in turn with it.
+Both daemons run on this machine and connect over libp2p on loopback. Both follow `AUTHORS` authors.
+The sender stores `ENTRIES` entries by these authors, and the receiver none. The timing covers the
+whole path from one store to the other: reading, sending, decoding, verifying, validating and
+committing. The baseline, run in alternation, is a bulk ingest of the same records from memory.
+
+The benchmark also measures how quickly a third node's new offers arrive during the sync, how sync
+resumes after either side is killed, and how many bytes two peers need to find their differences
+when they reconnect.
 """
 
 from __future__ import annotations
@@ -55,10 +58,10 @@ CUT_AT: Final = 0.4
 
 
 def run(progress: Progress, entries: int = ENTRIES, rounds: int = ROUNDS) -> dict[str, Any]:
-    """Measure everything; return figures by name.
+    """Run all sync benchmarks and return their results by name.
 
-    `of_local_ratio` is a ratio of rates (more is better). `repeated_entries` are those that
-    came over the stream although they were held.
+    `of_local_ratio` is the sync rate divided by the local ingest rate, so higher is better.
+    `repeated_entries` counts entries that were transferred although the receiver already had them.
     """
     progress("what has changed since two neighbours met")
     reconciled = compared()
@@ -84,7 +87,10 @@ def run(progress: Progress, entries: int = ENTRIES, rounds: int = ROUNDS) -> dic
 
 
 class _Street:
-    """The daemons: who holds everything, a neighbour with news, and receivers made anew."""
+    """The benchmark's daemons: a sender with all entries, a replaceable receiver and a third node.
+
+    The third node, `teller`, publishes new offers during the sync.
+    """
 
     def __init__(self, folder: Path, records: Sequence[Record], progress: Progress) -> None:
         self._folder = folder
@@ -115,7 +121,7 @@ class _Street:
         follow(node, sorted(self._authors), self._now_ms)
 
     def ingest(self, path: Path) -> float:
-        """Take all records into a new ledger at `path`; return the seconds it took."""
+        """Ingest all records into the ledger at `path`, and return the elapsed seconds."""
         started_s = time.perf_counter()
         store = SqliteStore(path)
         for frame in self.frames:
@@ -125,7 +131,7 @@ class _Street:
         return time.perf_counter() - started_s
 
     def local_s(self) -> float:
-        """Return the seconds of one local bulk ingest."""
+        """Return the seconds that ingesting all records into a temporary ledger takes."""
         folder = self._folder / "local"
         folder.mkdir()
         try:
@@ -134,7 +140,7 @@ class _Street:
             shutil.rmtree(folder)
 
     def new_receiver(self) -> Household:
-        """Replace the receiver by a node that holds nothing and follows all the authors."""
+        """Replace the receiver with a new, empty node that follows all the authors."""
         if self.receiver is not self.teller:
             self.receiver.stop()
             shutil.rmtree(self.receiver.home.path)
@@ -145,11 +151,11 @@ class _Street:
         return self.receiver
 
     def held(self, reader: SqliteReader) -> int:
-        """Return how many of the records the receiver's ledger holds."""
+        """Return how many of the benchmark's records are in the ledger that `reader` reads."""
         return sum(head.seq for author, head in reader.heads() if author in self._authors)
 
     def wait_until(self, count: int) -> float:
-        """Return the moment at which the receiver's ledger held `count` of the records."""
+        """Wait until the receiver has `count` records, and return the `perf_counter` time."""
         reader = SqliteReader.open(self.receiver.home.database_path)
         try:
             until_s = time.perf_counter() + DONE_WITHIN_S
@@ -162,7 +168,7 @@ class _Street:
             reader.close()
 
     def stop(self) -> None:
-        """End all daemons."""
+        """Stop all daemons."""
         for each in {self.sender, self.teller, self.receiver}:
             each.stop()
 
@@ -206,7 +212,7 @@ def _rates(street: _Street, progress: Progress, rounds: int) -> dict[str, Any]:
 
 
 def _news(street: _Street, progress: Progress) -> list[int]:
-    """Return how long a third node's offers took to be known at the receiver amid the bulk."""
+    """Return the milliseconds that a third node's offers take to arrive during a bulk sync."""
     progress("news of a third node amid the bulk")
     receiver = street.new_receiver()
     receiver.post("/v1/join", {"address": street.teller.address})
@@ -222,7 +228,7 @@ def _news(street: _Street, progress: Progress) -> list[int]:
 
 @contextmanager
 def _probed(node: Household) -> Iterator[list[float]]:
-    """Ask the node how it is, again and again, while the block lasts; times in milliseconds."""
+    """Poll the node's status during the block, and yield the list of latencies in milliseconds."""
     answers_ms: list[float] = []
     over = threading.Event()
 
@@ -242,7 +248,7 @@ def _probed(node: Household) -> Iterator[list[float]]:
 
 
 def _news_ms(street: _Street) -> float:
-    """Return how long a neighbour's new offer takes to be known at the busy receiver."""
+    """Publish an offer on the third node, and return the milliseconds until the receiver has it."""
     started_s = time.monotonic()
     (listed,) = street.teller.post("/v1/lots", {"lots": [LOT]})["results"]
     lot_id = listed["id"]
@@ -252,7 +258,7 @@ def _news_ms(street: _Street) -> float:
 
 
 def _resume(street: _Street, side: str, progress: Progress) -> dict[str, Any]:
-    """Kill one side in the middle; return what came twice."""
+    """Kill and restart one side during a sync, and return how many entries were sent twice."""
     progress(f"killing the {side} in the middle")
     receiver = street.new_receiver()
     receiver.post("/v1/join", {"address": street.sender.address})
@@ -267,7 +273,7 @@ def _resume(street: _Street, side: str, progress: Progress) -> dict[str, Any]:
     if side == "receiver":
         receiver.post("/v1/join", {"address": street.sender.address})
     street.wait_until(street.entries)
-    # The ledger holds the last entries a moment before the daemon has counted them.
+    # The daemon updates its counters shortly after the entries are committed.
     time.sleep(1)
     counted = receiver.get("/v1/status")["sync"]
     return {
@@ -278,16 +284,17 @@ def _resume(street: _Street, side: str, progress: Progress) -> dict[str, Any]:
 
 
 def _processes(node: Household) -> dict[str, list[int]]:
-    """Return the process ids of a daemon and of what it has started; empty without /proc."""
+    """Return the PIDs of a daemon and its subprocesses, or empty lists without /proc."""
     pid = node.home.daemon_pid()
     if pid is None or not Path(f"/proc/{pid}").exists():
         return {"daemon": [], "helper": []}
     return {"daemon": [pid], "helper": children(pid)}
 
 
-# --- What it costs two neighbours to find out what has changed since they last met ---------------
-# Two sync sessions joined back to back, bytes counted: 10,000 chains that both hold, and 100 of
-# them longer on one side when they meet again.
+# --- Cost of finding changes when two peers reconnect ---
+#
+# Two sync sessions are connected in memory, and the bytes between them are counted. Both sides
+# store SHARED chains. When they reconnect, CHANGED of the chains are longer on one side.
 
 SHARED: Final = 10_000
 CHANGED: Final = 100
@@ -295,7 +302,7 @@ _NETWORK: Final = bytes(32)
 
 
 class _Replica:
-    """One neighbour: heads in memory, and the entries that it alone holds."""
+    """An in-memory sync peer that has only chain heads and the new entries that it can serve."""
 
     def __init__(self, dice: random.Random, heads: dict[bytes, Head]) -> None:
         self.heads = dict(heads)
@@ -304,7 +311,7 @@ class _Replica:
         self._heard: Heard | None = None
         self._session = self._meet()
         self.knows: set[bytes] = set()
-        """Authors of whose changes it has heard, in this meeting."""
+        """Authors for which the other peer has announced new entries in the current session."""
 
     def _meet(self) -> SyncSession:
         return SyncSession(
@@ -312,19 +319,19 @@ class _Replica:
         )
 
     def meet_again(self) -> None:
-        """Begin a session on what the last one ended with."""
+        """Start a new session that resumes from the state of the previous one."""
         self._heard = self._session.heard()
         self._session = self._meet()
         self.knows.clear()
 
     def take(self, author: bytes, head: Head) -> None:
-        """Hold a new head."""
+        """Store a new head for `author` and notify the session."""
         self.heads[author] = head
         self._changes.note(author)
         self._session.local_changed(author)
 
     def said(self) -> bytes:
-        """Return all that the session says now."""
+        """Serve all pending entry requests, and return the session's outgoing bytes."""
         said = bytearray()
         while True:
             while (wanted := self._session.next_wanted()) is not None:
@@ -335,7 +342,7 @@ class _Replica:
             said += piece
 
     def hear(self, data: bytes) -> None:
-        """Take what the other side said."""
+        """Feed incoming bytes to the session, fetching and storing any announced entries."""
         for start in range(0, len(data), STREAM_READ_MAX):
             self._session.receive_data(data[start : start + STREAM_READ_MAX])
             while (event := self._session.next_event()) is not None:
@@ -344,13 +351,13 @@ class _Replica:
                     self._session.follow(event.author, event.from_seq)
                 elif isinstance(event, Received):
                     for place in places(event.packed, event.count):
-                        # Heads are compared by the beginning of their id.
+                        # A short ID is enough, because sync compares heads by ID prefix.
                         self.take(place.author, Head(place.seq, place.short_id(event.packed), 0))
                     self._session.consumed(event.size)
 
 
 def _sizes(data: bytes) -> Iterator[tuple[int, int]]:
-    """Yield (kind, bytes on the wire) of each frame in `data`."""
+    """Yield the kind and the encoded size in bytes of each frame in `data`."""
     reader = FrameReader()
     for start in range(0, len(data), STREAM_READ_MAX):
         reader.feed(data[start : start + STREAM_READ_MAX])
@@ -360,8 +367,12 @@ def _sizes(data: bytes) -> Iterator[tuple[int, int]]:
 
 
 def compared() -> dict[str, Any]:
-    """Return bytes beyond the entries, both ways, and round trips until all changes are known."""
-    dice = random.Random(1)  # noqa: S311  # the same work each time
+    """Return the cost for two reconnecting peers to find out which chains have changed.
+
+    `bytes` counts the traffic in both directions except the entries themselves, and `round_trips`
+    the exchanges until all changes are known.
+    """
+    dice = random.Random(1)  # noqa: S311 - reproducible workload
     keys = [SigningKey(dice.randbytes(32)) for _ in range(CHANGED)]
     shared = {key.public: Head(1, dice.randbytes(32), 0) for key in keys}
     shared |= {dice.randbytes(32): Head(1, dice.randbytes(32), 0) for _ in range(SHARED - CHANGED)}
@@ -386,10 +397,10 @@ def compared() -> dict[str, Any]:
 
 
 def _talk(left: _Replica, right: _Replica) -> tuple[int, int, int]:
-    """Carry what both say until both are silent.
+    """Exchange data between two replicas until neither has anything to send.
 
-    Returns (bytes of all frames but ENTRIES, half round trips until the right side has heard
-    of every change, changes that it has fetched).
+    Returns the total size of all frames except ENTRIES, the number of half round trips until
+    `right` knows of every change, and the number of changed chains that it fetched.
     """
     carried = half_trips = known_at = 0
     before = {author: head.seq for author, head in right.heads.items()}

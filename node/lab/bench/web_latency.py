@@ -1,10 +1,14 @@
-"""How soon a node answers a browser, how much it sends, and how soon a neighbour's offer shows.
+"""Benchmark of the web app's response times and page sizes (`passby bench pages`).
 
-A daemon has LOTS open offers of LISTERS neighbours. `first_byte_ms` is from the request to the
-first byte of a screen; beside it stands a drawing from the same port, which asks nothing of the
-node. `elements` are those of the screen, `first_visit_bytes` all that a browser fetches for the
-first one, but for pictures of things. `shows_ms` is from when a neighbour offers something
-until the event that has an open page look again; the page's own time comes on top.
+A daemon stores `LOTS` open offers from `LISTERS` sellers. The output fields are:
+
+- `first_byte_ms`: the time from requesting each page until its response begins. The baseline,
+  `reference_ms`, is a static image from the same server.
+- `elements`: the number of HTML elements on each page.
+- `first_visit_bytes`: the size of the home page with its scripts, styles and fonts, excluding
+  pictures.
+- `shows_ms`: the time from a peer publishing an offer until the server-sent event that makes an
+  open page refresh. The refresh itself is not included.
 """
 
 from __future__ import annotations
@@ -38,7 +42,7 @@ _FONTS: Final = re.compile(r"url\((vendor/[^)]*latin\.woff2)\)")
 
 
 def run(progress: Callable[[str], None]) -> dict[str, Any]:
-    """Return the figures."""
+    """Start two daemons in a temporary directory, run the benchmark and return its results."""
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         place, now_ms = cell_text(cell_at(*CENTRE)), machine_clock()
         ada, ben = (
@@ -66,14 +70,14 @@ def run(progress: Callable[[str], None]) -> dict[str, Any]:
 
 
 def everyday_names() -> list[str]:
-    """Return everyday things, as the list has them in English."""
+    """Return the first English name of each product in the built-in lexicon."""
     lists = files("passby.geo.lexicon").joinpath("things").iterdir()
     lines = (line for one in lists for line in read_lines(one.read_text(encoding="utf-8"), "any"))
     return [line.ways[0][0] for line in lines if line.ways[0]]
 
 
 class Browser:
-    """Asks for pages over one connection, with a pass."""
+    """A minimal HTTP client that signs in to a node's web app and reuses one connection."""
 
     def __init__(self, node: Household) -> None:
         link = node.post("/v1/page")["link"]
@@ -89,14 +93,14 @@ class Browser:
         return link.getresponse()
 
     def get(self, path: str) -> tuple[float, bytes]:
-        """Return the seconds until the first byte, and the whole answer."""
+        """Fetch `path`, and return the seconds until the response headers arrived and the body."""
         started = time.perf_counter()
         answer = self._ask(self._link, path, self._headers)
         waited_s = time.perf_counter() - started
         return waited_s, answer.read()
 
     def live(self) -> http.client.HTTPResponse:
-        """Open the stream that tells what has changed."""
+        """Open the `/live` stream of server-sent change events, on a new connection."""
         return self._ask(http.client.HTTPConnection(self.host), "/live", self._headers)
 
 
@@ -122,7 +126,7 @@ def _screens(browser: Browser) -> dict[str, Any]:
 
 
 def _shows(browser: Browser, neighbour: Household) -> dict[str, float]:
-    """Return how long after a neighbour begins to offer something an open page hears of it."""
+    """Return the p50 and p95 delay from a peer publishing an offer to the live event, in ms."""
     stream = browser.live()
     times = []
     for number in range(OFFERS):
@@ -138,7 +142,7 @@ def _shows(browser: Browser, neighbour: Household) -> dict[str, float]:
         while stream.readline().strip() != b"data: offers":
             pass
         times.append(time.perf_counter() - started)
-        time.sleep(1)  # two of a kind within half a second are told as one
+        time.sleep(1)  # the server merges equal events within 0.5 s
     return {
         "p50": as_ms(statistics.median(times)),
         "p95": as_ms(statistics.quantiles(times, n=20)[18]),
