@@ -166,11 +166,11 @@ def bench_command(
     figures = runs[what](lambda part: session.note(f"measuring: {part}"))
     session.out(
         figures,
-        lambda: [f"{clean(key)}  {_figure(value)}" for key, value in figures.items()],
+        lambda: [f"{clean(key)}  {_format_figure(value)}" for key, value in figures.items()],
     )
 
 
-def _figure(value: object) -> str:
+def _format_figure(value: object) -> str:
     return f"{value:.3g}" if isinstance(value, float) else clean(json.dumps(value))
 
 
@@ -231,11 +231,11 @@ def simulate_command(
     The exit code is 1 if it did not.
     """
     if scenario == "recall":
-        return _recall(session, nodes or RECALL_NODES, range(seed, seed + seeds))
+        return _simulate_recall(session, nodes or RECALL_NODES, range(seed, seed + seeds))
     if scenario == "market":
-        return _market(session, nodes, range(seed, seed + seeds))
+        return _simulate_market(session, nodes, range(seed, seed + seeds))
     if scenario == "people":
-        return _people(session, nodes, range(seed, seed + seeds))
+        return _simulate_people(session, nodes, range(seed, seed + seeds))
     import msgspec
 
     from passby.node.lab.simulate.parameter_sweep import NODES
@@ -246,22 +246,24 @@ def simulate_command(
         find_scenario(scenario), nodes=nodes, cells=cells, duration_s=duration, rate_per_s=rate
     )
     if plots is not None:
-        return _draw(session, chosen, seed, nodes or NODES[-1], plots)
+        return _draw_plots(session, chosen, seed, nodes or NODES[-1], plots)
     failed = 0
-    for one in range(seed, seed + seeds):
-        found = play(chosen, one, session.note if seeds == 1 else lambda _text: None)
-        failed += not found.verdict.holds
-        session.out(msgspec.to_builtins(found), partial(_lines, found, chosen, short=seeds > 1))
+    for run_seed in range(seed, seed + seeds):
+        result = play(chosen, run_seed, session.note if seeds == 1 else lambda _text: None)
+        failed += not result.verdict.holds
+        session.out(
+            msgspec.to_builtins(result), partial(_run_lines, result, chosen, short=seeds > 1)
+        )
     if seeds > 1:
         session.note(f"passby kept its promises in {seeds - failed} of {seeds} runs")
     return 1 if failed else 0
 
 
 RECALL_NODES: Final = 200
-_THINGS_A_HOME: Final = 50
+_ITEMS_PER_HOUSEHOLD: Final = 50
 
 
-def _recall(session: Session, nodes: int, seeds: Iterable[int]) -> int:
+def _simulate_recall(session: Session, nodes: int, seeds: Iterable[int]) -> int:
     """Run the product recall scenario for each seed, and return 1 if any run fails its checks."""
     import msgspec
 
@@ -269,14 +271,14 @@ def _recall(session: Session, nodes: int, seeds: Iterable[int]) -> int:
 
     failed = 0
     for seed in seeds:
-        found = recall(nodes, _THINGS_A_HOME * nodes, seed, session.note)
-        failed += not found.holds
-        answer = {**msgspec.to_builtins(found), "holds": found.holds}
-        session.out(answer, partial(_recall_lines, found))
+        result = recall(nodes, _ITEMS_PER_HOUSEHOLD * nodes, seed, session.note)
+        failed += not result.holds
+        output = {**msgspec.to_builtins(result), "holds": result.holds}
+        session.out(output, partial(_recall_lines, result))
     return 1 if failed else 0
 
 
-def _market(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
+def _simulate_market(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
     """Run the second-hand fraud scenario for each seed, and return 1 if any run fails its checks."""
     import msgspec
 
@@ -284,13 +286,13 @@ def _market(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
 
     failed = 0
     for seed in seeds:
-        found = market_day(max(nodes or HOMES, HOMES_LEAST), seed, session.note)
-        failed += not found.holds
-        session.out({**msgspec.to_builtins(found), "holds": found.holds}, found.lines)
+        result = market_day(max(nodes or HOMES, HOMES_LEAST), seed, session.note)
+        failed += not result.holds
+        session.out({**msgspec.to_builtins(result), "holds": result.holds}, result.lines)
     return 1 if failed else 0
 
 
-def _people(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
+def _simulate_people(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
     """Run the random trading scenario for each seed, and return 1 if users' views disagree.
 
     Each disagreement is reduced to a short sequence of steps before it is printed.
@@ -302,61 +304,67 @@ def _people(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
     for seed in seeds:
         play = live(seed, people=people)
         failed += bool(play.found)
-        found = []
-        for one in play.found:
-            session.note(f"seed {seed}: {one.what}; looking for the shortest way there")
-            short = shortened(seed, one, people=people)
-            steps = [f"{move.who}: {move.name}" for move in short.moves]
-            found.append({"what": short.what, "steps": steps})
-        answer = {"seed": seed, "moves": len(play.moves), "trades": play.trades, "found": found}
-        session.out(answer, partial(_people_lines, answer))
+        failures = []
+        for disagreement in play.found:
+            session.note(f"seed {seed}: {disagreement.what}; looking for the shortest way there")
+            minimal = shortened(seed, disagreement, people=people)
+            steps = [f"{move.who}: {move.name}" for move in minimal.moves]
+            failures.append({"what": minimal.what, "steps": steps})
+        output = {"seed": seed, "moves": len(play.moves), "trades": play.trades, "found": failures}
+        session.out(output, partial(_people_lines, output))
     return 1 if failed else 0
 
 
 def _people_lines(run: dict[str, Any]) -> list[str]:
-    held = "FAILS" if run["found"] else "holds"
-    lines = [f"seed {run['seed']:<6} {held}  {run['moves']} moves, {count(run['trades'], 'trade')}"]
-    for one in run["found"]:
-        lines += [f"    {one['what']}", *(f"        {step}" for step in one["steps"])]
+    verdict = "FAILS" if run["found"] else "holds"
+    lines = [
+        f"seed {run['seed']:<6} {verdict}  {run['moves']} moves, {count(run['trades'], 'trade')}"
+    ]
+    for failure in run["found"]:
+        lines += [f"    {failure['what']}", *(f"        {step}" for step in failure["steps"])]
     return lines
 
 
-def _recall_lines(found: RecallRun) -> list[str]:
+def _recall_lines(result: RecallRun) -> list[str]:
     rows = [
-        (f"{found.owners} owners", f"{found.missed} of them missed it or heard it twice"),
-        ("those awake", f"all had heard after {found.slowest_s:.1f} s"),
-        (f"{found.asleep} asleep", f"after {found.slowest_woken_s:.1f} s, once awake"),
-        ("others", f"{found.others} were told for nothing"),
-        ("the maker", f"counts {found.counted} ± {found.off_by} of {found.homes} homes"),
-        ("", f"and holds {', '.join(found.found) or 'no key, cell or address of an owner'}"),
+        (f"{result.owners} owners", f"{result.missed} of them missed it or heard it twice"),
+        ("those awake", f"all had heard after {result.slowest_s:.1f} s"),
+        (f"{result.asleep} asleep", f"after {result.slowest_woken_s:.1f} s, once awake"),
+        ("others", f"{result.others} were told for nothing"),
+        ("the maker", f"counts {result.counted} ± {result.off_by} of {result.homes} homes"),
+        ("", f"and holds {', '.join(result.found) or 'no key, cell or address of an owner'}"),
     ]
-    heading = f"{found.nodes} homes with {found.things:,} things, seed {found.seed}:"
-    return [f"{heading} {'holds' if found.holds else 'FAILS'}", *formatting.facts(rows)]
+    heading = f"{result.nodes} homes with {result.things:,} things, seed {result.seed}:"
+    return [f"{heading} {'holds' if result.holds else 'FAILS'}", *formatting.facts(rows)]
 
 
-def _draw(session: Session, scenario: Scenario, seed: int, most_nodes: int, folder: Path) -> int:
+def _draw_plots(
+    session: Session, scenario: Scenario, seed: int, max_nodes: int, folder: Path
+) -> int:
     from passby.node.lab.simulate.parameter_sweep import draw, sweep
 
-    points = sweep(scenario, seed, most_nodes, session.note)
+    points = sweep(scenario, seed, max_nodes, session.note)
     files = draw(points, folder)
     session.out({"files": files}, lambda: [str(folder / name) for name in files])
     return 0 if all(point.holds for point in points) else 1
 
 
-def _lines(found: SeedRun, scenario: Scenario, *, short: bool) -> list[str]:
-    figures, happened = found.figures, found.happened
+def _run_lines(result: SeedRun, scenario: Scenario, *, short: bool) -> list[str]:
+    figures, event_counts = result.figures, result.happened
     if short:
-        held = "holds" if found.verdict.holds else "FAILS"
-        failed = [f"    {why}" for _, against in found.verdict.each() for why in against]
-        what = f"{figures.entries} entries, {_faults(happened)}"
+        verdict = "holds" if result.verdict.holds else "FAILS"
+        failed = [
+            f"    {reason}" for _, violations in result.verdict.each() for reason in violations
+        ]
+        summary = f"{figures.entries} entries, {_fault_summary(event_counts)}"
         agreed = f"agreed {_seconds(figures.agreed_after_s)}"
-        return [f"seed {found.seed:<6} {held}  {what}, {agreed}", *failed]
-    nodes = found.nodes
+        return [f"seed {result.seed:<6} {verdict}  {summary}, {agreed}", *failed]
+    nodes = result.nodes
     rows = [
         ("delivered in time", f"{figures.in_time:.2%}", "within 5 s"),
         ("delivered", f"{figures.delivery:.2%}", f"{figures.concerned} deliveries"),
-        ("latency p50", _ms(figures.p50_ms), _over([one.p50_ms for one in nodes])),
-        ("latency p99", _ms(figures.p99_ms), _over([one.p99_ms for one in nodes])),
+        ("latency p50", _ms(figures.p50_ms), _latency_range([node.p50_ms for node in nodes])),
+        ("latency p99", _ms(figures.p99_ms), _latency_range([node.p99_ms for node in nodes])),
         ("messages sent", f"{figures.messages_per_node_s:.1f}/s", "by each node on average"),
         (
             "bytes sent",
@@ -365,31 +373,35 @@ def _lines(found: SeedRun, scenario: Scenario, *, short: bool) -> list[str]:
         ),
         ("CPU", f"{figures.cpu_ms_per_node_s:.2f} ms/s", "of this computer, for one node"),
     ]
-    where = f"{count(scenario.nodes, 'node')} in {count(scenario.cells, 'cell')}, seed {found.seed}"
-    what = f"{figures.entries} entries in {found.scenario.duration_s:.0f} s, {_faults(happened)}"
+    heading = (
+        f"{count(scenario.nodes, 'node')} in {count(scenario.cells, 'cell')}, seed {result.seed}"
+    )
+    summary = f"{figures.entries} entries in {result.scenario.duration_s:.0f} s, {_fault_summary(event_counts)}"
     lines = [
-        f"{where}: {what}",
+        f"{heading}: {summary}",
         f"{figures.virtual_s:.0f} simulated seconds took {figures.real_s:.0f} s",
         "",
-        *(f"  {name:<18}{value:>12}  {of}" for name, value, of in rows),
+        *(f"  {name:<18}{value:>12}  {remark}" for name, value, remark in rows),
         "",
     ]
-    for words, against in found.verdict.each():
-        lines.append(f"  {'FAILS' if against else 'holds'}  {words}")
-        lines += [f"         {why}" for why in against]
+    for description, violations in result.verdict.each():
+        lines.append(f"  {'FAILS' if violations else 'holds'}  {description}")
+        lines += [f"         {reason}" for reason in violations]
     lines.append(f"  agreed {_seconds(figures.agreed_after_s)} after the last entry")
     return lines
 
 
-def _faults(happened: dict[str, int]) -> str:
-    words = {
+def _fault_summary(event_counts: dict[str, int]) -> str:
+    labels = {
         "crashes": ("crash", "crashes"),
         "partitions": ("partition", ""),
         "forks": ("fork", ""),
         "lies_sent": ("lie sent", "lies sent"),
     }
-    took_place = [count(happened[key], *forms) for key, forms in words.items() if happened[key]]
-    return ", ".join(took_place) or "no crash, partition or lie"
+    phrases = [
+        count(event_counts[key], *forms) for key, forms in labels.items() if event_counts[key]
+    ]
+    return ", ".join(phrases) or "no crash, partition or lie"
 
 
 def _ms(value: float | None) -> str:
@@ -400,6 +412,6 @@ def _seconds(value: float | None) -> str:
     return "never" if value is None else f"{value:.1f} s"
 
 
-def _over(values: list[float | None]) -> str:
+def _latency_range(values: list[float | None]) -> str:
     known = sorted(value for value in values if value is not None)
     return f"from {_ms(known[0])} to {_ms(known[-1])}, by node" if known else "no node got anything"

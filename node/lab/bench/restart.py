@@ -69,7 +69,7 @@ CENTRE: Final = (52.52, 13.4)
 DAY_MS: Final = 86_400_000
 GROUP: Final = 5_000
 RESOLUTION: Final = 8
-_LOOK_EVERY_S: Final = 0.02
+_POLL_INTERVAL_S: Final = 0.02
 _DEGREE_M: Final = 111_195
 
 
@@ -80,36 +80,36 @@ def figures(data: Path, lots: int = LOTS, wished: int = WISHED) -> dict[str, Any
     """
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         return {
-            **_ready(Path(folder) / "ready", lots, data),
-            **_wishes(Path(folder) / "wish", wished, data),
+            **_startup_figures(Path(folder) / "ready", lots, data),
+            **_request_figures(Path(folder) / "wish", wished, data),
         }
 
 
-def _ready(folder: Path, lots: int, data: Path) -> dict[str, Any]:
+def _startup_figures(folder: Path, lots: int, data: Path) -> dict[str, Any]:
     folder.mkdir()
-    database, books = folder / "passby.db", folder / "books.npz"
+    database, snapshot_path = folder / "passby.db", folder / "books.npz"
     begin(folder / GUARD_NAME)
     records = listed_records(lots + MISSED, machine_clock(), products(data))
     put_in(database, islice(records, lots + -(-lots // LISTED)))
-    reading_s = trio.run(_open, database, books, lots)
-    away_s = trio.run(_open, database, books, lots)
+    reading_s = trio.run(_time_startup, database, snapshot_path, lots)
+    snapshot_s = trio.run(_time_startup, database, snapshot_path, lots)
     # Simulate a kill: the ledger has offers that the saved snapshot lacks.
     put_in(database, records)
-    killed_s = trio.run(_open, database, books, lots + MISSED)
+    killed_s = trio.run(_time_startup, database, snapshot_path, lots + MISSED)
     with closing(SqliteReader.open(database)) as reader:
         started = time.perf_counter()
         if sum(1 for _ in reader.open_lots(machine_clock())) != lots + MISSED:
             raise AssertionError("not every lot is open")
-        passed_s = time.perf_counter() - started
+        baseline_s = time.perf_counter() - started
     return {
-        "ready_s": round(away_s, 2),
+        "ready_s": round(snapshot_s, 2),
         "ready_after_kill_s": round(killed_s, 2),
         "ready_by_reading_s": round(reading_s, 2),
-        "ready_reference_s": round(passed_s, 2),
+        "ready_reference_s": round(baseline_s, 2),
     }
 
 
-async def _open(database: Path, books: Path, lots: int) -> float:
+async def _time_startup(database: Path, snapshot_path: Path, lots: int) -> float:
     """Return the seconds until the order books are fully loaded, then save a snapshot."""
     key = SigningKey(bytes(32))
     started = time.perf_counter()
@@ -118,57 +118,65 @@ async def _open(database: Path, books: Path, lots: int) -> float:
         market = Market(
             chains, machine_clock, cell_at(*CENTRE, RESOLUTION), database.with_name("words.db")
         )
-        found = book_snapshot.take_out(books)
-        if found is not None:
-            market.adopt(*found)
+        snapshot = book_snapshot.take_out(snapshot_path)
+        if snapshot is not None:
+            market.adopt(*snapshot)
         nursery.start_soon(market.run)
         while not market.is_whole:  # noqa: ASYNC110 - there is no event for this
-            await trio.sleep(_LOOK_EVERY_S)
+            await trio.sleep(_POLL_INTERVAL_S)
         ready_s = time.perf_counter() - started
         if len(market.offers) != lots:
             raise AssertionError("not every lot is in the book")
-        await book_snapshot.put_away(books, (market.offers, market.requests))
+        await book_snapshot.put_away(snapshot_path, (market.offers, market.requests))
         nursery.cancel_scope.cancel()
     return ready_s
 
 
-def _wishes(folder: Path, lots: int, data: Path) -> dict[str, Any]:
+def _request_figures(folder: Path, lots: int, data: Path) -> dict[str, Any]:
     (port,) = free_ports(1)
-    place = cell_text(cell_at(*CENTRE, RESOLUTION))
-    node = Household(folder, "Ada", place, port, machine_clock())
+    cell = cell_text(cell_at(*CENTRE, RESOLUTION))
+    node = Household(folder, "Ada", cell, port, machine_clock())
     fill(node.home.database_path, lots, machine_clock(), data)
     node.start()
     try:
         node.wait_until_up()
-        until_s = time.monotonic() + UP_WITHIN_S
+        deadline_s = time.monotonic() + UP_WITHIN_S
         while node.get("/v1/status")["lots_open"] < lots:
-            if time.monotonic() > until_s:
+            if time.monotonic() > deadline_s:
                 raise LocalError("Not every lot was read in time.", "See whether it is busy.")
-            time.sleep(_LOOK_EVERY_S)
-        wishes, bare = [], []
+            time.sleep(_POLL_INTERVAL_S)
+        request_times, baseline_times = [], []
         for number in range(WISHES):
-            wish = ("request", f"Sweets {number}", "--category", "goods-1/kind-1")
-            bare.append(_timed(node.home.path, "version")[0])
-            taken_s, shown = _timed(node.home.path, *wish, "--price", "15EUR", "--amount", "1")
-            if len(json.loads(shown)["matches"]) == 0:
+            arguments = ("request", f"Sweets {number}", "--category", "goods-1/kind-1")
+            baseline_times.append(_time_command(node.home.path, "version")[0])
+            elapsed_s, output = _time_command(
+                node.home.path, *arguments, "--price", "15EUR", "--amount", "1"
+            )
+            if len(json.loads(output)["matches"]) == 0:
                 raise AssertionError("no match was shown")
-            wishes.append(taken_s)
+            request_times.append(elapsed_s)
     finally:
         node.stop()
     return {
-        "wish_ms": {"p50": as_ms(statistics.median(wishes)), "best": as_ms(min(wishes))},
-        "wish_reference_ms": {"p50": as_ms(statistics.median(bare)), "best": as_ms(min(bare))},
+        "wish_ms": {
+            "p50": as_ms(statistics.median(request_times)),
+            "best": as_ms(min(request_times)),
+        },
+        "wish_reference_ms": {
+            "p50": as_ms(statistics.median(baseline_times)),
+            "best": as_ms(min(baseline_times)),
+        },
     }
 
 
-def _timed(home: Path, *words: str) -> tuple[float, bytes]:
+def _time_command(home: Path, *arguments: str) -> tuple[float, bytes]:
     started = time.perf_counter()
-    done = subprocess.run(  # noqa: S603  # our own interpreter and module
-        [sys.executable, "-m", "passby.node.cli", *words, "--json", "--home", str(home)],
+    process = subprocess.run(  # noqa: S603  # our own interpreter and module
+        [sys.executable, "-m", "passby.node.cli", *arguments, "--json", "--home", str(home)],
         capture_output=True,
         check=True,
     )
-    return time.perf_counter() - started, done.stdout
+    return time.perf_counter() - started, process.stdout
 
 
 def fill(path: Path, lots: int, now_ms: int, data: Path) -> None:
@@ -212,31 +220,31 @@ def listed_records(
         products: the (GTIN or None, name) pairs to offer, used in rotation.
         listed: the number of offers per seller.
     """
-    dice = random.Random(lots)  # noqa: S311  # a workload, not a secret
-    aside = math.sqrt(lots / DENSITY_KM2) * 1000 / _DEGREE_M
-    named = cycle(products)
+    rng = random.Random(lots)  # noqa: S311  # a workload, not a secret
+    side_deg = math.sqrt(lots / DENSITY_KM2) * 1000 / _DEGREE_M
+    product_cycle = cycle(products)
     for start in range(0, lots, listed):
-        key = SigningKey(dice.randbytes(32))
+        key = SigningKey(rng.randbytes(32))
         last = Record(
-            sign(key, Body(key.public, 1, None, now_ms - DAY_MS, 1, (), (), (dice.randbytes(32),)))
+            sign(key, Body(key.public, 1, None, now_ms - DAY_MS, 1, (), (), (rng.randbytes(32),)))
         )
         yield last
-        for gtin, name in islice(named, min(listed, lots - start)):
-            latitude = CENTRE[0] + (dice.random() - 0.5) * aside
-            longitude = CENTRE[1] + (dice.random() - 0.5) * aside
+        for gtin, name in islice(product_cycle, min(listed, lots - start)):
+            latitude = CENTRE[0] + (rng.random() - 0.5) * side_deg
+            longitude = CENTRE[1] + (rng.random() - 0.5) * side_deg
             cell = cell_at(latitude, longitude, RESOLUTION)
-            kind = dice.randrange(CATEGORIES)
+            kind = rng.randrange(CATEGORIES)
             payload = encode_payload(
                 Offer(
                     name=name[:100],
                     category=f"goods-{kind % 8}/kind-{kind}",
                     unit=Unit.PIECE,
-                    price=Price(dice.randrange(2_000), 1, "EUR"),
+                    price=Price(rng.randrange(2_000), 1, "EUR"),
                     cell=cell,
                     gtin=gtin,
                 )
             )
-            salt, amount, seq = dice.randbytes(SALT_BYTES), dice.randint(1, 40), last.entry.seq + 1
+            salt, amount, seq = rng.randbytes(SALT_BYTES), rng.randint(1, 40), last.entry.seq + 1
             body = Body(
                 key.public,
                 seq,
@@ -245,7 +253,7 @@ def listed_records(
                 EntryType.OFFER,
                 (),
                 (seq, 0, 0, amount, amount, 0),
-                (topic_cell(cell), now_ms + dice.randrange(DAY_MS, 30 * DAY_MS)),
+                (topic_cell(cell), now_ms + rng.randrange(DAY_MS, 30 * DAY_MS)),
                 len(payload),
                 payload_hash(salt, payload),
             )

@@ -77,85 +77,98 @@ def figures(data: Path) -> dict[str, Any]:
     The top-level `recall` and `false` are for the default H3 resolution of offers, and `curve` has
     them for each of `RESOLUTIONS`.
     """
-    dice = random.Random(SEED)  # noqa: S311  # a workload, not a secret
-    true = 0
-    found = dict.fromkeys(RESOLUTIONS, 0)
-    wrong = dict.fromkeys(RESOLUTIONS, 0)
-    asked = dict.fromkeys(RESOLUTIONS, 0)
-    told_so = dict.fromkeys(RESOLUTIONS, 0)
-    told: list[int] = []
+    rng = random.Random(SEED)  # noqa: S311  # a workload, not a secret
+    true_stops = 0
+    true_positives = dict.fromkeys(RESOLUTIONS, 0)
+    false_positives = dict.fromkeys(RESOLUTIONS, 0)
+    questions = dict.fromkeys(RESOLUTIONS, 0)
+    confirmed = dict.fromkeys(RESOLUTIONS, 0)
+    end_offsets_m: list[int] = []
     published: list[list[Stretch]] = []
     count = 0
     for fixes in trips(data):
         count += 1
         way = recorded(fixes)
-        for latitude, longitude, window in _lots(fixes, dice):
+        for latitude, longitude, window in _lots(fixes, rng):
             is_meeting = _is_meeting(way, latitude, longitude, window)
-            true += is_meeting
+            true_stops += is_meeting
             for resolution in RESOLUTIONS:
                 cell = cell_at(latitude, longitude, resolution)
-                seen = meeting(way, cell, window, LIMIT_S, SPEED_KM_H)
-                likelihood = 0.0 if seen is None else seen.likelihood
+                estimate = meeting(way, cell, window, LIMIT_S, SPEED_KM_H)
+                likelihood = 0.0 if estimate is None else estimate.likelihood
                 if likelihood >= LIKELY:
-                    found[resolution] += is_meeting
-                    wrong[resolution] += not is_meeting
+                    true_positives[resolution] += is_meeting
+                    false_positives[resolution] += not is_meeting
                 if likelihood >= WORTH_ASKING:
-                    asked[resolution] += 1
-                    told_so[resolution] += is_meeting
-        said = wishes(way)
-        published.append(said)
-        for one, (latitude, longitude, _) in ((said[0], fixes[0]), (said[-1], fixes[-1])):
-            told.append(distance_m(one.cell, cell_at(latitude, longitude, CELL_RESOLUTION_MAX)))
+                    questions[resolution] += 1
+                    confirmed[resolution] += is_meeting
+        stretches = wishes(way)
+        published.append(stretches)
+        for stretch, (latitude, longitude, _) in (
+            (stretches[0], fixes[0]),
+            (stretches[-1], fixes[-1]),
+        ):
+            end_offsets_m.append(
+                distance_m(stretch.cell, cell_at(latitude, longitude, CELL_RESOLUTION_MAX))
+            )
     curve = {
         str(resolution): {
-            "recall": round(found[resolution] / true, 3),
-            "false": round(wrong[resolution] / max(found[resolution] + wrong[resolution], 1), 3),
+            "recall": round(true_positives[resolution] / true_stops, 3),
+            "false": round(
+                false_positives[resolution]
+                / max(true_positives[resolution] + false_positives[resolution], 1),
+                3,
+            ),
         }
         for resolution in RESOLUTIONS
     }
     return {
         **curve[str(PUBLISHED)],
         "trips": count,
-        "meetings": true,
+        "meetings": true_stops,
         "curve": curve,
         "asked": {
             str(resolution): {
-                "recall": round(told_so[resolution] / true, 3),
-                "asks_per_meeting": round(asked[resolution] / max(told_so[resolution], 1), 2),
+                "recall": round(confirmed[resolution] / true_stops, 3),
+                "asks_per_meeting": round(questions[resolution] / max(confirmed[resolution], 1), 2),
             }
             for resolution in RESOLUTIONS
         },
         "published": {
-            **_observed(published),
-            "ends_off_p50_m": round(statistics.median(told)),
-            "ends_off_p10_m": round(statistics.quantiles(told, n=10)[0]),
+            **_exposure(published),
+            "ends_off_p50_m": round(statistics.median(end_offsets_m)),
+            "ends_off_p10_m": round(statistics.quantiles(end_offsets_m, n=10)[0]),
         },
     }
 
 
-def _observed(published: Sequence[Sequence[Stretch]]) -> dict[str, Any]:
+def _exposure(published: Sequence[Sequence[Stretch]]) -> dict[str, Any]:
     """Return statistics on how much the published routes reveal to an observer."""
-    ways = [frozenset(one.cell for one in said) for said in published]
-    alike = Counter(ways)
-    hours = [(said[-1].until_ms - said[0].from_ms) / 3_600_000 for said in published]
+    cell_sets = [frozenset(stretch.cell for stretch in stretches) for stretches in published]
+    trip_counts = Counter(cell_sets)
+    hours = [(stretches[-1].until_ms - stretches[0].from_ms) / 3_600_000 for stretches in published]
     return {
-        "resolution": max(resolution_of(cell) for way in ways for cell in way),
-        "cells_p50": statistics.median(len(way) for way in ways),
-        "cells_max": max(len(way) for way in ways),
-        "km2_p50": round(statistics.median(sum(area_km2(cell) for cell in way) for way in ways)),
+        "resolution": max(resolution_of(cell) for cells in cell_sets for cell in cells),
+        "cells_p50": statistics.median(len(cells) for cells in cell_sets),
+        "cells_max": max(len(cells) for cells in cell_sets),
+        "km2_p50": round(
+            statistics.median(sum(area_km2(cell) for cell in cells) for cells in cell_sets)
+        ),
         "hours_p50": statistics.median(hours),
-        "alike_p50": statistics.median(alike[way] for way in ways),
+        "alike_p50": statistics.median(trip_counts[cells] for cells in cell_sets),
     }
 
 
 def _lots(fixes: list[Fix], dice: random.Random) -> Iterator[tuple[float, float, Window]]:
     latitudes = [fix[0] for fix in fixes]
     longitudes = [fix[1] for fix in fixes]
-    aside = AROUND_M / _DEGREE_M
+    latitude_margin = AROUND_M / _DEGREE_M
     for _ in range(LISTERS):
-        latitude = dice.uniform(min(latitudes) - aside, max(latitudes) + aside)
-        across = aside / math.cos(math.radians(latitude))
-        longitude = dice.uniform(min(longitudes) - across, max(longitudes) + across)
+        latitude = dice.uniform(min(latitudes) - latitude_margin, max(latitudes) + latitude_margin)
+        longitude_margin = latitude_margin / math.cos(math.radians(latitude))
+        longitude = dice.uniform(
+            min(longitudes) - longitude_margin, max(longitudes) + longitude_margin
+        )
         from_ms = dice.randrange(fixes[0][2] - HOURS_MS, fixes[-1][2] + 1)
         yield latitude, longitude, Window(from_ms, from_ms + HOURS_MS)
 

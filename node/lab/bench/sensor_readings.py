@@ -45,10 +45,10 @@ SIGNING: Final = 4
 """One in this many sensors signs its readings."""
 SENSORS_AT_HOME: Final = 50
 _STEP_S: Final = 0.05
-_WITHIN_S: Final = 120
+_TIMEOUT_S: Final = 120
 """Timeout in seconds for processing all messages. Generous, to allow for a busy machine."""
 _READY: Final = "ready"
-_Sent = Sequence[tuple[str, bytes]]
+_Messages = Sequence[tuple[str, bytes]]
 
 
 def run(progress: Callable[[str], None]) -> dict[str, Any]:
@@ -59,74 +59,81 @@ def run(progress: Callable[[str], None]) -> dict[str, Any]:
         broker.start()
         try:
             progress(f"{PER_S:,} readings a second, only acknowledged")
-            bare_s, _ = trio.run(_hear_bare, broker.port, messages)
+            baseline_s, _ = trio.run(_receive_baseline, broker.port, messages)
             progress(f"{PER_S:,} readings a second, stored and checked")
-            found = trio.run(_hear, broker.port, messages, Path(folder) / "series.db")
+            results = trio.run(_receive, broker.port, messages, Path(folder) / "series.db")
         finally:
             broker.stop()
     signed = [payload for _, payload in messages[::SIGNING]]
-    devices = [_device(at).public for at in range(0, SENSORS, SIGNING)]
+    devices = [_device_key(index).public for index in range(0, SENSORS, SIGNING)]
     begun_s = time.process_time()
-    assert all(verify(devices[at % len(devices)], one) for at, one in enumerate(signed))
-    bare_s += time.process_time() - begun_s
+    assert all(
+        verify(devices[index % len(devices)], payload) for index, payload in enumerate(signed)
+    )
+    baseline_s += time.process_time() - begun_s
     progress(f"a year of {SENSORS_AT_HOME} sensors")
     return {
-        **found,
-        "reference_core": round(bare_s / SECONDS, 3),
-        **_year(),
+        **results,
+        "reference_core": round(baseline_s / SECONDS, 3),
+        **_year_size(),
     }
 
 
-def _device(number: int) -> SigningKey:
+def _device_key(number: int) -> SigningKey:
     return SigningKey(number.to_bytes(32, "big"))
 
 
-def spoken(count: int) -> _Sent:
+def spoken(count: int) -> _Messages:
     """Return `count` synthetic sensor messages as (MQTT topic, payload), in sending order.
 
     One in every `SIGNING` sensors sends signed readings, and the others send plain JSON.
     """
-    at_ms, keys = machine_clock(), {at: _device(at) for at in range(0, SENSORS, SIGNING)}
-    found = []
+    at_ms, keys = (
+        machine_clock(),
+        {number: _device_key(number) for number in range(0, SENSORS, SIGNING)},
+    )
+    messages = []
     for number in range(count):
         sensor, turn = number % SENSORS, number // SENSORS
         value = 500 + (number * 7919) % 400
         if sensor in keys:
-            at = at_ms + number * 1000 // PER_S
-            said = sign_reading(keys[sensor], turn + 1, at, "level", value, "%", decimals=1)
+            reading_ms = at_ms + number * 1000 // PER_S
+            payload = sign_reading(
+                keys[sensor], turn + 1, reading_ms, "level", value, "%", decimals=1
+            )
         else:
-            said = b'{"level": %d.%d, "battery": 80}' % divmod(value, 10)
-        found.append((f"bench/{sensor}", said))
-    return found
+            payload = b'{"level": %d.%d, "battery": 80}' % divmod(value, 10)
+        messages.append((f"bench/{sensor}", payload))
+    return messages
 
 
-def _name(sensor: int) -> str:
+def _sensor_name(sensor: int) -> str:
     return f"bench/{sensor}" + ("" if sensor % SIGNING == 0 else "#level")
 
 
-async def _hear(port: int, messages: _Sent, path: Path) -> dict[str, Any]:
+async def _receive(port: int, messages: _Messages, path: Path) -> dict[str, Any]:
     """Receive, verify and store the messages as a node does, and return the cost."""
     sensors, topics = Sensors(path, machine_clock), Topics(UTC)
-    for at in range(SENSORS):
-        key = _device(at).public if at % SIGNING == 0 else None
-        said = SensorSaid(title=f"Shelf {at}", quantity="level", key=key)
-        await sensors.listen(_name(at), said)
+    for number in range(SENSORS):
+        key = _device_key(number).public if number % SIGNING == 0 else None
+        settings = SensorSaid(title=f"Shelf {number}", quantity="level", key=key)
+        await sensors.listen(_sensor_name(number), settings)
     stored = 0
 
-    async def take(came: Sequence[BrokerMessage]) -> None:
+    async def take(batch: Sequence[BrokerMessage]) -> None:
         nonlocal stored
         now_ms = machine_clock()
         readings = [
-            one
-            for topic, payload, retained in came
-            for one in topics.read(topic, payload, now_ms, retained=retained)
-            if isinstance(one, SensorReading)
+            reading
+            for topic, payload, retained in batch
+            for reading in topics.read(topic, payload, now_ms, retained=retained)
+            if isinstance(reading, SensorReading)
         ]
         await sensors.take(readings)
-        stored += len(came)
+        stored += len(batch)
 
-    cpu_s, late_s = await _sent(port, messages, take, lambda: stored)
-    doubted = sum(one.doubt is not None for one in sensors.every())
+    cpu_s, late_s = await _measure_delivery(port, messages, take, lambda: stored)
+    doubted = sum(sensor.doubt is not None for sensor in sensors.every())
     sensors.close()
     return {
         "readings": len(messages),
@@ -138,20 +145,20 @@ async def _hear(port: int, messages: _Sent, path: Path) -> dict[str, Any]:
     }
 
 
-async def _hear_bare(port: int, messages: _Sent) -> tuple[float, float]:
+async def _receive_baseline(port: int, messages: _Messages) -> tuple[float, float]:
     """Receive and acknowledge the messages without processing them, as the baseline."""
-    heard = 0
+    received = 0
 
-    async def take(came: Sequence[BrokerMessage]) -> None:
-        nonlocal heard
-        heard += len(came)
+    async def take(batch: Sequence[BrokerMessage]) -> None:
+        nonlocal received
+        received += len(batch)
 
-    return await _sent(port, messages, take, lambda: heard)
+    return await _measure_delivery(port, messages, take, lambda: received)
 
 
-async def _sent(
+async def _measure_delivery(
     port: int,
-    messages: _Sent,
+    messages: _Messages,
     take: Callable[[Sequence[BrokerMessage]], Any],
     taken: Callable[[], int],
 ) -> tuple[float, float]:
@@ -164,31 +171,31 @@ async def _sent(
         all were processed.
     """
     context = multiprocessing.get_context("spawn")
-    near, far = context.Pipe()
-    sender = context.Process(target=_send, args=(far, port, messages), daemon=True)
+    parent_end, child_end = context.Pipe()
+    sender = context.Process(target=_publish, args=(child_end, port, messages), daemon=True)
     sender.start()
     broker = Broker(BrokerAddress(host="127.0.0.1", port=port), "bench", ["bench/#"], take)
     try:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(broker.run)
-            await trio.to_thread.run_sync(near.recv)
+            await trio.to_thread.run_sync(parent_end.recv)
             while broker.fault is not None:  # noqa: ASYNC110 - there is no connect event
                 await trio.sleep(_STEP_S)
             begun_s = time.process_time()
-            near.send(_READY)
-            ended_s = await trio.to_thread.run_sync(near.recv)
-            with trio.move_on_after(_WITHIN_S):
+            parent_end.send(_READY)
+            ended_s = await trio.to_thread.run_sync(parent_end.recv)
+            with trio.move_on_after(_TIMEOUT_S):
                 while taken() < len(messages):  # noqa: ASYNC110 - polling a counter
                     await trio.sleep(_STEP_S / 5)
             used_s, late_s = time.process_time() - begun_s, time.time() - ended_s
             nursery.cancel_scope.cancel()
     finally:
-        near.close()
+        parent_end.close()
         sender.join()
     return used_s, max(late_s, 0)
 
 
-def _send(pipe: Any, port: int, messages: _Sent) -> None:
+def _publish(pipe: Any, port: int, messages: _Messages) -> None:
     """Publish `PER_S` messages a second with QoS 1, then send the finishing time to `pipe`."""
     from paho.mqtt.client import Client
     from paho.mqtt.enums import CallbackAPIVersion
@@ -203,16 +210,16 @@ def _send(pipe: Any, port: int, messages: _Sent) -> None:
     sent = [
         client.publish(topic, payload, qos=1)
         for number, (topic, payload) in enumerate(messages)
-        if _waited(begun_s + number / PER_S)
+        if _sleep_until(begun_s + number / PER_S)
     ]
-    for one in sent:
-        one.wait_for_publish(_WITHIN_S)
+    for publication in sent:
+        publication.wait_for_publish(_TIMEOUT_S)
     pipe.send(time.time())
     client.disconnect()
     client.loop_stop()
 
 
-def _waited(until_s: float) -> bool:
+def _sleep_until(until_s: float) -> bool:
     """Sleep until the monotonic time `until_s` unless it is very close. Always returns True."""
     ahead_s = until_s - time.monotonic()
     if ahead_s > _STEP_S / 10:
@@ -220,12 +227,12 @@ def _waited(until_s: float) -> bool:
     return True
 
 
-def _year() -> dict[str, Any]:
+def _year_size() -> dict[str, Any]:
     """Return the size of the sensor database after a simulated year of readings."""
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         path = Path(folder) / "series.db"
         store = SeriesStore(path)
-        numbers = [store.say(f"sensor {at}", b"") for at in range(SENSORS_AT_HOME)]
+        numbers = [store.say(f"sensor {index}", b"") for index in range(SENSORS_AT_HOME)]
         end_s = machine_clock() // 1000 // DAY_S * DAY_S
         for day_s in range(end_s - 365 * DAY_S, end_s, DAY_S):
             step_s = MINUTE_S if end_s - day_s <= RAW_KEPT_S else HOUR_S
@@ -237,7 +244,9 @@ def _year() -> dict[str, Any]:
                 ]
             )
             now_s = day_s + DAY_S
-            kept = {0: RAW_KEPT_S, MINUTE_S: MINUTES_KEPT_S, HOUR_S: HOURS_KEPT_S}
-            store.let_go({span: (now_s - kept_s) * 1000 for span, kept_s in kept.items()})
+            retention = {0: RAW_KEPT_S, MINUTE_S: MINUTES_KEPT_S, HOUR_S: HOURS_KEPT_S}
+            store.let_go(
+                {span: (now_s - retention_s) * 1000 for span, retention_s in retention.items()}
+            )
         store.close()
         return {"year_mib": round(path.stat().st_size / 2**20, 1)}

@@ -38,7 +38,7 @@ LASTS_MS: Final = 10 * 86_400_000
 KEEP_DAYS: Final = 1
 ROUND_WITHIN_S: Final = 600.0
 
-_OLD: Final = {"keep_days": KEEP_DAYS, "dry_run": False}
+_PRUNE_REQUEST: Final = {"keep_days": KEEP_DAYS, "dry_run": False}
 
 
 def run(progress: Progress, entries: int = ENTRIES, rounds: int = ROUNDS) -> dict[str, Any]:
@@ -62,18 +62,18 @@ def run(progress: Progress, entries: int = ENTRIES, rounds: int = ROUNDS) -> dic
         finally:
             soak.stop()
     third = max(rounds // 3, 1)
-    memory = [one["memory_mib"] for one in by_round]
-    earlier = statistics.median(memory[-2 * third : -third] or memory[:1])
+    memory = [result["memory_mib"] for result in by_round]
+    earlier_mib = statistics.median(memory[-2 * third : -third] or memory[:1])
     return {
         "entries": entries,
         "authors": AUTHORS,
         "took_s": round(took_s),
-        "pruned": sum(one["pruned"] for one in by_round),
-        "memory_growth_mib": round(statistics.median(memory[-third:]) - earlier, 1),
-        "open_files": [one["open_files"] for one in by_round],
+        "pruned": sum(result["pruned"] for result in by_round),
+        "memory_growth_mib": round(statistics.median(memory[-third:]) - earlier_mib, 1),
+        "open_files": [result["open_files"] for result in by_round],
         "memory_mib": memory,
-        "ledger_mib": [one["ledger_mib"] for one in by_round],
-        "status_ms": [one["status_ms"] for one in by_round],
+        "ledger_mib": [result["ledger_mib"] for result in by_round],
+        "status_ms": [result["status_ms"] for result in by_round],
         "audit": {
             key: report[key] for key in ("exit", "entries", "verified", "trusted", "missing")
         },
@@ -84,12 +84,12 @@ def run(progress: Progress, entries: int = ENTRIES, rounds: int = ROUNDS) -> dic
 class _Soak:
     def __init__(self, folder: Path) -> None:
         now_ms = time.time_ns() // 1_000_000
-        dice = random.Random(1)  # noqa: S311 - reproducible workload
+        rng = random.Random(1)  # noqa: S311 - reproducible workload
         self._listers = [
-            LedgerAuthor(number, dice, now_ms - AGE_MS, now_ms - AGE_MS + LASTS_MS)
+            LedgerAuthor(number, rng, now_ms - AGE_MS, now_ms - AGE_MS + LASTS_MS)
             for number in range(AUTHORS)
         ]
-        self._lengths = {one.public: 0 for one in self._listers}
+        self._lengths = {author.public: 0 for author in self._listers}
         ports = free_ports(2)
         self.feeder = Household(folder / "feeder", "feeder", CELL, ports[0], now_ms)
         self.node = Household(folder / "node", "node", CELL, ports[1], now_ms)
@@ -97,9 +97,9 @@ class _Soak:
 
     def start(self) -> None:
         """Start the node, make it trust the feeder as a witness and vouch for all authors."""
-        for each in (self.feeder, self.node):
-            each.start()
-            each.wait_until_up()
+        for household in (self.feeder, self.node):
+            household.start()
+            household.wait_until_up()
         vkey = self.feeder.post("/v1/witness", {"on": True})["vkey"]
         policy = f"witness feeder {vkey}\nquorum feeder\n"
         write_private(self.node.home.policy_path, policy.encode())
@@ -122,11 +122,14 @@ class _Soak:
         synced_s = time.perf_counter() - started_s
         pruned, more = 0, True
         while more:  # each call is time-limited
-            freed = self.node.post("/v1/ledger/prune", _OLD)
-            pruned, more = pruned + freed["entries"], freed["more"] and freed["entries"] > 0
+            response = self.node.post("/v1/ledger/prune", _PRUNE_REQUEST)
+            pruned, more = (
+                pruned + response["entries"],
+                response["more"] and response["entries"] > 0,
+            )
         pruned_s = time.perf_counter() - started_s - synced_s
         self.feeder.stop()
-        asked_s = time.perf_counter()
+        status_started_s = time.perf_counter()
         self.node.get("/v1/status")
         database = self.node.home.database_path
         files = [database, *database.parent.glob(f"{database.name}-*")]
@@ -134,7 +137,7 @@ class _Soak:
             "synced_s": round(synced_s, 1),
             "pruned_s": round(pruned_s, 1),
             "pruned": pruned,
-            "status_ms": round((time.perf_counter() - asked_s) * 1000, 1),
+            "status_ms": round((time.perf_counter() - status_started_s) * 1000, 1),
             "memory_mib": round(sum(map(memory_mib, self._pids())), 1),
             "open_files": sum(map(open_files, self._pids())),
             "ledger_mib": round(sum(file.stat().st_size for file in files) / 2**20, 1),
@@ -146,10 +149,10 @@ class _Soak:
         try:
             for lister in self._listers:
                 records = [lister.next() for _ in range(count // AUTHORS)]
-                for at in range(0, len(records), RUN_MAX):
-                    part = records[at : at + RUN_MAX]
+                for start in range(0, len(records), RUN_MAX):
+                    batch = records[start : start + RUN_MAX]
                     store.commit(
-                        [admit(store.view(part), part, SignatureCheck.RUNS)], durable=False
+                        [admit(store.view(batch), batch, SignatureCheck.RUNS)], durable=False
                     )
                 self._lengths[lister.public] += len(records)
                 self._checkpoint(store, lister, records[-1])
@@ -170,5 +173,5 @@ class _Soak:
 
     def stop(self) -> None:
         """Stop both daemons."""
-        for each in (self.feeder, self.node):
-            each.stop()
+        for household in (self.feeder, self.node):
+            household.stop()

@@ -74,19 +74,19 @@ def run(progress: Progress, entries: int = ENTRIES, rounds: int = ROUNDS) -> dic
         "reconcile": reconciled,
     }
     with tempfile.TemporaryDirectory(prefix="passby-bench-") as name:
-        street = _Street(Path(name), records, progress)
+        cluster = _SyncCluster(Path(name), records, progress)
         try:
-            figures |= _rates(street, progress, rounds)
-            figures["news_ms"] = _news(street, progress)
+            figures |= _rates(cluster, progress, rounds)
+            figures["news_ms"] = _news(cluster, progress)
             figures["resume"] = {
-                side: _resume(street, side, progress) for side in ("receiver", "sender")
+                side: _resume(cluster, side, progress) for side in ("receiver", "sender")
             }
         finally:
-            street.stop()
+            cluster.stop()
     return figures
 
 
-class _Street:
+class _SyncCluster:
     """The benchmark's daemons: a sender with all entries, a replaceable receiver and a third node.
 
     The third node, `teller`, publishes new offers during the sync.
@@ -94,28 +94,30 @@ class _Street:
 
     def __init__(self, folder: Path, records: Sequence[Record], progress: Progress) -> None:
         self._folder = folder
-        self._made = 0
+        self._node_count = 0
         self._now_ms = time.time_ns() // 1_000_000
         self.entries = len(records)
         self.frames = [
-            b"".join(map(encode_record, records[at : at + WRITE_GROUP_RECORDS_MAX]))
-            for at in range(0, len(records), WRITE_GROUP_RECORDS_MAX)
+            b"".join(map(encode_record, records[start : start + WRITE_GROUP_RECORDS_MAX]))
+            for start in range(0, len(records), WRITE_GROUP_RECORDS_MAX)
         ]
         self._authors = {record.entry.author for record in records}
         progress("starting the nodes")
-        self.sender = self._neighbour("sender")
+        self.sender = self._new_node("sender")
         self.ingest(self.sender.home.database_path)
         self._follow(self.sender)
-        self.teller = self._neighbour("teller")
+        self.teller = self._new_node("teller")
         self.receiver = self.teller
-        for each in (self.sender, self.teller):
-            each.start()
-            each.wait_until_up()
+        for household in (self.sender, self.teller):
+            household.start()
+            household.wait_until_up()
 
-    def _neighbour(self, name: str) -> Household:
-        self._made += 1
+    def _new_node(self, name: str) -> Household:
+        self._node_count += 1
         (port,) = free_ports(1)
-        return Household(self._folder / f"{name}-{self._made}", name, CELL, port, self._now_ms)
+        return Household(
+            self._folder / f"{name}-{self._node_count}", name, CELL, port, self._now_ms
+        )
 
     def _follow(self, node: Household) -> None:
         follow(node, sorted(self._authors), self._now_ms)
@@ -144,7 +146,7 @@ class _Street:
         if self.receiver is not self.teller:
             self.receiver.stop()
             shutil.rmtree(self.receiver.home.path)
-        self.receiver = self._neighbour("receiver")
+        self.receiver = self._new_node("receiver")
         self._follow(self.receiver)
         self.receiver.start()
         self.receiver.wait_until_up()
@@ -158,9 +160,9 @@ class _Street:
         """Wait until the receiver has `count` records, and return the `perf_counter` time."""
         reader = SqliteReader.open(self.receiver.home.database_path)
         try:
-            until_s = time.perf_counter() + DONE_WITHIN_S
+            deadline_s = time.perf_counter() + DONE_WITHIN_S
             while self.held(reader) < count:
-                if time.perf_counter() > until_s:
+                if time.perf_counter() > deadline_s:
                     raise LocalError(f"Sync does not end: {self.held(reader)} of {count} came.")
                 time.sleep(LOOK_EVERY_S)
             return time.perf_counter()
@@ -169,49 +171,49 @@ class _Street:
 
     def stop(self) -> None:
         """Stop all daemons."""
-        for each in {self.sender, self.teller, self.receiver}:
-            each.stop()
+        for household in {self.sender, self.teller, self.receiver}:
+            household.stop()
 
 
-def _rates(street: _Street, progress: Progress, rounds: int) -> dict[str, Any]:
-    ours_s, local_s, answers_ms = [], [], []
+def _rates(cluster: _SyncCluster, progress: Progress, rounds: int) -> dict[str, Any]:
+    sync_s, local_s, latencies_ms = [], [], []
     memory: dict[str, float] = {}
     spent_s: dict[str, float] = {}
     for number in range(rounds):
         progress(f"local ingest and sync, round {number + 1} of {rounds}")
-        local_s.append(street.local_s())
-        receiver = street.new_receiver()
-        before_s = {
+        local_s.append(cluster.local_s())
+        receiver = cluster.new_receiver()
+        initial_cpu_s = {
             f"{side}_daemon": sum(map(cpu_s, _processes(node)["daemon"]))
-            for side, node in (("receiver", receiver), ("sender", street.sender))
+            for side, node in (("receiver", receiver), ("sender", cluster.sender))
         }
-        with _probed(receiver) as probed:
+        with _probe_status(receiver) as probed:
             started_s = time.perf_counter()
-            receiver.post("/v1/join", {"address": street.sender.address})
-            ours_s.append(street.wait_until(street.entries) - started_s)
-        answers_ms += probed
-        for side, node in (("receiver", receiver), ("sender", street.sender)):
+            receiver.post("/v1/join", {"address": cluster.sender.address})
+            sync_s.append(cluster.wait_until(cluster.entries) - started_s)
+        latencies_ms += probed
+        for side, node in (("receiver", receiver), ("sender", cluster.sender)):
             for part, pids in _processes(node).items():
                 key = f"{side}_{part}"
                 with suppress(OSError):
                     memory[key] = max(memory.get(key, 0.0), *map(peak_memory_mib, pids), 0.0)
-                    spent_s[key] = sum(map(cpu_s, pids)) - before_s.get(key, 0.0)
-    of_local = [local / ours for local, ours in zip(local_s, ours_s, strict=True)]
-    answers_ms.sort()
+                    spent_s[key] = sum(map(cpu_s, pids)) - initial_cpu_s.get(key, 0.0)
+    of_local = [local / synced for local, synced in zip(local_s, sync_s, strict=True)]
+    latencies_ms.sort()
     return {
-        "entries_per_s": round(street.entries / statistics.median(ours_s)),
-        "local_per_s": round(street.entries / statistics.median(local_s)),
+        "entries_per_s": round(cluster.entries / statistics.median(sync_s)),
+        "local_per_s": round(cluster.entries / statistics.median(local_s)),
         "of_local_ratio": round(statistics.median(of_local), 3),
         "memory_mib": {part: round(mib) for part, mib in memory.items()},
         "cpu_s": {part: round(spent, 2) for part, spent in spent_s.items()},
-        "status_p50_ms": round(statistics.median(answers_ms), 1),
-        "status_p99_ms": round(answers_ms[int(len(answers_ms) * 0.99)], 1),
-        "status_max_ms": round(answers_ms[-1], 1),
-        "status_asked": len(answers_ms),
+        "status_p50_ms": round(statistics.median(latencies_ms), 1),
+        "status_p99_ms": round(latencies_ms[int(len(latencies_ms) * 0.99)], 1),
+        "status_max_ms": round(latencies_ms[-1], 1),
+        "status_asked": len(latencies_ms),
     }
 
 
-def _news(street: _Street, progress: Progress) -> list[int]:
+def _news(street: _SyncCluster, progress: Progress) -> list[int]:
     """Return the milliseconds that a third node's offers take to arrive during a bulk sync."""
     progress("news of a third node amid the bulk")
     receiver = street.new_receiver()
@@ -219,67 +221,67 @@ def _news(street: _Street, progress: Progress) -> list[int]:
     time.sleep(1)
     receiver.post("/v1/join", {"address": street.sender.address})
     took_ms: list[int] = []
-    for part in range(1, 8, 2):
-        street.wait_until(street.entries * part // 8)
-        took_ms.append(round(_news_ms(street)))
+    for eighths in range(1, 8, 2):
+        street.wait_until(street.entries * eighths // 8)
+        took_ms.append(round(_offer_latency_ms(street)))
     street.wait_until(street.entries)
     return took_ms
 
 
 @contextmanager
-def _probed(node: Household) -> Iterator[list[float]]:
+def _probe_status(node: Household) -> Iterator[list[float]]:
     """Poll the node's status during the block, and yield the list of latencies in milliseconds."""
-    answers_ms: list[float] = []
-    over = threading.Event()
+    latencies_ms: list[float] = []
+    finished = threading.Event()
 
-    def ask() -> None:
-        while not over.wait(PROBE_EVERY_S):
+    def poll_status() -> None:
+        while not finished.wait(PROBE_EVERY_S):
             started_s = time.perf_counter()
             node.get("/v1/status")
-            answers_ms.append((time.perf_counter() - started_s) * 1000)
+            latencies_ms.append((time.perf_counter() - started_s) * 1000)
 
-    thread = threading.Thread(target=ask, daemon=True)
+    thread = threading.Thread(target=poll_status, daemon=True)
     thread.start()
     try:
-        yield answers_ms
+        yield latencies_ms
     finally:
-        over.set()
+        finished.set()
         thread.join()
 
 
-def _news_ms(street: _Street) -> float:
+def _offer_latency_ms(cluster: _SyncCluster) -> float:
     """Publish an offer on the third node, and return the milliseconds until the receiver has it."""
     started_s = time.monotonic()
-    (listed,) = street.teller.post("/v1/lots", {"lots": [LOT]})["results"]
+    (listed,) = cluster.teller.post("/v1/lots", {"lots": [LOT]})["results"]
     lot_id = listed["id"]
-    heard = street.receiver.heard
-    wait_for("the neighbour's news", lambda: heard.get(lot_id))
-    return max(0.0, heard[lot_id] - started_s) * 1000
+    arrival_times = cluster.receiver.heard
+    wait_for("the neighbour's news", lambda: arrival_times.get(lot_id))
+    return max(0.0, arrival_times[lot_id] - started_s) * 1000
 
 
-def _resume(street: _Street, side: str, progress: Progress) -> dict[str, Any]:
+def _resume(cluster: _SyncCluster, side: str, progress: Progress) -> dict[str, Any]:
     """Kill and restart one side during a sync, and return how many entries were sent twice."""
     progress(f"killing the {side} in the middle")
-    receiver = street.new_receiver()
-    receiver.post("/v1/join", {"address": street.sender.address})
-    street.wait_until(round(street.entries * CUT_AT))
-    cut = receiver if side == "receiver" else street.sender
-    cut.kill()
+    receiver = cluster.new_receiver()
+    receiver.post("/v1/join", {"address": cluster.sender.address})
+    cluster.wait_until(round(cluster.entries * CUT_AT))
+    victim = receiver if side == "receiver" else cluster.sender
+    victim.kill()
     reader = SqliteReader.open(receiver.home.database_path)
-    held = street.held(reader)
+    stored = cluster.held(reader)
     reader.close()
-    cut.start()
-    cut.wait_until_up()
+    victim.start()
+    victim.wait_until_up()
     if side == "receiver":
-        receiver.post("/v1/join", {"address": street.sender.address})
-    street.wait_until(street.entries)
+        receiver.post("/v1/join", {"address": cluster.sender.address})
+    cluster.wait_until(cluster.entries)
     # The daemon updates its counters shortly after the entries are committed.
     time.sleep(1)
-    counted = receiver.get("/v1/status")["sync"]
+    counters = receiver.get("/v1/status")["sync"]
     return {
-        "held_at_the_cut": held,
-        "received_since_start": counted["entries_received"],
-        "repeated_entries": counted["entries_repeated"],
+        "held_at_the_cut": stored,
+        "received_since_start": counters["entries_received"],
+        "repeated_entries": counters["entries_repeated"],
     }
 
 
@@ -308,19 +310,19 @@ class _Replica:
         self.heads = dict(heads)
         self.entries: dict[bytes, bytes] = {}
         self._changes = HeadChanges(dice.randbytes(INSTANCE_BYTES), self.heads)
-        self._heard: Heard | None = None
+        self._resume_state: Heard | None = None
         self._session = self._meet()
         self.knows: set[bytes] = set()
         """Authors for which the other peer has announced new entries in the current session."""
 
     def _meet(self) -> SyncSession:
         return SyncSession(
-            _NETWORK, self.heads, lambda _: SEQ_MAX, changes=self._changes, heard=self._heard
+            _NETWORK, self.heads, lambda _: SEQ_MAX, changes=self._changes, heard=self._resume_state
         )
 
     def meet_again(self) -> None:
         """Start a new session that resumes from the state of the previous one."""
-        self._heard = self._session.heard()
+        self._resume_state = self._session.heard()
         self._session = self._meet()
         self.knows.clear()
 
@@ -332,14 +334,14 @@ class _Replica:
 
     def said(self) -> bytes:
         """Serve all pending entry requests, and return the session's outgoing bytes."""
-        said = bytearray()
+        output = bytearray()
         while True:
             while (wanted := self._session.next_wanted()) is not None:
                 self._session.send_entries(wanted.author, [self.entries[wanted.author]])
-            piece = self._session.data_to_send()
-            if not piece:
-                return bytes(said)
-            said += piece
+            chunk = self._session.data_to_send()
+            if not chunk:
+                return bytes(output)
+            output += chunk
 
     def hear(self, data: bytes) -> None:
         """Feed incoming bytes to the session, fetching and storing any announced entries."""
@@ -356,14 +358,14 @@ class _Replica:
                     self._session.consumed(event.size)
 
 
-def _sizes(data: bytes) -> Iterator[tuple[int, int]]:
+def _frame_sizes(data: bytes) -> Iterator[tuple[int, int]]:
     """Yield the kind and the encoded size in bytes of each frame in `data`."""
     reader = FrameReader()
     for start in range(0, len(data), STREAM_READ_MAX):
         reader.feed(data[start : start + STREAM_READ_MAX])
-        while (taken := reader.take()) is not None:
-            length = len(taken[1]) + 1
-            yield taken[0], length + (length.bit_length() + 6) // 7
+        while (frame := reader.take()) is not None:
+            length = len(frame[1]) + 1
+            yield frame[0], length + (length.bit_length() + 6) // 7
 
 
 def compared() -> dict[str, Any]:
@@ -372,48 +374,50 @@ def compared() -> dict[str, Any]:
     `bytes` counts the traffic in both directions except the entries themselves, and `round_trips`
     the exchanges until all changes are known.
     """
-    dice = random.Random(1)  # noqa: S311 - reproducible workload
-    keys = [SigningKey(dice.randbytes(32)) for _ in range(CHANGED)]
-    shared = {key.public: Head(1, dice.randbytes(32), 0) for key in keys}
-    shared |= {dice.randbytes(32): Head(1, dice.randbytes(32), 0) for _ in range(SHARED - CHANGED)}
-    left, right = _Replica(dice, shared), _Replica(dice, shared)
-    first, _, _ = _talk(left, right)
+    rng = random.Random(1)  # noqa: S311 - reproducible workload
+    keys = [SigningKey(rng.randbytes(32)) for _ in range(CHANGED)]
+    shared = {key.public: Head(1, rng.randbytes(32), 0) for key in keys}
+    shared |= {rng.randbytes(32): Head(1, rng.randbytes(32), 0) for _ in range(SHARED - CHANGED)}
+    left, right = _Replica(rng, shared), _Replica(rng, shared)
+    first_contact_bytes, _, _ = _exchange(left, right)
     left.meet_again()
     right.meet_again()
     for key in keys:
         entry = sign(key, Body(key.public, 2, shared[key.public].id, 0, 200))
         left.entries[key.public] = encode_record(Record(entry))
         left.take(key.public, Head(2, entry.id, 0))
-    carried, half_trips, brought = _talk(left, right)
-    if brought != CHANGED:
+    overhead_bytes, half_trips, fetched = _exchange(left, right)
+    if fetched != CHANGED:
         raise AssertionError("not every change was fetched")
     return {
         "shared": SHARED,
         "changed": CHANGED,
-        "bytes": carried,
+        "bytes": overhead_bytes,
         "round_trips": half_trips / 2,
-        "first_contact_bytes": first,
+        "first_contact_bytes": first_contact_bytes,
     }
 
 
-def _talk(left: _Replica, right: _Replica) -> tuple[int, int, int]:
+def _exchange(left: _Replica, right: _Replica) -> tuple[int, int, int]:
     """Exchange data between two replicas until neither has anything to send.
 
     Returns the total size of all frames except ENTRIES, the number of half round trips until
     `right` knows of every change, and the number of changed chains that it fetched.
     """
-    carried = half_trips = known_at = 0
-    before = {author: head.seq for author, head in right.heads.items()}
+    overhead_bytes = half_trips = known_at = 0
+    initial_seqs = {author: head.seq for author, head in right.heads.items()}
     while True:
-        said = left.said(), right.said()
-        if not any(said):
-            fetched = sum(head.seq > before[author] for author, head in right.heads.items())
-            return carried, known_at, fetched
+        outputs = left.said(), right.said()
+        if not any(outputs):
+            fetched = sum(head.seq > initial_seqs[author] for author, head in right.heads.items())
+            return overhead_bytes, known_at, fetched
         half_trips += 1
-        for data in said:
-            carried += sum(size for kind, size in _sizes(data) if kind != FrameKind.ENTRIES)
-        knew = len(right.knows)
-        right.hear(said[0])
-        left.hear(said[1])
-        if len(right.knows) > knew:
+        for data in outputs:
+            overhead_bytes += sum(
+                size for kind, size in _frame_sizes(data) if kind != FrameKind.ENTRIES
+            )
+        known_count = len(right.knows)
+        right.hear(outputs[0])
+        left.hear(outputs[1])
+        if len(right.knows) > known_count:
             known_at = half_trips

@@ -35,23 +35,23 @@ LISTERS: Final = 300
 VISITS: Final = 20
 OFFERS: Final = 100
 UP_WITHIN_S: Final = 300.0
-_SCREENS: Final = ("/", "/near", "/near?q=ladder", "/things", "/messages")
-_REFERENCE: Final = "/static/art/mark.svg"
-_FETCHED: Final = re.compile(r'(?:src|href)="(/static/[^"#]+)')
+_PAGE_PATHS: Final = ("/", "/near", "/near?q=ladder", "/things", "/messages")
+_BASELINE_PATH: Final = "/static/art/mark.svg"
+_ASSET_LINKS: Final = re.compile(r'(?:src|href)="(/static/[^"#]+)')
 _FONTS: Final = re.compile(r"url\((vendor/[^)]*latin\.woff2)\)")
 
 
 def run(progress: Callable[[str], None]) -> dict[str, Any]:
     """Start two daemons in a temporary directory, run the benchmark and return its results."""
     with TemporaryDirectory(prefix="passby-bench-") as folder:
-        place, now_ms = cell_text(cell_at(*CENTRE)), machine_clock()
+        cell, now_ms = cell_text(cell_at(*CENTRE)), machine_clock()
         ada, ben = (
-            Household(Path(folder) / name, name, place, port, now_ms)
+            Household(Path(folder) / name, name, cell, port, now_ms)
             for name, port in zip(("ada", "ben"), free_ports(2), strict=True)
         )
         progress(f"{LOTS:,} offers of {LISTERS} neighbours")
-        named = [(None, name) for name in everyday_names()]
-        put_in(ada.home.database_path, listed_records(LOTS, now_ms, named, LOTS // LISTERS))
+        products = [(None, name) for name in everyday_names()]
+        put_in(ada.home.database_path, listed_records(LOTS, now_ms, products, LOTS // LISTERS))
         for node in (ada, ben):
             node.start()
         try:
@@ -61,9 +61,9 @@ def run(progress: Callable[[str], None]) -> dict[str, Any]:
             ben.post("/v1/join", {"address": ada.get("/v1/invite")["link"]})
             browser = Browser(ada)
             progress("screens")
-            figures = _screens(browser)
+            figures = _page_figures(browser)
             progress("offers of a neighbour")
-            return figures | {"shows_ms": _shows(browser, ben)}
+            return figures | {"shows_ms": _live_event_latency(browser, ben)}
         finally:
             for node in (ada, ben):
                 node.stop()
@@ -71,8 +71,12 @@ def run(progress: Callable[[str], None]) -> dict[str, Any]:
 
 def everyday_names() -> list[str]:
     """Return the first English name of each product in the built-in lexicon."""
-    lists = files("passby.geo.lexicon").joinpath("things").iterdir()
-    lines = (line for one in lists for line in read_lines(one.read_text(encoding="utf-8"), "any"))
+    resources = files("passby.geo.lexicon").joinpath("things").iterdir()
+    lines = (
+        line
+        for resource in resources
+        for line in read_lines(resource.read_text(encoding="utf-8"), "any")
+    )
     return [line.ways[0][0] for line in lines if line.ways[0]]
 
 
@@ -82,50 +86,52 @@ class Browser:
     def __init__(self, node: Household) -> None:
         link = node.post("/v1/page")["link"]
         self.host, _, path = link.removeprefix("http://").partition("/")
-        entered = self._ask(http.client.HTTPConnection(self.host), f"/{path}", {})
-        self._headers = {"Cookie": (entered.getheader("set-cookie") or "").partition(";")[0]}
-        self._link = http.client.HTTPConnection(self.host)
+        sign_in = self._request(http.client.HTTPConnection(self.host), f"/{path}", {})
+        self._headers = {"Cookie": (sign_in.getheader("set-cookie") or "").partition(";")[0]}
+        self._connection = http.client.HTTPConnection(self.host)
 
-    def _ask(
-        self, link: http.client.HTTPConnection, path: str, headers: dict[str, str]
+    def _request(
+        self, connection: http.client.HTTPConnection, path: str, headers: dict[str, str]
     ) -> http.client.HTTPResponse:
-        link.request("GET", path, headers=headers)
-        return link.getresponse()
+        connection.request("GET", path, headers=headers)
+        return connection.getresponse()
 
     def get(self, path: str) -> tuple[float, bytes]:
         """Fetch `path`, and return the seconds until the response headers arrived and the body."""
         started = time.perf_counter()
-        answer = self._ask(self._link, path, self._headers)
+        response = self._request(self._connection, path, self._headers)
         waited_s = time.perf_counter() - started
-        return waited_s, answer.read()
+        return waited_s, response.read()
 
     def live(self) -> http.client.HTTPResponse:
         """Open the `/live` stream of server-sent change events, on a new connection."""
-        return self._ask(http.client.HTTPConnection(self.host), "/live", self._headers)
+        return self._request(http.client.HTTPConnection(self.host), "/live", self._headers)
 
 
-def _screens(browser: Browser) -> dict[str, Any]:
+def _page_figures(browser: Browser) -> dict[str, Any]:
     figures: dict[str, Any] = {"first_byte_ms": {}, "elements": {}}
-    for path in (*_SCREENS, _REFERENCE):
+    for path in (*_PAGE_PATHS, _BASELINE_PATH):
         times, page = [], b""
         for _ in range(VISITS):
             waited_s, page = browser.get(path)
             times.append(waited_s)
-        shown = {"p50": as_ms(statistics.median(times)), "worst": as_ms(max(times))}
-        if path == _REFERENCE:
-            figures["reference_ms"] = shown
+        latency = {"p50": as_ms(statistics.median(times)), "worst": as_ms(max(times))}
+        if path == _BASELINE_PATH:
+            figures["reference_ms"] = latency
         else:
-            figures["first_byte_ms"][path] = shown
+            figures["first_byte_ms"][path] = latency
             figures["elements"][path] = len(re.findall(rb"<[a-z]", page))
-    first = browser.get("/")[1]
-    files = {path for path in _FETCHED.findall(first.decode()) if "/art/" not in path}
+    home_page = browser.get("/")[1]
+    assets = {path for path in _ASSET_LINKS.findall(home_page.decode()) if "/art/" not in path}
     style = browser.get("/static/style.css")[1].decode()
-    files |= {f"/static/{name}" for name in _FONTS.findall(style)}
-    figures["first_visit_bytes"] = len(first) + sum(len(browser.get(one)[1]) for one in files)
+    assets |= {f"/static/{name}" for name in _FONTS.findall(style)}
+    figures["first_visit_bytes"] = len(home_page) + sum(
+        len(browser.get(asset)[1]) for asset in assets
+    )
     return figures
 
 
-def _shows(browser: Browser, neighbour: Household) -> dict[str, float]:
+def _live_event_latency(browser: Browser, neighbour: Household) -> dict[str, float]:
     """Return the p50 and p95 delay from a peer publishing an offer to the live event, in ms."""
     stream = browser.live()
     times = []
