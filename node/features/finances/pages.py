@@ -1,4 +1,4 @@
-"""Who owes whom, what each month has brought, and what a trade has saved."""
+"""Web pages and fragments that show debts, monthly totals and the savings from a trade."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 
 SHOWN_MONTHS: Final = 24
-"""So each month of the last year has the one of the year before beside it."""
+"""Number of months on the money page, so that each of the last 12 has its previous year."""
 _BAR: Final = 100
-"""The width of the longest bar, in the units of its picture."""
+"""Width of the longest bar in the charts on the money page, in SVG user units."""
 
 
 class MoneyLine(NamedTuple):
-    """A debt or a deal in a list, which leads to its trade."""
+    """One debt or deal in a list on the money page. `path` links to its trade."""
 
     author: str
     heading: str
@@ -33,7 +33,7 @@ class MoneyLine(NamedTuple):
 
 
 class MoneyMonth(NamedTuple):
-    """What a month has brought: in words, as bars for what came in and went out, deal by deal."""
+    """One month on the money page: a summary (`says`), bars for income and spending, and deals."""
 
     name: str
     says: str
@@ -42,7 +42,7 @@ class MoneyMonth(NamedTuple):
 
 
 async def money(visit: RequestContext) -> Response:
-    """Show who owes whom, and the months."""
+    """Render the money page, with outstanding debts and the totals for each month."""
     asked = visit.node.feature(FinancesFeature)
     owed, totals = await asked.owed(), await asked.totals()
     debts, now = owed["debts"], month_of(visit.now_ms, visit.zone)
@@ -59,7 +59,7 @@ async def money(visit: RequestContext) -> Response:
 
 
 def _balance(debts: list[dict[str, Any]]) -> str:
-    """Return in a sentence what is due; what this person says is paid they owe no longer."""
+    """Summarise the due debts in a sentence, leaving out those the user claims to have paid."""
     due = [one for one in debts if one["due"]]
     to_you = [one for one in due if one["to_you"]]
     by_you = [one for one in due if not one["to_you"] and not one["said_paid_ms"]]
@@ -91,7 +91,7 @@ def _months(visit: RequestContext, totals: dict[str, Any]) -> Iterator[MoneyMont
     months = totals["months"][:SHOWN_MONTHS]
     both = [[one["sums"][kind] for kind in ("earned", "spent")] for one in months]
     found = [one for month in both for sums in month for one in sums]
-    # Bars compare one currency: that with the largest sum. The words name all.
+    # The bars show only the currency with the largest sum. The text lists all currencies.
     most = max(found, key=lambda one: one["minor"], default={"minor": 0, "currency": ""})
 
     def bar(sums: list[dict[str, Any]]) -> int:
@@ -134,7 +134,7 @@ def _deal(visit: RequestContext, deal: dict[str, Any]) -> MoneyLine:
 
 
 def _figures(sums: dict[str, Any]) -> Iterator[tuple[str, str]]:
-    """Yield what trades have brought: a number, and what it is."""
+    """Yield (formatted value, label) for each non-zero total."""
     names = {"earned": _("earned"), "saved": _("saved"), "spent": _("spent")}
     for name, text in names.items():
         if found := [one for one in sums[name] if one["minor"]]:
@@ -157,13 +157,13 @@ async def _year(visit: RequestContext) -> list[tuple[str, str]]:
 
 
 async def _on_things(visit: RequestContext) -> Markup:
-    """Return what all trades have brought, and the way to the page."""
+    """Render the user's all-time totals, with a link to the money page."""
     sums = (await visit.node.feature(FinancesFeature).totals())["sums"]
     return visit.piece("money_brought", sums=list(_figures(sums)))
 
 
 async def _on_trade(visit: RequestContext, trade: dict[str, Any]) -> Markup:
-    """Return, below a trade whose goods have come, what it has saved, and the year so far."""
+    """Render the savings from a delivered trade and this year's totals, for the trade's page."""
     if not visit.is_owner or not (trade["fulfilled"] or any(one["due"] for one in trade["debts"])):
         return Markup("")
     saved = None

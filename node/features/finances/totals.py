@@ -1,4 +1,4 @@
-"""What the person's trades have brought them, and what is still owed, as the local API says it."""
+"""Computes the user's earnings, spending, savings and debts from their trades, for the API."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ from passby.protocol.trade_parties import brought_to, uint_fact
 
 
 class TotalsApi(ApiComponent):
-    """Sums over the trades of all of the person's devices; `FinancesFeature` answers with them."""
+    """Builds the responses of `FinancesFeature` from the trades of all the user's devices."""
 
     async def totals(self, from_ms: int = 0, until_ms: int | None = None) -> Json:
         node = self._node
@@ -133,12 +133,12 @@ class TotalsApi(ApiComponent):
         return deals_in(trade, terms, node.circle.own, node.chains.reader.record, refunds)
 
     def deals_of(self, trade: str) -> list[Json]:
-        """Return what one trade has brought the person, by its whole id in hex."""
+        """Return the user's payments, gifts, loans and swaps in the trade with this full hex id."""
         found = self.deals_in(self._node.desk.trade(bytes.fromhex(trade)))
         return [self.shown_deal(deal) for deal in found]
 
     def shown_deal(self, deal: TradeDeal) -> Json:
-        """Return one thing that a trade has brought, with the names in it."""
+        """Return a deal as JSON, adding the names of the listing and of the other party."""
         said = said_in(self._node.chains.reader.record(deal.lot))
         return {
             "trade": deal.trade.hex(),
@@ -167,7 +167,7 @@ class TotalsApi(ApiComponent):
 
 
 def month_of(at_ms: int, zone: tzinfo) -> str:
-    """Return "2026-12"; a neighbour's date beyond all calendars counts to the last month."""
+    """Return the month of a timestamp, such as "2026-12", or "9999-12" if it is out of range."""
     try:
         return f"{moment_at(at_ms, zone):%Y-%m}"
     except UsageError:
@@ -188,21 +188,22 @@ def _money(sums: Counter[str]) -> list[Json]:
     return [{"minor": minor, "currency": currency} for currency, minor in sorted(sums.items())]
 
 
-# Sums of what trades have brought a person, in each currency apart.
+# Totals over deals, kept separately for each currency.
 
 K = TypeVar("K", bound=Hashable)
 
 
 @dataclass(slots=True)
 class Totals:
-    """Sums of deals.
+    """Running totals over a set of the user's deals.
 
     Attributes:
-        earned: minor units by currency.
-        spent: the same.
-        saved: the same; of what was bought, got or borrowed and has a price to compare with.
-        counts: how many deals there are of each kind.
-        uncompared: things that came to the person, and for which no price was ever asked.
+        earned: money received, in minor units by currency.
+        spent: money paid, in minor units by currency.
+        saved: savings against the original asking price of goods that were bought, borrowed or
+            received as gifts, in minor units by currency.
+        counts: the number of deals of each kind.
+        uncompared: the number of gifts and loans received that have no price to compare with.
     """
 
     earned: Counter[str] = field(default_factory=Counter)
@@ -224,7 +225,7 @@ class Totals:
 
 
 def totals(deals: Iterable[TradeDeal]) -> Totals:
-    """Return the sums of `deals`."""
+    """Add up `deals` into money totals per currency and counts per kind of deal."""
     found = Totals()
     for deal in deals:
         found.add(deal)
@@ -232,20 +233,20 @@ def totals(deals: Iterable[TradeDeal]) -> Totals:
 
 
 def totals_by(deals: Iterable[TradeDeal], key: Callable[[TradeDeal], K]) -> dict[K, Totals]:
-    """Return the sums of `deals` for each value of `key`, those with the most deals first."""
+    """Group `deals` by `key` and return each group's totals, largest group first."""
     found: defaultdict[K, Totals] = defaultdict(Totals)
     for deal in deals:
         found[key(deal)].add(deal)
     return dict(sorted(found.items(), key=lambda item: -item[1].counts.total()))
 
 
-# What one trade has brought: money once its receipt says so, and things that changed hands. One
-# that was called off, has lapsed or is disputed brings nothing, and neither does what came back
-# without having been lent.
+# Deals: the outcomes of one trade. Money counts once its receipt is signed, and goods count once
+# they have changed hands. A trade that was cancelled, has lapsed or is disputed has no outcome, and
+# neither do returned goods, unless they were a loan.
 
 
 class DealKind(StrEnum):
-    """What somebody did in a deal."""
+    """The user's side of a trade's outcome, such as earning money or receiving a gift."""
 
     EARNED = "earned"
     SPENT = "spent"
@@ -257,19 +258,19 @@ class DealKind(StrEnum):
 
 
 class TradeDeal(NamedTuple):
-    """One thing that a trade has brought a person.
+    """One outcome of a trade for the user: a payment, gift, loan or swap.
 
     Attributes:
-        trade: its id.
-        kind: what the person did.
-        at_ms: when it counts: the date of the receipt, or else of the hand-over.
-        other: the device on the other side.
-        lot: what it was about; in a swap, what the person gave.
-        amount: how much of it came, in its unit.
-        minor: the money, in minor units; 0 where none was paid.
-        currency: of `minor` and `saved_minor`.
-        saved_minor: how much less was paid than first asked for as much; None where nothing was
-            ever asked, or nothing is known of it.
+        trade: the trade's id.
+        kind: the user's side of the outcome.
+        at_ms: the time of the receipt or, without one, of the handover.
+        other: the other party's device key.
+        lot: the offer's id. In a swap, that of the offer that the user gave.
+        amount: the quantity delivered, in the offer's unit.
+        minor: the money paid, in minor units, or 0.
+        currency: the currency of `minor` and `saved_minor`.
+        saved_minor: how much less the user paid than the original asking price for that quantity,
+            or None if there is no known price to compare with.
     """
 
     trade: bytes
@@ -290,14 +291,14 @@ def deals_in(
     record: GetRecord,
     refunds: Mapping[bytes, int] = MappingProxyType({}),
 ) -> Iterator[TradeDeal]:
-    """Yield what a trade has brought the person with the devices `own`.
+    """Yield the payments, gifts, loans and swaps in a trade for the owner of the devices `own`.
 
     Args:
-        trade: as it stands.
-        terms: what was agreed; without them nothing can be told.
-        own: the person's devices; what they give each other counts nothing.
-        record: returns what is held under an id.
-        refunds: how much each lister has given back.
+        trade: the trade in its current state.
+        terms: the agreed terms. If they are None, nothing is yielded.
+        own: the user's device keys. Transfers between them are ignored.
+        record: looks up a stored record by entry id.
+        refunds: the total that each seller has refunded, in minor units.
     """
     if trade.state not in COUNTED or terms is None:
         return
@@ -339,7 +340,7 @@ def deals_in(
 
 
 def _swapped(trade: Trade, given: Leg, taken: Leg, own: Container[bytes]) -> Iterator[TradeDeal]:
-    """Yield the swap of two things that have both come, once for each side of it."""
+    """Yield the user's side of a swap, if both goods were delivered and neither was returned."""
     times = [_came_at_ms(trade, leg) for leg in (given, taken)]
     came_ms = [at_ms for at_ms in times if at_ms is not None]
     if len(came_ms) < 2 or given.returned or taken.returned:
@@ -351,13 +352,13 @@ def _swapped(trade: Trade, given: Leg, taken: Leg, own: Container[bytes]) -> Ite
 
 
 def _came(leg: Leg) -> int:
-    """Return how much came: by the receipt, else by the hand-over."""
+    """Return the quantity delivered according to the receipt, or else to the handover, or 0."""
     said = leg.goods_receipt or leg.handover
     return uint_fact(said, 1) if said is not None else 0
 
 
 def _came_at_ms(trade: Trade, leg: Leg) -> int | None:
-    """Return when a leg's goods came; None while the receiver may still say that they did not."""
+    """Return when a leg's goods were delivered, or None if they were not or it is still open."""
     if leg.goods_receipt is not None:
         return leg.goods_receipt.at_ms if _came(leg) else None
     is_over = trade.state is not TradeState.IN_CUSTODY
@@ -365,9 +366,9 @@ def _came_at_ms(trade: Trade, leg: Leg) -> int | None:
 
 
 def _saved(leg: Leg, priced: LotTerms, record: GetRecord) -> int | None:
-    """Return how much less a leg cost than its lister first asked for as much.
+    """Return how much less a leg cost than the original asking price, or None if unknown.
 
-    Who got all and paid less than agreed has not saved that.
+    Underpaying for a complete delivery does not count as a saving.
     """
     listed = _first_listed(leg, record)
     if listed is None:
@@ -381,7 +382,10 @@ def _saved(leg: Leg, priced: LotTerms, record: GetRecord) -> int | None:
 
 
 def _first_listed(leg: Leg, record: GetRecord) -> tuple[Price, int] | None:
-    """Return the price at which a leg's lot was first offered, and when, in the same unit."""
+    """Return the original price of a leg's offer and the time at which it was listed.
+
+    Uses the traded version if the original is unknown or has another unit or currency.
+    """
     held = record(leg.lot)
     offer = said_in(held)
     if held is None or not isinstance(offer, Offer):

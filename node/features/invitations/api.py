@@ -1,8 +1,8 @@
-"""Invitations: an invite as somebody gets it who has no passby, and no terminal.
+"""Invitations for people who do not have passby yet and do not use a terminal.
 
-Its link opens a page, where this node has a door for browsers already: the one for guests, or the
-one for the home network. None is opened for it. `packages/` in the home holds what that page hands
-out, and `street-host.json` the address of a neighbour who takes guests.
+An invitation links to a web page if the node already serves browsers, either for guests or on the
+LAN. No port is opened just for invitations. `packages/` in the data directory has the installers
+that the page offers, and `street-host.json` the sign-up URL of a neighbour who hosts guests.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _ORIGIN: Final = re.compile(r"(?:https://)?([a-z0-9-]+(?:\.[a-z0-9-]+)+(?::[0-9]
 
 
 class InvitationsFeature(NodeFeature):
-    """Makes invites that open in a browser, and knows them again."""
+    """Creates invites that open in a browser, and looks them up when their page is visited."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.invitations.installer_packages import Packages
@@ -36,7 +36,7 @@ class InvitationsFeature(NodeFeature):
 
     @route("GET /v1/invitation")
     async def new(self) -> Json:
-        """Return an invite for one neighbour, with its page, and a message that says what it is."""
+        """Create a personal invite, with the URL of its page and a message to send with it."""
         from passby.node.home.tls_certificate import guests_origin
         from passby.node.trust.invite_link import Invite
 
@@ -44,7 +44,7 @@ class InvitationsFeature(NodeFeature):
         made = await node.people.new_invite()
         token = Invite.parse(made["link"]).token
         assert token is not None
-        # The door for guests leads to the pages of this machine, so it takes both.
+        # The guest gateway forwards to the local web UI, so both must be enabled.
         hosting = guests_origin(node.config()) if node.config().guests != "off" else None
         hosting = hosting if node.passes.address else None
         origin = hosting or node.passes.origin_outside()
@@ -58,7 +58,7 @@ class InvitationsFeature(NodeFeature):
 
     @route("GET /v1/invitation/{id}")
     async def opened(self, id: str) -> Json:
-        """Return the invite whose page ends in `id`; `link` is null if it is used or over."""
+        """Return the invite whose page URL ends in `id`. `link` is null if it is used or expired."""
         node = self._node.participant
         found = node.joining.invite_by(id, node.location_privacy.topic, node.identity.name)
         if found is None:
@@ -67,7 +67,7 @@ class InvitationsFeature(NodeFeature):
 
     @route("POST /v1/invitation/street")
     def name_street(self, address: Annotated[str, Meta(max_length=300)] = "") -> Json:
-        """Have invitations lead to a neighbour who takes guests; without an address, to nobody."""
+        """Set the guest host that invitations refer people to, or clear it with an empty address."""
         typed = address.strip().lower()
         found = _ORIGIN.fullmatch(typed)
         if typed and found is None:
@@ -84,10 +84,11 @@ class InvitationsFeature(NodeFeature):
 
 
 def _message(made: Json) -> str:
-    """Return what is sent: whoever gets it may never have heard of passby."""
+    """Return the text to send with an invite, written for someone who does not know passby."""
     lines = [_("We have a market in our street, passby: we lend, give and sell each other things.")]
     if made["page"]:
-        # Browsers keep what follows "#" to themselves, and passby of any age finds its link there.
+        # Browsers never send the fragment to the server, and any passby version finds its link
+        # there.
         lines += [_("Have a look, and come in:"), f"{made['page']}#{made['link']}"]
     else:
         if made["street"]:

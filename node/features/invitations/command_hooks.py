@@ -1,4 +1,4 @@
-"""What `passby invite` says for a neighbour who has no passby."""
+"""Adds the URL of the invitation's web page to the output of `passby invite`."""
 
 from __future__ import annotations
 

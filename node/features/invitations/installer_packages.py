@@ -1,4 +1,4 @@
-"""The packages of passby that a node hands out: those that its owner has put into one folder."""
+"""The passby installers that a node offers for download on its invitation pages."""
 
 from __future__ import annotations
 
@@ -18,14 +18,17 @@ from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 
 PACKAGES_MAX: Final = 12
-"""Packages in one invitation, whose message has a line for each: all of one release."""
+"""Maximum number of installers in an invitation, enough for all builds of one release.
+
+The invitation's message has a line for each.
+"""
 
 _NAME: Final = re.compile(r"passby_[0-9][A-Za-z0-9.+~]{0,45}_[A-Za-z0-9._-]{1,60}\.(?:deb|pyz)")
-"""passby_VERSION_SYSTEM_PROCESSOR, as `scripts/release.py` calls them."""
+"""Matches installer names as `scripts/release.py` writes them: passby_VERSION_SYSTEM_PROCESSOR."""
 
 
 class Package(NamedTuple):
-    """A file that installs passby: its name, what it is for, its bytes, and their hash in hex."""
+    """An installer file: its name, target system, size in bytes and SHA-256 hash in hex."""
 
     name: str
     system: str
@@ -34,29 +37,32 @@ class Package(NamedTuple):
 
 
 class Packages:
-    """What lies in `folder`. Nothing gets there but by the owner's hand."""
+    """The directory of installers offered to invitees. Only the user adds files to it."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
 
     async def handed_out(self) -> list[Package]:
-        """Return the packages that came last, by their names."""
+        """Return up to PACKAGES_MAX of the most recently added installers, sorted by name."""
         return await trio.to_thread.run_sync(self._read)
 
     def _read(self) -> list[Package]:
         there, found = [], []
         for path in _packages_in(self.folder):
-            with suppress(OSError):  # gone meanwhile
+            with suppress(OSError):  # deleted in the meantime
                 seen = path.stat()
                 there.append((seen.st_mtime_ns, path, seen.st_size))
-        # Only these are read: of more, each visit would have all read anew.
+        # Hash only the newest. More would overflow the cache and be hashed again on every visit.
         for changed_ns, path, size in sorted(there, reverse=True)[:PACKAGES_MAX]:
-            with suppress(OSError):  # not ours to read
+            with suppress(OSError):  # unreadable
                 found.append(_package(path, size, changed_ns))
         return sorted(found)
 
     def at_hand(self) -> list[Path]:
-        """Return packages of this version where a build, apt or a browser leaves them."""
+        """Return this version's installers found elsewhere on this machine and not yet offered.
+
+        Searches the build output, apt's cache and the user's Downloads directory.
+        """
         built = Path(__file__).resolve().parents[3] / "dist"
         places = (built, Path("/var/cache/apt/archives"), Path.home() / "Downloads")
         own = f"passby_{own_version()}_"
@@ -65,11 +71,11 @@ class Packages:
         return [path for path in new if path.name.startswith(own)][:PACKAGES_MAX]
 
     def take(self, path: Path) -> None:
-        """Hand out a copy of a package from now on.
+        """Copy the installer at `path` into the directory, so that invitations offer it.
 
         Raises:
-            RefusedError: a SHA256SUMS beside it says something else of it.
-            LocalError: the disk.
+            RefusedError: the file does not match its checksum in a SHA256SUMS file next to it.
+            LocalError: the file cannot be copied.
         """
         coming, sums = self.folder / ".coming", path.with_name("SHA256SUMS")
         try:
@@ -90,7 +96,7 @@ class Packages:
                 coming.unlink()
 
     def drop(self) -> None:
-        """Hand out nothing any more."""
+        """Delete all installers from the directory, so that invitations offer none."""
         try:
             for path in _packages_in(self.folder):
                 path.unlink()
@@ -107,7 +113,7 @@ def _packages_in(folder: Path) -> list[Path]:
 
 @lru_cache(maxsize=2 * PACKAGES_MAX)
 def _package(path: Path, size: int, _changed_ns: int) -> Package:
-    """Read a package once for as long as it stays the same: it has some hundred megabytes."""
+    """Describe and hash an installer. Cached until it changes, as it has hundreds of megabytes."""
     system = path.stem.split("_", 2)[2].replace("_", ", ", 1)
     return Package(path.name, system, size, _sha256(path))
 

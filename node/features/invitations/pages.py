@@ -1,7 +1,7 @@
-"""The page that an invitation opens, and what its owner says about the ways in that it shows.
+"""The public page that an invitation links to, and the user's settings for that page.
 
-The page takes no pass: its key is good as long as the invite is. It shows what any neighbour sees
-of the owner's offers, but no place.
+The page needs no session token: the key in its URL is valid as long as the invite is. It shows the
+inviter's offers as any neighbour would see them, but without their location.
 """
 
 from __future__ import annotations
@@ -28,19 +28,22 @@ from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 
 OFFERS_SHOWN: Final = 6
-"""Offers on an invitation: three rows on a phone, and then the ways in."""
+"""Number of offers on an invitation page: three rows on a phone, above the ways to join."""
 DOWNLOADS_PER_HOUR: Final = 6
-"""Packages that one invitation gets, also at once: a wrong one, and some that break off. Links are
-passed on, and each download holds the line of a home for minutes."""
+"""Rate limit and burst size for installer downloads through one invitation.
+
+Allows for a wrong file and a few interrupted downloads. Links get passed on, and each download
+occupies a home connection for minutes.
+"""
 OPENED_MAX: Final = 256
-"""Invitations of which it is remembered how often they were opened: more than a street has."""
+"""Maximum number of invitations that the rate limiters track, more than a street needs."""
 
 _PRIVATE: Final = {"Cache-Control": "no-store", "X-Robots-Tag": "noindex"}
 _Answer = Callable[[Request], Awaitable[Response]]
 
 
 class InvitationPages:
-    """Answers whoever opens an invitation."""
+    """Serves the public, unauthenticated pages and downloads of invitations."""
 
     def __init__(self, node: Service, templates: Environment) -> None:
         self._node = node
@@ -72,7 +75,7 @@ class InvitationPages:
         return self._page(
             "invitation",
             200,
-            # Nobody reaches a guest's node from elsewhere.
+            # A guest's node is unreachable from outside, so its invite link would not work.
             found=found | {"link": None} if is_guest else found,
             path=request.url.path,
             is_hosted=is_hosted,
@@ -85,7 +88,7 @@ class InvitationPages:
         return [lot for lot in book["lots"] if lot["remaining"] and lot["id"] not in resting]
 
     async def _picture(self, name: str) -> Response:
-        """Return the owner's house, or the photo of an offer that the page shows."""
+        """Serve the inviter's avatar, or the thumbnail of an offer on the invitation page."""
         if name == "house.svg":
             key = self._node.participant.chains.author.hex()[:16].encode()
             return Response(avatars.house(key), 200, _PRIVATE, "image/svg+xml")
@@ -110,7 +113,7 @@ def _download(node: Service, name: str) -> Response:
 
 
 async def _invitation(visit: RequestContext) -> dict[str, Any]:
-    """Return an invite with its page, and what its owner can do about the ways in."""
+    """Create an invite for the invite page, with its QR code URL and the settings fragment."""
     invitations = visit.node.feature(InvitationsFeature)
     made = await invitations.new()
     at_hand = await trio.to_thread.run_sync(invitations.packages.at_hand)
@@ -120,7 +123,7 @@ async def _invitation(visit: RequestContext) -> dict[str, Any]:
 
 
 async def package(visit: RequestContext) -> Response:
-    """Give the owner a package, to send along with a message."""
+    """Let the user download an offered installer, to attach it to a message."""
     name = visit.part("name")
     if all(
         one.name != name
@@ -131,7 +134,7 @@ async def package(visit: RequestContext) -> Response:
 
 
 async def hand_out(visit: RequestContext) -> Response:
-    """Hand out a package that lies on this computer; or none any more."""
+    """Handle the form that offers an installer from this machine, or removes all installers."""
     packages, chosen = visit.node.feature(InvitationsFeature).packages, visit.form.get("package")
     if not chosen:
         packages.drop()
@@ -142,7 +145,7 @@ async def hand_out(visit: RequestContext) -> Response:
 
 
 async def name_street(visit: RequestContext) -> Response:
-    """Keep the address of a neighbour who takes guests."""
+    """Handle the form that saves the address of a neighbour who hosts guests."""
     invitations = visit.node.feature(InvitationsFeature)
     await visit.ask(invitations.name_street, address=visit.form.get("street", ""))
     return visit.go("/invite#ways")

@@ -1,4 +1,4 @@
-"""Mailbox: who keeps your messages while your node is off, and for whom your node does."""
+"""API routes for using a mailbox, which stores messages for an offline node, and for running one."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class MailboxFeature(NodeFeature):
-    """Shows and changes what `mailbox_client` and `mailbox_server` do."""
+    """Shows and configures this node's `MailboxClient` and `MailboxServer`."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.mailbox.client import MailboxClient
@@ -52,12 +52,12 @@ class MailboxFeature(NodeFeature):
 
     @route("POST /v1/mailbox/use")
     async def use(self, at: str = "") -> Mailboxes:
-        """Have mail held by another node: an invite, an address or a connected neighbour's name.
+        """Use another node as this device's mailbox, or stop using one if `at` is empty.
 
-        Where it is empty, nobody holds it any more.
+        `at` is an invite, a multiaddr, or the name or peer id of a connected peer.
 
         Raises:
-            RefusedError: it holds none for this device.
+            RefusedError: that node is unreachable or does not run a mailbox for this device.
         """
         if at:
             await self._client.use(self._peer_called(at.strip()))
@@ -69,10 +69,10 @@ class MailboxFeature(NodeFeature):
     async def serve(
         self, whom: Literal["nobody", "vouched"] = "vouched", author: str | None = None
     ) -> Mailboxes:
-        """Hold mail for nobody, for all who are vouched for, or for one author more.
+        """Run a mailbox for nobody, for the whole web of trust, or for one more named `author`.
 
         Raises:
-            RefusedError: nobody or several are called so, or too many are served.
+            RefusedError: `author` is unknown or ambiguous, or too many devices are served.
         """
         from passby.node.messages.message_store import MAIL_OWNERS_MAX
 
@@ -132,7 +132,7 @@ class MailboxFeature(NodeFeature):
         return found[0] if len(found) == 1 else text
 
     def check(self) -> tuple[bool, str, str]:
-        """Tell whether the own mailbox is reached, how it is, and what would mend it."""
+        """Return the health check result for our mailbox: (ok, description, suggested fix)."""
         uses = self._shown()["uses"]
         if uses is None:
             return True, _("nobody holds your mail while this node is off"), ""
@@ -142,7 +142,7 @@ class MailboxFeature(NodeFeature):
         return False, found, _("See that it is up, or choose another: `passby mailbox use PEER`.")
 
     def _tell_moved(self, gone: str, now_at: str | None) -> None:
-        """Tell the person that a neighbour no longer keeps the messages, and who does now."""
+        """Notify the user that their mailbox has stopped serving them, and of any replacement."""
         from passby.node.notifications.notice_store import Notice, notice_id, shortened
 
         now_ms = self._node.clock()

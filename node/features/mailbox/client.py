@@ -1,7 +1,9 @@
-"""Using mailboxes: the own one, where others leave messages while this device is away, and theirs.
+"""The mailbox client, which fetches this device's messages and deposits messages for others.
 
-A device names its mailbox in its chain. Each such entry refers to the one before, the first to the
-genesis; the last one counts. Whoever may write to the device holds that chain already.
+A mailbox is a node that stores encrypted messages for a device while it is offline. A device
+announces its mailbox in a MAILBOX entry in its chain. Each such entry references the previous one,
+or the genesis, and the last one applies. Anyone who may message the device already stores its
+chain.
 """
 
 from __future__ import annotations
@@ -56,23 +58,26 @@ from passby.protocol.limits import MAIL_ADDRESSES_MAX
 from passby.protocol.payloads import Posted, decode_payload, encode_payload
 
 MAIL_MOVES_MAX: Final = 256
-"""Mailboxes that one device may name one after the other; readers of its chain look no further."""
+"""Maximum number of times that a device can change its mailbox. Readers ignore later changes."""
 MAIL_FETCH_AGAIN_S: Final = 20
-"""From one try to reach the own mailbox to the next."""
+"""Seconds between attempts to connect to this device's own mailbox."""
 MAIL_DIAL_AGAIN_S: Final = 300
-"""How often another's mailbox that cannot be reached is dialled: its owner may name any address."""
+"""Minimum seconds between dials of another device's unreachable mailbox.
+
+The device's owner can put any address in its mailbox entry.
+"""
 
 WELCOME_MAX = 4096
 log = logging.getLogger(__name__)
 
 
 class _NotHeldError(RemoteError):
-    """A mailbox answered that it holds nothing for this device."""
+    """The mailbox responded that it does not serve this device."""
 
 
 @dataclass(slots=True)
 class MailboxState:
-    """How the own mailbox is doing."""
+    """Status of this device's own mailbox: the connection, messages fetched and last error."""
 
     connected: bool = False
     messages: int = 0
@@ -80,13 +85,11 @@ class MailboxState:
 
 
 class MailboxClient(NamedMailboxes):
-    """Fetches from the own mailbox, and leaves messages in those of others.
+    """Fetches messages from this device's mailbox, and deposits messages in others' mailboxes.
 
-    Args:
-        sealing: gives the readers' box keys.
-        joining: connects by invites.
-        key: proves whose mail is fetched.
-        talk: takes what was fetched, and hands over what it cannot deliver.
+    `sealing` looks up the recipients' encryption keys, and `joining` connects through invites.
+    `key` is the device key, which authenticates to mailboxes. `talk` receives the fetched messages,
+    and passes on those that it cannot deliver directly.
     """
 
     def __init__(
@@ -113,9 +116,9 @@ class MailboxClient(NamedMailboxes):
         self.fetched = MailboxState()
         self._sought_s = -float(MAIL_ASK_AGAIN_S)
         self.on_moved = Callbacks[Callable[[PeerId, PeerId | None], None]]()
-        """Called when a mailbox gives up: which one, and which takes its place, if any."""
+        """Called with (old peer, new peer or None) when our mailbox stops serving this device."""
 
-    # --- which mailbox ---------------------------------------------------------------
+    # --- choosing a mailbox ----------------------------------------------------------
 
     def named_by(self, author: bytes) -> Posted | None:
         last = self._last(author)
@@ -128,22 +131,22 @@ class MailboxClient(NamedMailboxes):
         return posted if all(_leads_to(at, posted.peer) for at in posted.at) else None
 
     def _last(self, author: bytes) -> Record | None:
-        """Return the entry that counts: the last about a mailbox, or the genesis."""
+        """Return an author's current MAILBOX entry, or else its genesis, or None if unknown."""
         moves = list(self._moves(author))
         return moves[-1] if moves else None
 
     def _moves(self, author: bytes) -> Iterator[Record]:
-        """Yield the genesis, and each entry that replaces the one before."""
+        """Yield an author's genesis and then each successive MAILBOX entry."""
         return updates_of(self._chains.reader, EntryType.MAILBOX, author, MAIL_MOVES_MAX)
 
     async def use(self, text: str) -> Posted:
-        """Use another node as mailbox from now on, and say so in the own chain.
+        """Use another node as this device's mailbox, and announce that in this device's chain.
 
         Args:
-            text: an invite, an address, or the id of a connected peer.
+            text: an invite, a multiaddr, or the id of a connected peer.
 
         Raises:
-            RefusedError: the node holds no mail for this device, or is not connected.
+            RefusedError: the node is not connected, or does not run a mailbox for this device.
         """
         told: tuple[str, ...] = ()
         if Invite.is_link(text) or text.strip().startswith("/"):
@@ -177,13 +180,13 @@ class MailboxClient(NamedMailboxes):
         return posted
 
     async def leave(self) -> None:
-        """Use no mailbox any more; what it still holds is not fetched."""
+        """Stop using a mailbox. Messages that it still stores are not fetched."""
         if self.named_by(self._chains.author) is not None:
             await self._say(None)
         self._move()
 
     async def _find_another(self, box: Posted) -> None:
-        """Use another neighbour's node as mailbox: the one in use holds nothing any more."""
+        """Try to switch to another connected peer, because our mailbox has stopped serving us."""
         now_s = trio.current_time()
         if now_s - self._sought_s < MAIL_ASK_AGAIN_S:
             return
@@ -218,14 +221,14 @@ class MailboxClient(NamedMailboxes):
         draft = Draft(EntryType.MAILBOX, refs=(moves[-1].entry.id,), payload=payload)
         await self._chains.say(lambda _at_ms: [draft])
 
-    # --- fetching own mail -----------------------------------------------------------
+    # --- fetching our messages -------------------------------------------------------
 
     def look(self) -> None:
-        """Try at once to fetch: somebody has come."""
+        """Retry fetching from our mailbox immediately, for example after a peer has connected."""
         self._wakeup.set()
 
     async def run(self) -> None:
-        """Fetch what is held, and what comes, until cancelled."""
+        """Fetch stored and newly arriving messages from our mailbox until cancelled."""
         while True:
             self._wakeup = trio.Event()
             box = self.named_by(self._chains.author)
@@ -236,7 +239,7 @@ class MailboxClient(NamedMailboxes):
                 await self._wakeup.wait()
 
     async def _fetch_until_told(self, box: Posted) -> None:
-        """Fetch from this mailbox as long as it answers and is in use."""
+        """Fetch from a mailbox until the connection fails or the mailbox is changed."""
         try:
             if not await self._reach(box):
                 self.fetched.said = "It cannot be reached."
@@ -257,14 +260,14 @@ class MailboxClient(NamedMailboxes):
             log.info("the mailbox at %s: %s", box.peer, error)
 
     async def _enter(self, peer: PeerId) -> tuple[Stream, list[str]]:
-        """Prove to a mailbox whose mail is fetched; return the stream that mail arrives on."""
+        """Authenticate to a mailbox, and return the stream for our messages and its addresses."""
         me = self._chains.author
         with trio.move_on_after(ASK_WITHIN_S):
             stream = await self._network.open_stream(peer, MAIL_PROTOCOL)
             await stream.send_all(encode_fetch(me))
             nonce = await read_framed(stream, NONCE_BYTES)
             if len(nonce) != NONCE_BYTES:
-                # It answers at once that it takes no more questions now.
+                # The mailbox sent a status instead of a nonce, because we are rate limited.
                 raise RemoteError(Code.GONE, "it is busy", penalty=0)
             signature = self._key.sign(fetching(nonce, peer, self._network.peer_id, me))
             await stream.send_all(encode_uvarint(len(signature)) + signature)
@@ -289,21 +292,22 @@ class MailboxClient(NamedMailboxes):
             self.fetched.messages += status is Status.TAKEN
             wasted = 0 if status is Status.TAKEN else wasted + 1
             await stream.send_all(encode_status(status, receipt))
-        # More than a full mailbox could hold, and no message among it: enough for this time.
+        # A whole mailbox's worth of items arrived without one acceptable message, so stop for now.
         raise RemoteError(Code.FLOOD, "a mailbox full of what is no mail", penalty=0)
 
-    # --- leaving mail for others -----------------------------------------------------
+    # --- depositing messages for others ----------------------------------------------
 
     async def post(self, message: Message, errand: MailboxErrand) -> MailStatus:
-        """Go to a reader's mailbox.
+        """Deposit, check on or withdraw a message at its recipient's mailbox.
 
         Args:
-            message: an own one.
-            errand: to leave the message; to ask after it, and leave it again if it was lost; or
-                to take it back.
+            message: a message from this device.
+            errand: whether to deposit the message, to query its status (depositing it again if it
+                was lost), or to withdraw it.
 
         Returns:
-            TAKEN or REFUSED as its reader answered, HELD, TAKEN_BACK, or why it is not held.
+            TAKEN or REFUSED if the recipient has responded, HELD, TAKEN_BACK, or a status that says
+            why the message is not stored.
         """
         box = self.named_by(message.to)
         key = self._sealing.key_of(message.to)
@@ -343,7 +347,7 @@ class MailboxClient(NamedMailboxes):
         if status is MailStatus.UNKNOWN:
             status = await answer_to(encode_put(message.to, sealed))
         if status is MailStatus.CROWDED:
-            # Strangers share little room. An author that proves who it is may have room of its own.
+            # Anonymous senders share a small quota. A sender that signs may get its own.
             status = await answer_to(encode_named(message.to, sealed, self._key, peer))
         if status is MailStatus.HELD:
             while len(self._asked_s) >= TALK_WAITING_MAX:
@@ -352,12 +356,12 @@ class MailboxClient(NamedMailboxes):
         return status
 
     def _drawn_for(self, message: Message) -> Callable[[int], bytes]:
-        """Return a stand-in for chance: a message that is left again must be the same bytes."""
+        """Return a deterministic entropy source, so a message always encrypts to the same bytes."""
         secret = self._key.sign(b"passby mail\x00" + message.id)
         return lambda size: hashlib.blake2b(message.raw, key=secret, digest_size=size).digest()
 
     async def _reach(self, box: Posted) -> bool:
-        """Connect to a mailbox by the addresses in its entry; return whether that worked."""
+        """Connect to a mailbox at its announced addresses, and return whether that succeeded."""
         if box.peer in self._network.peers():
             return True
         now_s = trio.current_time()
@@ -375,7 +379,7 @@ class MailboxClient(NamedMailboxes):
         except LocalError as error:
             log.debug("no mailbox at %s: %s", ", ".join(box.at), error)
             return False
-        # It is there: the next message for it need not wait.
+        # The mailbox is reachable, so do not delay the next dial.
         self._dialled_s.pop(box.peer, None)
         return True
 

@@ -1,4 +1,4 @@
-"""What the mailbox answers."""
+"""API response types of the mailbox feature."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import Literal, TypedDict
 
 
 class OwnMailbox(TypedDict):
-    """Who holds the own mail; `note` says why it is not reached."""
+    """Status of the mailbox that this device uses. `note` explains why it is unreachable."""
 
     peer: str
     addresses: list[str]
@@ -16,7 +16,7 @@ class OwnMailbox(TypedDict):
 
 
 class HeldFor(TypedDict):
-    """What is held for somebody."""
+    """The number and total size of the messages that this node stores for one device."""
 
     author: str
     name: str | None
@@ -26,7 +26,7 @@ class HeldFor(TypedDict):
 
 
 class Mailboxes(TypedDict):
-    """Who holds your mail while you are off, and whose you hold."""
+    """The mailbox that this device uses, and the devices for which this node runs one."""
 
     uses: OwnMailbox | None
     serves: Literal["nobody", "named", "vouched"]
