@@ -19,7 +19,7 @@ from passby.protocol.i18n import gettext_plural
 
 SHOWN_MONTHS: Final = 24
 """Number of months on the money page, so that each of the last 12 has its previous year."""
-_BAR: Final = 100
+_BAR_WIDTH: Final = 100
 """Width of the longest bar in the charts on the money page, in SVG user units."""
 
 
@@ -43,31 +43,31 @@ class MoneyMonth(NamedTuple):
 
 async def money(visit: RequestContext) -> Response:
     """Render the money page, with outstanding debts and the totals for each month."""
-    asked = visit.node.feature(FinancesFeature)
-    owed, totals = await asked.owed(), await asked.totals()
-    debts, now = owed["debts"], month_of(visit.now_ms, visit.zone)
-    sums = next((one["sums"] for one in totals["months"] if one["month"] == now), None)
+    finances = visit.node.feature(FinancesFeature)
+    owed, totals = await finances.owed(), await finances.totals()
+    debts, this_month = owed["debts"], month_of(visit.now_ms, visit.zone)
+    sums = next((month["sums"] for month in totals["months"] if month["month"] == this_month), None)
     return await visit.page(
         "money",
-        heading=_balance(debts),
-        due=[_debt(one) for one in debts if one["due"]],
-        later=[_debt(one) for one in debts if not one["due"]],
+        heading=_balance_sentence(debts),
+        due=[_debt_line(debt) for debt in debts if debt["due"]],
+        later=[_debt_line(debt) for debt in debts if not debt["due"]],
         sums=list(_figures(sums)) if sums else [],
         months=list(_months(visit, totals)),
-        year=await _year(visit),
+        year=await _year_figures(visit),
     )
 
 
-def _balance(debts: list[dict[str, Any]]) -> str:
+def _balance_sentence(debts: list[dict[str, Any]]) -> str:
     """Summarise the due debts in a sentence, leaving out those the user claims to have paid."""
-    due = [one for one in debts if one["due"]]
-    to_you = [one for one in due if one["to_you"]]
-    by_you = [one for one in due if not one["to_you"] and not one["said_paid_ms"]]
+    due = [debt for debt in debts if debt["due"]]
+    to_you = [debt for debt in due if debt["to_you"]]
+    by_you = [debt for debt in due if not debt["to_you"] and not debt["said_paid_ms"]]
     if to_you and by_you:
         return _(
             "You owe {out}, and {back} is owed to you", out=sum_of(by_you), back=sum_of(to_you)
         )
-    if len({one["author"] for one in to_you or by_you}) == 1:
+    if len({debt["author"] for debt in to_you or by_you}) == 1:
         return owing(to_you or by_you)
     if to_you:
         return _("Neighbours owe you {money}", money=sum_of(to_you))
@@ -76,33 +76,35 @@ def _balance(debts: list[dict[str, Any]]) -> str:
     return _("Nothing is due yet") if len(due) < len(debts) else _("Nothing is left to pay")
 
 
-def _debt(debt: dict[str, Any]) -> MoneyLine:
-    thing = debt["name"] or _("Something")
+def _debt_line(debt: dict[str, Any]) -> MoneyLine:
+    name = debt["name"] or _("Something")
     if debt["refund"]:
-        text = _("{thing} has gone back, and the money has not", thing=thing)
+        text = _("{thing} has gone back, and the money has not", thing=name)
     elif debt["said_paid_ms"]:
-        text = _("{thing}: it is not confirmed yet", thing=thing)
+        text = _("{thing}: it is not confirmed yet", thing=name)
     else:
-        text = thing
+        text = name
     return MoneyLine(debt["author"], owing([debt]), text, f"/trade/{debt['trade']}")
 
 
 def _months(visit: RequestContext, totals: dict[str, Any]) -> Iterator[MoneyMonth]:
     months = totals["months"][:SHOWN_MONTHS]
-    both = [[one["sums"][kind] for kind in ("earned", "spent")] for one in months]
-    found = [one for month in both for sums in month for one in sums]
+    earned_and_spent = [
+        [month_totals["sums"][kind] for kind in ("earned", "spent")] for month_totals in months
+    ]
+    all_sums = [total for month in earned_and_spent for sums in month for total in sums]
     # The bars show only the currency with the largest sum. The text lists all currencies.
-    most = max(found, key=lambda one: one["minor"], default={"minor": 0, "currency": ""})
+    largest = max(all_sums, key=lambda total: total["minor"], default={"minor": 0, "currency": ""})
 
     def bar(sums: list[dict[str, Any]]) -> int:
-        minor = sum(one["minor"] for one in sums if one["currency"] == most["currency"])
-        return int(-(-_BAR * minor // most["minor"])) if minor else 0
+        minor = sum(total["minor"] for total in sums if total["currency"] == largest["currency"])
+        return int(-(-_BAR_WIDTH * minor // largest["minor"])) if minor else 0
 
     lines: dict[str, list[MoneyLine]] = {}
     for deal in totals["deals"]:
-        lines.setdefault(month_of(deal["at_ms"], visit.zone), []).append(_deal(visit, deal))
-    for one, (earned, spent) in zip(months, both, strict=True):
-        year, number = one["month"].split("-")
+        lines.setdefault(month_of(deal["at_ms"], visit.zone), []).append(_deal_line(visit, deal))
+    for month_totals, (earned, spent) in zip(months, earned_and_spent, strict=True):
+        year, number = month_totals["month"].split("-")
         parts = (
             _("{money} earned", money=sum_of(earned)) if earned else "",
             _("{money} spent", money=sum_of(spent)) if spent else "",
@@ -111,23 +113,23 @@ def _months(visit: RequestContext, totals: dict[str, Any]) -> Iterator[MoneyMont
             f"{formatting.month(int(number))} {year}",
             ", ".join(filter(None, parts)) or _("all without money"),
             (bar(earned), bar(spent)),
-            lines.get(one["month"], []),
+            lines.get(month_totals["month"], []),
         )
 
 
-def _deal(visit: RequestContext, deal: dict[str, Any]) -> MoneyLine:
-    who = deal["author_name"] or _("a neighbour")
+def _deal_line(visit: RequestContext, deal: dict[str, Any]) -> MoneyLine:
+    name = deal["author_name"] or _("a neighbour")
     paid = formatting.money(deal["minor"], deal["currency"]) if deal["minor"] else ""
-    says = {
-        "earned": _("{money} from {who}", money=paid, who=who),
-        "spent": _("{amount} to {who}", amount=paid, who=who),
-        "gave": _("given to {who}", who=who),
-        "got": _("a gift from {who}", who=who),
-        "lent": _("lent to {who}", who=who),
-        "borrowed": _("borrowed from {who}", who=who),
-        "swapped": _("swapped with {who}", who=who),
+    description = {
+        "earned": _("{money} from {who}", money=paid, who=name),
+        "spent": _("{amount} to {who}", amount=paid, who=name),
+        "gave": _("given to {who}", who=name),
+        "got": _("a gift from {who}", who=name),
+        "lent": _("lent to {who}", who=name),
+        "borrowed": _("borrowed from {who}", who=name),
+        "swapped": _("swapped with {who}", who=name),
     }[deal["kind"]]
-    text = f"{says}, {formatting.ago(deal['at_ms'], visit.now_ms, visit.zone)}"
+    text = f"{description}, {formatting.ago(deal['at_ms'], visit.now_ms, visit.zone)}"
     return MoneyLine(
         deal["author"], deal["name"] or _("Something"), text, f"/trade/{deal['trade']}"
     )
@@ -137,51 +139,63 @@ def _figures(sums: dict[str, Any]) -> Iterator[tuple[str, str]]:
     """Yield (formatted value, label) for each non-zero total."""
     names = {"earned": _("earned"), "saved": _("saved"), "spent": _("spent")}
     for name, text in names.items():
-        if found := [one for one in sums[name] if one["minor"]]:
-            yield sum_of(found), text
+        if nonzero := [total for total in sums[name] if total["minor"]]:
+            yield sum_of(nonzero), text
     counts = sums["counts"]
-    if given := counts["gave"] + counts["earned"] + counts["lent"]:
-        yield str(given), gettext_plural(given, "thing to neighbours", "things to neighbours")
-    if got := counts["got"] + counts["spent"] + counts["borrowed"]:
-        yield str(got), gettext_plural(got, "thing from neighbours", "things from neighbours")
+    if outgoing_count := counts["gave"] + counts["earned"] + counts["lent"]:
+        yield (
+            str(outgoing_count),
+            gettext_plural(outgoing_count, "thing to neighbours", "things to neighbours"),
+        )
+    if incoming_count := counts["got"] + counts["spent"] + counts["borrowed"]:
+        yield (
+            str(incoming_count),
+            gettext_plural(incoming_count, "thing from neighbours", "things from neighbours"),
+        )
 
 
-async def _year(visit: RequestContext) -> list[tuple[str, str]]:
+async def _year_figures(visit: RequestContext) -> list[tuple[str, str]]:
     year = datetime.fromtimestamp(visit.now_ms / 1000, visit.zone).year
     from_ms = int(datetime(year, 1, 1, tzinfo=visit.zone).timestamp() * 1000)
     totals = await visit.node.feature(FinancesFeature).totals(from_ms)
-    if not (met := len(totals["people"])):
+    if not (partner_count := len(totals["people"])):
         return []
-    people = gettext_plural(met, "neighbour met", "neighbours met")
-    return [*_figures(totals["sums"]), (str(met), people)]
+    people = gettext_plural(partner_count, "neighbour met", "neighbours met")
+    return [*_figures(totals["sums"]), (str(partner_count), people)]
 
 
-async def _on_things(visit: RequestContext) -> Markup:
+async def _inventory_slot(visit: RequestContext) -> Markup:
     """Render the user's all-time totals, with a link to the money page."""
     sums = (await visit.node.feature(FinancesFeature).totals())["sums"]
     return visit.piece("money_brought", sums=list(_figures(sums)))
 
 
-async def _on_trade(visit: RequestContext, trade: dict[str, Any]) -> Markup:
+async def _trade_slot(visit: RequestContext, trade: dict[str, Any]) -> Markup:
     """Render the savings from a delivered trade and this year's totals, for the trade's page."""
-    if not visit.is_owner or not (trade["fulfilled"] or any(one["due"] for one in trade["debts"])):
+    if not visit.is_owner or not (
+        trade["fulfilled"] or any(debt["due"] for debt in trade["debts"])
+    ):
         return Markup("")
     saved = None
     for deal in visit.node.feature(FinancesFeature).deals_of(trade["id"]):
-        if kept := deal["saved_minor"]:
+        if saved_minor := deal["saved_minor"]:
             paid, currency = deal["minor"], deal["currency"]
             saved = {
-                "share": _BAR * paid // (paid + kept),
+                "share": _BAR_WIDTH * paid // (paid + saved_minor),
                 "paid": formatting.money(paid, currency),
-                "kept": formatting.money(kept, currency),
-                "first": formatting.money(paid + kept, currency),
+                "kept": formatting.money(saved_minor, currency),
+                "first": formatting.money(paid + saved_minor, currency),
             }
-    return visit.piece("money_saved", saved=saved, year=await _year(visit))
+    return visit.piece("money_saved", saved=saved, year=await _year_figures(visit))
 
 
-async def _on_home(visit: RequestContext) -> Markup:
+async def _home_slot(visit: RequestContext) -> Markup:
     return visit.piece("money_row") if visit.is_owner else Markup("")
 
 
 PATHS: Final[list[Path]] = [("GET", "/money", money)]
-SLOTS: Final[Slots] = {"things-brought": _on_things, "trade-end": _on_trade, "home_ways": _on_home}
+SLOTS: Final[Slots] = {
+    "things-brought": _inventory_slot,
+    "trade-end": _trade_slot,
+    "home_ways": _home_slot,
+}

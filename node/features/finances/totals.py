@@ -51,9 +51,11 @@ class TotalsApi(ApiComponent):
     async def totals(self, from_ms: int = 0, until_ms: int | None = None) -> Json:
         node = self._node
         deals: list[TradeDeal] = []
-        unread = 0
+        missing_terms = 0
         async for trade in self.own_trades():
-            unread += trade.state is TradeState.SETTLED and terms_in(node.chains, trade) is None
+            missing_terms += (
+                trade.state is TradeState.SETTLED and terms_in(node.chains, trade) is None
+            )
             deals += (
                 deal
                 for deal in self.deals_in(trade)
@@ -62,28 +64,28 @@ class TotalsApi(ApiComponent):
         deals.sort(key=lambda deal: (-deal.at_ms, deal.trade, deal.lot))
         by_person = totals_by(deals, lambda deal: node.chains.reader.person_of(deal.other))
         devices = {node.chains.reader.person_of(deal.other): deal.other for deal in deals}
-        by_kind = totals_by(deals, self._kind_of)
+        by_kind = totals_by(deals, self._category_of)
         zone = local_zone()
         by_month = totals_by(deals, lambda deal: month_of(deal.at_ms, zone))
         return {
             "from_ms": from_ms,
             "until_ms": until_ms,
-            "sums": _shown(totals(deals)),
+            "sums": _totals_json(totals(deals)),
             "saved_means": _(
                 "Saved is how much less you paid than was first asked for as much of the same "
                 "thing."
             ),
-            "unread": unread,
+            "unread": missing_terms,
             "people": [
-                {**self._named(devices[person]), "sums": _shown(found)}
-                for person, found in list(by_person.items())[:API_LIST_MAX]
+                {**self._author_json(devices[person]), "sums": _totals_json(person_totals)}
+                for person, person_totals in list(by_person.items())[:API_LIST_MAX]
             ],
             "kinds": [
-                {"category": category, "sums": _shown(found)}
-                for category, found in list(by_kind.items())[:API_LIST_MAX]
+                {"category": category, "sums": _totals_json(kind_totals)}
+                for category, kind_totals in list(by_kind.items())[:API_LIST_MAX]
             ],
             "months": [
-                {"month": month, "sums": _shown(by_month[month])}
+                {"month": month, "sums": _totals_json(by_month[month])}
                 for month in sorted(by_month, reverse=True)[:API_LIST_MAX]
             ],
             "deals": [self.shown_deal(deal) for deal in deals[:API_LIST_MAX]],
@@ -91,33 +93,39 @@ class TotalsApi(ApiComponent):
 
     async def owed(self) -> Json:
         node = self._node
-        debts = [(one, debt) async for one in self.own_trades() for debt in own_debts(node, one)]
-        own = node.circle.own
+        debts = [
+            (own_trade, debt)
+            async for own_trade in self.own_trades()
+            for debt in own_debts(node, own_trade)
+        ]
+        own_devices = node.circle.own
         sums: dict[str, Counter[str]] = {"to_you": Counter(), "by_you": Counter()}
         for __, debt in debts:
             if debt.is_due:
-                sums["to_you" if debt.creditor in own else "by_you"][debt.currency] += debt.minor
-        debts.sort(key=lambda each: (not each[1].is_due, each[0].propose.at_ms, each[0].id))
+                sums["to_you" if debt.creditor in own_devices else "by_you"][debt.currency] += (
+                    debt.minor
+                )
+        debts.sort(key=lambda pair: (not pair[1].is_due, pair[0].propose.at_ms, pair[0].id))
         return {
-            **{side: _money(found) for side, found in sums.items()},
-            "debts": [self._debt(trade, debt) for trade, debt in debts[:API_LIST_MAX]],
+            **{side: _money_json(by_currency) for side, by_currency in sums.items()},
+            "debts": [self._debt_json(trade, debt) for trade, debt in debts[:API_LIST_MAX]],
         }
 
     def own_trades(self) -> AsyncIterator[Trade]:
         return own_trades(self._node)
 
-    def _debt(self, trade: Trade, debt: Debt) -> Json:
-        is_mine = debt.creditor in self._node.circle.own
-        short = trade.id.hex()[:8]
-        if debt.is_refund and not is_mine:
+    def _debt_json(self, trade: Trade, debt: Debt) -> Json:
+        is_creditor = debt.creditor in self._node.circle.own
+        short_id = trade.id.hex()[:8]
+        if debt.is_refund and not is_creditor:
             money = show_money(debt.minor, debt.currency)
-            command = f"passby refund {short} {money}"
-        elif not is_mine or debt.is_refund:
-            command = f"passby trade show {short}"
+            command = f"passby refund {short_id} {money}"
+        elif not is_creditor or debt.is_refund:
+            command = f"passby trade show {short_id}"
         elif debt.is_due:
-            command = f"passby receive {short} --money"
+            command = f"passby receive {short_id} --money"
         else:
-            command = f"passby handover {short} --code WORDS"
+            command = f"passby handover {short_id} --code WORDS"
         return {
             "trade": trade.id.hex(),
             "at_ms": trade.propose.at_ms,
@@ -134,35 +142,35 @@ class TotalsApi(ApiComponent):
 
     def deals_of(self, trade: str) -> list[Json]:
         """Return the user's payments, gifts, loans and swaps in the trade with this full hex id."""
-        found = self.deals_in(self._node.desk.trade(bytes.fromhex(trade)))
-        return [self.shown_deal(deal) for deal in found]
+        deals = self.deals_in(self._node.desk.trade(bytes.fromhex(trade)))
+        return [self.shown_deal(deal) for deal in deals]
 
     def shown_deal(self, deal: TradeDeal) -> Json:
         """Return a deal as JSON, adding the names of the listing and of the other party."""
-        said = said_in(self._node.chains.reader.record(deal.lot))
+        listing = said_in(self._node.chains.reader.record(deal.lot))
         return {
             "trade": deal.trade.hex(),
             "kind": str(deal.kind),
             "at_ms": deal.at_ms,
-            **self._named(deal.other),
-            "name": said.name if said else None,
-            "category": said.category if said else None,
+            **self._author_json(deal.other),
+            "name": listing.name if listing else None,
+            "category": listing.category if listing else None,
             "amount": deal.amount,
-            "unit": str(said.unit) if said else None,
+            "unit": str(listing.unit) if listing else None,
             "minor": deal.minor,
             "currency": deal.currency or None,
             "saved_minor": deal.saved_minor,
         }
 
-    def _kind_of(self, deal: TradeDeal) -> str | None:
-        said = said_in(self._node.chains.reader.record(deal.lot))
-        return said.category if said else None
+    def _category_of(self, deal: TradeDeal) -> str | None:
+        listing = said_in(self._node.chains.reader.record(deal.lot))
+        return listing.category if listing else None
 
     def _name_of(self, lot: bytes) -> str | None:
-        said = said_in(self._node.chains.reader.record(lot))
-        return said.name if said else None
+        listing = said_in(self._node.chains.reader.record(lot))
+        return listing.name if listing else None
 
-    def _named(self, author: bytes) -> Json:
+    def _author_json(self, author: bytes) -> Json:
         return {"author": author.hex(), "author_name": self._node.names.of(author)}
 
 
@@ -174,17 +182,17 @@ def month_of(at_ms: int, zone: tzinfo) -> str:
         return "9999-12"
 
 
-def _shown(found: Totals) -> Json:
+def _totals_json(sums: Totals) -> Json:
     return {
-        "earned": _money(found.earned),
-        "spent": _money(found.spent),
-        "saved": _money(found.saved),
-        "counts": {str(kind): found.counts[kind] for kind in DealKind},
-        "uncompared": found.uncompared,
+        "earned": _money_json(sums.earned),
+        "spent": _money_json(sums.spent),
+        "saved": _money_json(sums.saved),
+        "counts": {str(kind): sums.counts[kind] for kind in DealKind},
+        "uncompared": sums.uncompared,
     }
 
 
-def _money(sums: Counter[str]) -> list[Json]:
+def _money_json(sums: Counter[str]) -> list[Json]:
     return [{"minor": minor, "currency": currency} for currency, minor in sorted(sums.items())]
 
 
@@ -226,18 +234,18 @@ class Totals:
 
 def totals(deals: Iterable[TradeDeal]) -> Totals:
     """Add up `deals` into money totals per currency and counts per kind of deal."""
-    found = Totals()
+    sums = Totals()
     for deal in deals:
-        found.add(deal)
-    return found
+        sums.add(deal)
+    return sums
 
 
 def totals_by(deals: Iterable[TradeDeal], key: Callable[[TradeDeal], K]) -> dict[K, Totals]:
     """Group `deals` by `key` and return each group's totals, largest group first."""
-    found: defaultdict[K, Totals] = defaultdict(Totals)
+    groups: defaultdict[K, Totals] = defaultdict(Totals)
     for deal in deals:
-        found[key(deal)].add(deal)
-    return dict(sorted(found.items(), key=lambda item: -item[1].counts.total()))
+        groups[key(deal)].add(deal)
+    return dict(sorted(groups.items(), key=lambda item: -item[1].counts.total()))
 
 
 # Deals: the outcomes of one trade. Money counts once its receipt is signed, and goods count once
@@ -302,10 +310,10 @@ def deals_in(
     """
     if trade.state not in COUNTED or terms is None:
         return
-    kept = kept_money(trade, refunds)
+    net_paid = kept_money(trade, refunds)
     pairs = list(exchanged(trade))
-    for given, taken in pairs:
-        yield from _swapped(trade, given, taken, own)
+    for given_leg, taken_leg in pairs:
+        yield from _swap_deals(trade, given_leg, taken_leg, own)
     swapped = {leg.number for pair in pairs for leg in pair}
     for leg in trade.legs:
         priced, payer = priced_in(terms, leg), payer_of(trade, leg)
@@ -313,25 +321,27 @@ def deals_in(
             continue
         if (leg.lister in own) == (payer in own):
             continue
-        lent = is_lent(leg, record)
-        is_undone = leg.returned is not None and not lent
-        gives = leg.lister in own
-        other = payer if gives else leg.lister
-        saved = None if gives or is_undone else _saved(leg, priced, record)
-        deal = TradeDeal(trade.id, DealKind.GAVE, 0, other, leg.lot, _came(leg), 0, priced.currency)
-        paid = kept[leg.number]
+        is_loan = is_lent(leg, record)
+        is_undone = leg.returned is not None and not is_loan
+        is_seller = leg.lister in own
+        other = payer if is_seller else leg.lister
+        saved = None if is_seller or is_undone else _savings(leg, priced, record)
+        deal = TradeDeal(
+            trade.id, DealKind.GAVE, 0, other, leg.lot, _delivered_amount(leg), 0, priced.currency
+        )
+        paid = net_paid[leg.number]
         if leg.money_receipt is not None and paid:
-            kind = DealKind.EARNED if gives else DealKind.SPENT
+            kind = DealKind.EARNED if is_seller else DealKind.SPENT
             yield deal._replace(
                 kind=kind, at_ms=leg.money_receipt.at_ms, minor=paid, saved_minor=saved
             )
-        at_ms = _came_at_ms(trade, leg)
+        at_ms = _delivered_at_ms(trade, leg)
         if at_ms is None or is_undone or leg.number in swapped or brought_to(trade, leg):
             continue
-        if lent:
-            kind = DealKind.LENT if gives else DealKind.BORROWED
+        if is_loan:
+            kind = DealKind.LENT if is_seller else DealKind.BORROWED
         elif not priced.total_minor:
-            kind = DealKind.GAVE if gives else DealKind.GOT
+            kind = DealKind.GAVE if is_seller else DealKind.GOT
         else:
             continue
         yield deal._replace(
@@ -339,64 +349,73 @@ def deals_in(
         )
 
 
-def _swapped(trade: Trade, given: Leg, taken: Leg, own: Container[bytes]) -> Iterator[TradeDeal]:
+def _swap_deals(trade: Trade, given: Leg, taken: Leg, own: Container[bytes]) -> Iterator[TradeDeal]:
     """Yield the user's side of a swap, if both goods were delivered and neither was returned."""
-    times = [_came_at_ms(trade, leg) for leg in (given, taken)]
-    came_ms = [at_ms for at_ms in times if at_ms is not None]
-    if len(came_ms) < 2 or given.returned or taken.returned:
+    times = [_delivered_at_ms(trade, leg) for leg in (given, taken)]
+    delivered_ms = [at_ms for at_ms in times if at_ms is not None]
+    if len(delivered_ms) < 2 or given.returned or taken.returned:
         return
-    for mine, theirs in ((given, taken), (taken, given)):
-        if mine.lister in own and theirs.lister is not None and theirs.lister not in own:
+    for own_leg, other_leg in ((given, taken), (taken, given)):
+        if own_leg.lister in own and other_leg.lister is not None and other_leg.lister not in own:
             kind = DealKind.SWAPPED
-            yield TradeDeal(trade.id, kind, max(came_ms), theirs.lister, mine.lot, _came(mine))
+            yield TradeDeal(
+                trade.id,
+                kind,
+                max(delivered_ms),
+                other_leg.lister,
+                own_leg.lot,
+                _delivered_amount(own_leg),
+            )
 
 
-def _came(leg: Leg) -> int:
+def _delivered_amount(leg: Leg) -> int:
     """Return the quantity delivered according to the receipt, or else to the handover, or 0."""
-    said = leg.goods_receipt or leg.handover
-    return uint_fact(said, 1) if said is not None else 0
+    entry = leg.goods_receipt or leg.handover
+    return uint_fact(entry, 1) if entry is not None else 0
 
 
-def _came_at_ms(trade: Trade, leg: Leg) -> int | None:
+def _delivered_at_ms(trade: Trade, leg: Leg) -> int | None:
     """Return when a leg's goods were delivered, or None if they were not or it is still open."""
     if leg.goods_receipt is not None:
-        return leg.goods_receipt.at_ms if _came(leg) else None
+        return leg.goods_receipt.at_ms if _delivered_amount(leg) else None
     is_over = trade.state is not TradeState.IN_CUSTODY
     return leg.handover.at_ms if leg.handover is not None and is_over else None
 
 
-def _saved(leg: Leg, priced: LotTerms, record: GetRecord) -> int | None:
+def _savings(leg: Leg, priced: LotTerms, record: GetRecord) -> int | None:
     """Return how much less a leg cost than the original asking price, or None if unknown.
 
     Underpaying for a complete delivery does not count as a saving.
     """
-    listed = _first_listed(leg, record)
+    listed = _original_price(leg, record)
     if listed is None:
         return None
     price, at_ms = listed
-    came = _came(leg) if leg.goods_receipt or leg.handover else leg.amount
-    asked = price.total_minor(min(came, leg.amount), at_ms)
+    delivered = _delivered_amount(leg) if leg.goods_receipt or leg.handover else leg.amount
+    asking_total = price.total_minor(min(delivered, leg.amount), at_ms)
     paid = uint_fact(leg.money_receipt, 1) if leg.money_receipt else 0
-    cost = paid if came < leg.amount else max(paid, priced.total_minor)
-    return max(asked - cost, 0) if asked and price.currency == priced.currency else None
+    cost = paid if delivered < leg.amount else max(paid, priced.total_minor)
+    return (
+        max(asking_total - cost, 0) if asking_total and price.currency == priced.currency else None
+    )
 
 
-def _first_listed(leg: Leg, record: GetRecord) -> tuple[Price, int] | None:
+def _original_price(leg: Leg, record: GetRecord) -> tuple[Price, int] | None:
     """Return the original price of a leg's offer and the time at which it was listed.
 
     Uses the traded version if the original is unknown or has another unit or currency.
     """
-    held = record(leg.lot)
-    offer = said_in(held)
-    if held is None or not isinstance(offer, Offer):
+    offer_record = record(leg.lot)
+    offer = said_in(offer_record)
+    if offer_record is None or not isinstance(offer, Offer):
         return None
-    before = record(offer.first) if offer.first else None
-    first = said_in(before)
+    original_record = record(offer.first) if offer.first else None
+    original = said_in(original_record)
     if (
-        before is not None
-        and isinstance(first, Offer)
-        and before.entry.author == leg.lister
-        and (first.unit, first.price.currency) == (offer.unit, offer.price.currency)
+        original_record is not None
+        and isinstance(original, Offer)
+        and original_record.entry.author == leg.lister
+        and (original.unit, original.price.currency) == (offer.unit, offer.price.currency)
     ):
-        return first.price, before.entry.at_ms
-    return offer.price, held.entry.at_ms
+        return original.price, original_record.entry.at_ms
+    return offer.price, offer_record.entry.at_ms

@@ -32,7 +32,7 @@ class InvitationsFeature(NodeFeature):
 
         self._node = node
         self.packages = Packages(node.home / "packages")
-        self._street = PrivateFile[str](node.home / "street-host.json", str, "")
+        self._guest_host_file = PrivateFile[str](node.home / "street-host.json", str, "")
 
     @route("GET /v1/invitation")
     async def new(self) -> Json:
@@ -41,62 +41,65 @@ class InvitationsFeature(NodeFeature):
         from passby.node.trust.invite_link import Invite
 
         node = self._node
-        made = await node.people.new_invite()
-        token = Invite.parse(made["link"]).token
+        invitation = await node.people.new_invite()
+        token = Invite.parse(invitation["link"]).token
         assert token is not None
         # The guest gateway forwards to the local web UI, so both must be enabled.
-        hosting = guests_origin(node.config()) if node.config().guests != "off" else None
-        hosting = hosting if node.passes.address else None
-        origin = hosting or node.passes.origin_outside()
+        guest_origin = guests_origin(node.config()) if node.config().guests != "off" else None
+        guest_origin = guest_origin if node.passes.address else None
+        origin = guest_origin or node.passes.origin_outside()
         key = node.participant.joining.page_key(token)
-        made |= {
+        invitation |= {
             "page": origin and f"{origin}/hello/{node.participant.chains.author.hex()[:8]}/{key}",
-            "takes_guests": hosting is not None,
-            **await self._ways(),
+            "takes_guests": guest_origin is not None,
+            **await self._join_options(),
         }
-        return made | {"message": _message(made)}
+        return invitation | {"message": _invitation_text(invitation)}
 
     @route("GET /v1/invitation/{id}")
     async def opened(self, id: str) -> Json:
         """Return the invite whose page URL ends in `id`. `link` is null if it is used or expired."""
         node = self._node.participant
-        found = node.joining.invite_by(id, node.location_privacy.topic, node.identity.name)
-        if found is None:
+        invite = node.joining.invite_by(id, node.location_privacy.topic, node.identity.name)
+        if invite is None:
             return {"link": None}
-        return {"link": found.link(), "name": found.name, **await self._ways()}
+        return {"link": invite.link(), "name": invite.name, **await self._join_options()}
 
     @route("POST /v1/invitation/street")
     def name_street(self, address: Annotated[str, Meta(max_length=300)] = "") -> Json:
         """Set the guest host that invitations refer people to, or clear it with an empty address."""
-        typed = address.strip().lower()
-        found = _ORIGIN.fullmatch(typed)
-        if typed and found is None:
+        normalised = address.strip().lower()
+        parsed = _ORIGIN.fullmatch(normalised)
+        if normalised and parsed is None:
             raise UsageError(
                 _("Guests need an address that begins with https."),
                 _("Write it like this: https://elm-street.example"),
             )
-        self._street.write(f"https://{found[1]}/come" if found else "")
-        return {"street": self._street.read() or None}
+        self._guest_host_file.write(f"https://{parsed[1]}/come" if parsed else "")
+        return {"street": self._guest_host_file.read() or None}
 
-    async def _ways(self) -> Json:
-        packages = [one._asdict() for one in await self.packages.handed_out()]
-        return {"street": self._street.read() or None, "packages": packages}
+    async def _join_options(self) -> Json:
+        packages = [package._asdict() for package in await self.packages.handed_out()]
+        return {"street": self._guest_host_file.read() or None, "packages": packages}
 
 
-def _message(made: Json) -> str:
+def _invitation_text(invitation: Json) -> str:
     """Return the text to send with an invite, written for someone who does not know passby."""
     lines = [_("We have a market in our street, passby: we lend, give and sell each other things.")]
-    if made["page"]:
+    if invitation["page"]:
         # Browsers never send the fragment to the server, and any passby version finds its link
         # there.
-        lines += [_("Have a look, and come in:"), f"{made['page']}#{made['link']}"]
+        lines += [_("Have a look, and come in:"), f"{invitation['page']}#{invitation['link']}"]
     else:
-        if made["street"]:
-            lines += [_("Begin in your browser, with nothing to install:"), made["street"]]
+        if invitation["street"]:
+            lines += [_("Begin in your browser, with nothing to install:"), invitation["street"]]
         lines += [
             _("For your own computer I give you passby itself."),
             _("Then paste this under “I have a link from a neighbour”:"),
-            made["link"],
+            invitation["link"],
         ]
-    lines += [_("The checksum (SHA-256) of {name}: {sha256}", **one) for one in made["packages"]]
+    lines += [
+        _("The checksum (SHA-256) of {name}: {sha256}", **package)
+        for package in invitation["packages"]
+    ]
     return "\n".join(lines)

@@ -11,9 +11,9 @@ from passby.node.manifest import CommandHook
 from passby.protocol.i18n import gettext as _
 
 
-def _page(session: Session) -> None:
+def _print_page_url(session: Session) -> None:
     if page := session.call(InvitationsFeature.new)["page"]:
         session.note(_("  Without passby, in a browser: {page}", page=clean(page)))
 
 
-HOOKS: Final[dict[CommandHook, Callable[..., Any]]] = {"invite": _page}
+HOOKS: Final[dict[CommandHook, Callable[..., Any]]] = {"invite": _print_page_url}

@@ -38,8 +38,8 @@ occupies a home connection for minutes.
 OPENED_MAX: Final = 256
 """Maximum number of invitations that the rate limiters track, more than a street needs."""
 
-_PRIVATE: Final = {"Cache-Control": "no-store", "X-Robots-Tag": "noindex"}
-_Answer = Callable[[Request], Awaitable[Response]]
+_PRIVATE_HEADERS: Final = {"Cache-Control": "no-store", "X-Robots-Tag": "noindex"}
+_Handler = Callable[[Request], Awaitable[Response]]
 
 
 class InvitationPages:
@@ -51,32 +51,32 @@ class InvitationPages:
         self._rates = Buckets[str](SHARED_PER_MINUTE / 60, SHARED_AT_ONCE, OPENED_MAX)
         self._downloads = Buckets[str](DOWNLOADS_PER_HOUR / 3600, DOWNLOADS_PER_HOUR, OPENED_MAX)
 
-    def paths(self, _holder: object) -> dict[str, _Answer]:
-        return {"/hello/{node}/{key}": self._answer, "/hello/{node}/{key}/{file}": self._answer}
+    def paths(self, _holder: object) -> dict[str, _Handler]:
+        return {"/hello/{node}/{key}": self._handle, "/hello/{node}/{key}/{file}": self._handle}
 
-    async def _answer(self, request: Request) -> Response:
+    async def _handle(self, request: Request) -> Response:
         key, name = request.path_params["key"], request.path_params.get("file")
-        found = await self._node.feature(InvitationsFeature).opened(key)
+        invite = await self._node.feature(InvitationsFeature).opened(key)
         is_hosted = host_origin_in(request.headers) is not None
-        if found["link"] is None:
-            return self._page("invitation_over", 404, is_hosted=is_hosted)
+        if invite["link"] is None:
+            return self._render("invitation_over", 404, is_hosted=is_hosted)
         if not self._rates.take(key, time.monotonic()):
             message = _("That was too much at once. Try it again in a minute.")
-            return self._page("error", 429, message=message, hint="")
-        if any(one["name"] == name for one in found["packages"]):
+            return self._render("error", 429, message=message, hint="")
+        if any(package["name"] == name for package in invite["packages"]):
             if request.method == "HEAD" or self._downloads.take(key, time.monotonic()):
                 return _download(self._node, str(name))
             message = _("This link has fetched passby often enough for now.")
-            return self._page("error", 429, message=message, hint=_("Try it again in an hour."))
+            return self._render("error", 429, message=message, hint=_("Try it again in an hour."))
         if name:
             return await self._picture(name)
         now_ms, zone, offers = time.time_ns() // 1_000_000, local_zone(), await self._offers()
         is_guest = is_hosted and self._node.config().guests == "off"
-        return self._page(
+        return self._render(
             "invitation",
             200,
             # A guest's node is unreachable from outside, so its invite link would not work.
-            found=found | {"link": None} if is_guest else found,
+            found=invite | {"link": None} if is_guest else invite,
             path=request.url.path,
             is_hosted=is_hosted,
             things=[thing_view(lot, now_ms, zone) for lot in offers],
@@ -84,50 +84,55 @@ class InvitationPages:
 
     async def _offers(self) -> list[Json]:
         book = await self._node.lots.book(own=True, newest=True, limit=OFFERS_SHOWN)
-        resting = {one["id"] for one in book["paused"]}
-        return [lot for lot in book["lots"] if lot["remaining"] and lot["id"] not in resting]
+        paused_ids = {paused["id"] for paused in book["paused"]}
+        return [lot for lot in book["lots"] if lot["remaining"] and lot["id"] not in paused_ids]
 
     async def _picture(self, name: str) -> Response:
         """Serve the inviter's avatar, or the thumbnail of an offer on the invitation page."""
         if name == "house.svg":
             key = self._node.participant.chains.author.hex()[:16].encode()
-            return Response(avatars.house(key), 200, _PRIVATE, "image/svg+xml")
+            return Response(avatars.house(key), 200, _PRIVATE_HEADERS, "image/svg+xml")
         for lot in await self._offers():
             if lot["pictures"] and name == f"{lot['id']}.jpg":
                 try:
                     jpeg = await self._node.photos.jpeg(lot["pictures"][0], "small")
                 except LocalError:
                     break
-                return Response(jpeg.body, 200, _PRIVATE, "image/jpeg")
-        return self._page("error", 404, message=_("There is no such page here."), hint="")
+                return Response(jpeg.body, 200, _PRIVATE_HEADERS, "image/jpeg")
+        return self._render("error", 404, message=_("There is no such page here."), hint="")
 
-    def _page(self, template: str, status: int, **values: object) -> Response:
-        text = self._templates.get_template(f"{template}.html").render(**values)
-        return HTMLResponse(text, status, _PRIVATE)
+    def _render(self, template: str, status: int, **values: object) -> Response:
+        html = self._templates.get_template(f"{template}.html").render(**values)
+        return HTMLResponse(html, status, _PRIVATE_HEADERS)
 
 
 def _download(node: Service, name: str) -> Response:
     path = node.feature(InvitationsFeature).packages.folder / name
-    kind = "vnd.debian.binary-package" if path.suffix == ".deb" else "octet-stream"
-    return FileResponse(path, 200, _PRIVATE, f"application/{kind}", filename=name)
+    subtype = "vnd.debian.binary-package" if path.suffix == ".deb" else "octet-stream"
+    return FileResponse(path, 200, _PRIVATE_HEADERS, f"application/{subtype}", filename=name)
 
 
-async def _invitation(visit: RequestContext) -> dict[str, Any]:
+async def _invite_slot(visit: RequestContext) -> dict[str, Any]:
     """Create an invite for the invite page, with its QR code URL and the settings fragment."""
     invitations = visit.node.feature(InvitationsFeature)
-    made = await invitations.new()
-    at_hand = await trio.to_thread.run_sync(invitations.packages.at_hand)
+    invitation = await invitations.new()
+    local_packages = await trio.to_thread.run_sync(invitations.packages.at_hand)
     folder = invitations.packages.folder
-    ways = visit.piece("invitation_ways", made=made, at_hand=at_hand, folder=folder)
-    return made | {"scanned": made["page"] or made["street"] or made["link"], "ways": ways}
+    options_html = visit.piece(
+        "invitation_ways", made=invitation, at_hand=local_packages, folder=folder
+    )
+    return invitation | {
+        "scanned": invitation["page"] or invitation["street"] or invitation["link"],
+        "ways": options_html,
+    }
 
 
 async def package(visit: RequestContext) -> Response:
     """Let the user download an offered installer, to attach it to a message."""
     name = visit.part("name")
     if all(
-        one.name != name
-        for one in await visit.node.feature(InvitationsFeature).packages.handed_out()
+        offered.name != name
+        for offered in await visit.node.feature(InvitationsFeature).packages.handed_out()
     ):
         raise RefusedError(_("This is not here any more."))
     return _download(visit.node, name)
@@ -156,5 +161,5 @@ PATHS: Final[list[Path]] = [
     ("POST", "/invite/package", hand_out),
     ("POST", "/invite/street", name_street),
 ]
-SLOTS: Final[Slots] = {"invite": _invitation}
+SLOTS: Final[Slots] = {"invite": _invite_slot}
 PUBLIC_PAGES: Final = InvitationPages

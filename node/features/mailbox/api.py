@@ -27,7 +27,7 @@ class MailboxFeature(NodeFeature):
         self._client, self.server = self._node.part(MailboxClient), self._node.part(MailboxServer)
         self._notices, self._language = node.notices, node.spoken
         node.health.checks["mailbox"] = self.check
-        self._client.on_moved(self._tell_moved)
+        self._client.on_moved(self._notify_moved)
 
     @staticmethod
     def take_part(node: Participant) -> None:
@@ -48,7 +48,7 @@ class MailboxFeature(NodeFeature):
     @route("GET /v1/mailbox")
     async def show(self) -> Mailboxes:
         """Show who holds your mail, and whose mail your node holds."""
-        return self._shown()
+        return self._status()
 
     @route("POST /v1/mailbox/use")
     async def use(self, at: str = "") -> Mailboxes:
@@ -60,10 +60,10 @@ class MailboxFeature(NodeFeature):
             RefusedError: that node is unreachable or does not run a mailbox for this device.
         """
         if at:
-            await self._client.use(self._peer_called(at.strip()))
+            await self._client.use(self._resolve_peer(at.strip()))
         else:
             await self._client.leave()
-        return self._shown()
+        return self._status()
 
     @route("POST /v1/mailbox/serve")
     async def serve(
@@ -86,77 +86,81 @@ class MailboxFeature(NodeFeature):
                     mail_owners_max=MAIL_OWNERS_MAX,
                 )
             )
-        return self._shown()
+        return self._status()
 
-    def _shown(self) -> Mailboxes:
+    def _status(self) -> Mailboxes:
         from passby.node.api.limits import API_LIST_MAX
 
         node, server = self._node, self.server
-        box, fetched = self._client.named_by(node.chains.author), self._client.fetched
-        count, size = Counter[bytes](), Counter[bytes]()
+        mailbox, state = self._client.named_by(node.chains.author), self._client.fetched
+        message_counts, byte_counts = Counter[bytes](), Counter[bytes]()
         for mail in server.room.all():
-            count[mail.owner] += 1
-            size[mail.owner] += mail.size
-        owners = list(dict.fromkeys((*map(bytes.fromhex, server.served.authors), *count)))
+            message_counts[mail.owner] += 1
+            byte_counts[mail.owner] += mail.size
+        owners = list(dict.fromkeys((*map(bytes.fromhex, server.served.authors), *message_counts)))
         return {
             "uses": None
-            if box is None
+            if mailbox is None
             else {
-                "peer": box.peer,
-                "addresses": list(box.at),
-                "connected": fetched.connected,
-                "fetched": fetched.messages,
-                "note": fetched.said,
+                "peer": mailbox.peer,
+                "addresses": list(mailbox.at),
+                "connected": state.connected,
+                "fetched": state.messages,
+                "note": state.said,
             },
             "serves": server.served.whom,
             "held": [
                 {
                     "author": owner.hex(),
                     "name": node.names.of(owner),
-                    "messages": count[owner],
-                    "bytes": size[owner],
+                    "messages": message_counts[owner],
+                    "bytes": byte_counts[owner],
                     "served": server.holds_for(owner),
                 }
                 for owner in owners[:API_LIST_MAX]
             ],
         }
 
-    def _peer_called(self, text: str) -> str:
+    def _resolve_peer(self, text: str) -> str:
         node = self._node
-        found = [
+        matches = [
             peer
             for peer in node.network.peers()
             if (author := node.peer_identities.of(peer)) is not None
             and node.names.of(author) == text
         ]
-        return found[0] if len(found) == 1 else text
+        return matches[0] if len(matches) == 1 else text
 
     def check(self) -> tuple[bool, str, str]:
         """Return the health check result for our mailbox: (ok, description, suggested fix)."""
-        uses = self._shown()["uses"]
-        if uses is None:
+        mailbox = self._status()["uses"]
+        if mailbox is None:
             return True, _("nobody holds your mail while this node is off"), ""
-        if uses["connected"]:
-            return True, _("held by {peer}", peer=uses["peer"]), ""
-        found = _("{peer} is not reached. {note}", peer=uses["peer"], note=uses["note"]).rstrip()
-        return False, found, _("See that it is up, or choose another: `passby mailbox use PEER`.")
+        if mailbox["connected"]:
+            return True, _("held by {peer}", peer=mailbox["peer"]), ""
+        detail = _(
+            "{peer} is not reached. {note}", peer=mailbox["peer"], note=mailbox["note"]
+        ).rstrip()
+        return False, detail, _("See that it is up, or choose another: `passby mailbox use PEER`.")
 
-    def _tell_moved(self, gone: str, now_at: str | None) -> None:
+    def _notify_moved(self, old_peer: str, new_peer: str | None) -> None:
         """Notify the user that their mailbox has stopped serving them, and of any replacement."""
         from passby.node.notifications.notice_store import Notice, notice_id, shortened
 
         now_ms = self._node.clock()
         with use_catalogue(self._language):
-            who, other = (self._name(peer) for peer in (gone, now_at))
-            text = _("{who} no longer keeps your messages while you are away.", who=who)
-            then = (
-                _("{other} does now.", other=other)
-                if now_at
+            old_name, new_name = (self._peer_name(peer) for peer in (old_peer, new_peer))
+            text = _("{who} no longer keeps your messages while you are away.", who=old_name)
+            next_step = (
+                _("{other} does now.", other=new_name)
+                if new_peer
                 else _("Ask another neighbour: `passby mailbox use NAME`")
             )
-        named = notice_id("mailbox", gone, now_at or "", str(now_ms // 86_400_000))
-        self._notices.add(Notice(named, "mailbox", shortened(f"{text} {then}"), now_ms))
+        notification_id = notice_id("mailbox", old_peer, new_peer or "", str(now_ms // 86_400_000))
+        self._notices.add(
+            Notice(notification_id, "mailbox", shortened(f"{text} {next_step}"), now_ms)
+        )
 
-    def _name(self, peer: str | None) -> str:
+    def _peer_name(self, peer: str | None) -> str:
         author = None if peer is None else self._node.peer_identities.of(peer)
         return _("Your mailbox") if author is None else self._node.names.shown(author)

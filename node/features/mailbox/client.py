@@ -71,7 +71,7 @@ WELCOME_MAX = 4096
 log = logging.getLogger(__name__)
 
 
-class _NotHeldError(RemoteError):
+class _NotServedError(RemoteError):
     """The mailbox responded that it does not serve this device."""
 
 
@@ -107,35 +107,35 @@ class MailboxClient(NamedMailboxes):
         self._sealing = sealing
         self._joining = joining
         self._key = key
-        self._hear = talk.hear
+        self._receive = talk.hear
         talk.post = self.post
         self._fetching = trio.CancelScope()
         self._wakeup = trio.Event()
         self._asked_s: dict[bytes, float] = {}
-        self._dialled_s: dict[PeerId, float] = {}
+        self._last_dial_s: dict[PeerId, float] = {}
         self.fetched = MailboxState()
-        self._sought_s = -float(MAIL_ASK_AGAIN_S)
+        self._last_search_s = -float(MAIL_ASK_AGAIN_S)
         self.on_moved = Callbacks[Callable[[PeerId, PeerId | None], None]]()
         """Called with (old peer, new peer or None) when our mailbox stops serving this device."""
 
     # --- choosing a mailbox ----------------------------------------------------------
 
     def named_by(self, author: bytes) -> Posted | None:
-        last = self._last(author)
-        if last is None or last.payload is None or last.entry.body.type != EntryType.MAILBOX:
+        record = self._last(author)
+        if record is None or record.payload is None or record.entry.body.type != EntryType.MAILBOX:
             return None
         try:
-            posted = decode_payload(last.payload, Posted)
+            mailbox = decode_payload(record.payload, Posted)
         except RemoteError:
             return None
-        return posted if all(_leads_to(at, posted.peer) for at in posted.at) else None
+        return mailbox if all(_leads_to(address, mailbox.peer) for address in mailbox.at) else None
 
     def _last(self, author: bytes) -> Record | None:
         """Return an author's current MAILBOX entry, or else its genesis, or None if unknown."""
-        moves = list(self._moves(author))
-        return moves[-1] if moves else None
+        records = list(self._mailbox_entries(author))
+        return records[-1] if records else None
 
-    def _moves(self, author: bytes) -> Iterator[Record]:
+    def _mailbox_entries(self, author: bytes) -> Iterator[Record]:
         """Yield an author's genesis and then each successive MAILBOX entry."""
         return updates_of(self._chains.reader, EntryType.MAILBOX, author, MAIL_MOVES_MAX)
 
@@ -148,9 +148,11 @@ class MailboxClient(NamedMailboxes):
         Raises:
             RefusedError: the node is not connected, or does not run a mailbox for this device.
         """
-        told: tuple[str, ...] = ()
+        given_addresses: tuple[str, ...] = ()
         if Invite.is_link(text) or text.strip().startswith("/"):
-            told = Invite.parse(text).addresses if Invite.is_link(text) else (text.strip(),)
+            given_addresses = (
+                Invite.parse(text).addresses if Invite.is_link(text) else (text.strip(),)
+            )
             peer, __ = await self._joining.join(text, prove=True)
         else:
             peer = text.strip()
@@ -160,8 +162,8 @@ class MailboxClient(NamedMailboxes):
                 "Give its address, or an invite to it.",
             )
         try:
-            stream, addresses = await self._enter(peer)
-        except _NotHeldError:
+            stream, addresses = await self._authenticate(peer)
+        except _NotServedError:
             raise RefusedError(
                 "That node holds no mail for you.",
                 "Ask its person to type: passby mailbox serve --for YOUR_NAME",
@@ -172,44 +174,48 @@ class MailboxClient(NamedMailboxes):
                 "Try again in a moment; `passby peers` shows whether it is connected.",
             ) from None
         await stream.close()
-        known = [at for at in (*told, *addresses) if _leads_to(at, peer)]
-        posted = Posted(peer, tuple(dict.fromkeys(known))[:MAIL_ADDRESSES_MAX])
-        if posted != self.named_by(self._chains.author):
-            await self._say(encode_payload(posted))
-        self._move()
-        return posted
+        valid_addresses = [
+            address for address in (*given_addresses, *addresses) if _leads_to(address, peer)
+        ]
+        mailbox = Posted(peer, tuple(dict.fromkeys(valid_addresses))[:MAIL_ADDRESSES_MAX])
+        if mailbox != self.named_by(self._chains.author):
+            await self._say(encode_payload(mailbox))
+        self._restart_fetching()
+        return mailbox
 
     async def leave(self) -> None:
         """Stop using a mailbox. Messages that it still stores are not fetched."""
         if self.named_by(self._chains.author) is not None:
             await self._say(None)
-        self._move()
+        self._restart_fetching()
 
-    async def _find_another(self, box: Posted) -> None:
+    async def _find_another(self, mailbox: Posted) -> None:
         """Try to switch to another connected peer, because our mailbox has stopped serving us."""
         now_s = trio.current_time()
-        if now_s - self._sought_s < MAIL_ASK_AGAIN_S:
+        if now_s - self._last_search_s < MAIL_ASK_AGAIN_S:
             return
-        self._sought_s = now_s
-        found: PeerId | None = None
-        for peer in [one for one in self._network.peers() if one != box.peer]:
+        self._last_search_s = now_s
+        replacement: PeerId | None = None
+        for peer in [connected for connected in self._network.peers() if connected != mailbox.peer]:
             if self.may_hold(peer):
                 try:
-                    found = (await self.use(peer)).peer
+                    replacement = (await self.use(peer)).peer
                     break
                 except LocalError as error:
                     log.debug("%s is no mailbox: %s", peer, error)
-        log.info("the mailbox at %s holds nothing any more; now it is %s", box.peer, found)
-        for tell in self.on_moved:
-            tell(box.peer, found)
+        log.info(
+            "the mailbox at %s holds nothing any more; now it is %s", mailbox.peer, replacement
+        )
+        for callback in self.on_moved:
+            callback(mailbox.peer, replacement)
 
-    def _move(self) -> None:
+    def _restart_fetching(self) -> None:
         self._fetching.cancel()
         self._wakeup.set()
 
     async def _say(self, payload: bytes | None) -> None:
-        moves = list(self._moves(self._chains.author))
-        if len(moves) > MAIL_MOVES_MAX:
+        history = list(self._mailbox_entries(self._chains.author))
+        if len(history) > MAIL_MOVES_MAX:
             raise RefusedError(
                 _(
                     "This device has changed its mailbox {mail_moves_max} "
@@ -218,7 +224,7 @@ class MailboxClient(NamedMailboxes):
                 ),
                 "Make a new device: `passby init --for`.",
             )
-        draft = Draft(EntryType.MAILBOX, refs=(moves[-1].entry.id,), payload=payload)
+        draft = Draft(EntryType.MAILBOX, refs=(history[-1].entry.id,), payload=payload)
         await self._chains.say(lambda _at_ms: [draft])
 
     # --- fetching our messages -------------------------------------------------------
@@ -231,20 +237,20 @@ class MailboxClient(NamedMailboxes):
         """Fetch stored and newly arriving messages from our mailbox until cancelled."""
         while True:
             self._wakeup = trio.Event()
-            box = self.named_by(self._chains.author)
-            if box is not None:
+            mailbox = self.named_by(self._chains.author)
+            if mailbox is not None:
                 with trio.CancelScope() as self._fetching:
-                    await self._fetch_until_told(box)
-            with trio.move_on_after(MAIL_FETCH_AGAIN_S if box is not None else float("inf")):
+                    await self._fetch_from(mailbox)
+            with trio.move_on_after(MAIL_FETCH_AGAIN_S if mailbox is not None else float("inf")):
                 await self._wakeup.wait()
 
-    async def _fetch_until_told(self, box: Posted) -> None:
+    async def _fetch_from(self, mailbox: Posted) -> None:
         """Fetch from a mailbox until the connection fails or the mailbox is changed."""
         try:
-            if not await self._reach(box):
+            if not await self._connect(mailbox):
                 self.fetched.said = "It cannot be reached."
                 return
-            stream, _ = await self._enter(box.peer)
+            stream, _ = await self._authenticate(mailbox.peer)
             self.fetched.connected, self.fetched.said = True, ""
             try:
                 await self._fetch(stream)
@@ -252,45 +258,45 @@ class MailboxClient(NamedMailboxes):
                 self.fetched.connected = False
                 with trio.CancelScope(shield=True):
                     await stream.reset()
-        except _NotHeldError as error:
+        except _NotServedError as error:
             self.fetched.said = error.detail
-            await self._find_another(box)
+            await self._find_another(mailbox)
         except RemoteError as error:
             self.fetched.said = error.detail
-            log.info("the mailbox at %s: %s", box.peer, error)
+            log.info("the mailbox at %s: %s", mailbox.peer, error)
 
-    async def _enter(self, peer: PeerId) -> tuple[Stream, list[str]]:
+    async def _authenticate(self, peer: PeerId) -> tuple[Stream, list[str]]:
         """Authenticate to a mailbox, and return the stream for our messages and its addresses."""
-        me = self._chains.author
+        own_key = self._chains.author
         with trio.move_on_after(ASK_WITHIN_S):
             stream = await self._network.open_stream(peer, MAIL_PROTOCOL)
-            await stream.send_all(encode_fetch(me))
+            await stream.send_all(encode_fetch(own_key))
             nonce = await read_framed(stream, NONCE_BYTES)
             if len(nonce) != NONCE_BYTES:
                 # The mailbox sent a status instead of a nonce, because we are rate limited.
                 raise RemoteError(Code.GONE, "it is busy", penalty=0)
-            signature = self._key.sign(fetching(nonce, peer, self._network.peer_id, me))
+            signature = self._key.sign(fetching(nonce, peer, self._network.peer_id, own_key))
             await stream.send_all(encode_uvarint(len(signature)) + signature)
             match decode(await read_framed(stream, WELCOME_MAX), WELCOME_MAX):
                 case [MailStatus.WELCOME, list(addresses)]:
-                    return stream, [at for at in addresses if isinstance(at, str)]
+                    return stream, [address for address in addresses if isinstance(address, str)]
                 case _:
                     await stream.reset()
-                    raise _NotHeldError(Code.GONE, "nothing is held there for you", penalty=0)
+                    raise _NotServedError(Code.GONE, "nothing is held there for you", penalty=0)
         raise RemoteError(Code.GONE, "no answer", penalty=0)
 
     async def _fetch(self, stream: Stream) -> None:
         await stream.send_all(encode_uvarint(0))
-        wasted = 0
-        while wasted < MAIL_BOX_MAX:
+        rejected_in_a_row = 0
+        while rejected_in_a_row < MAIL_BOX_MAX:
             sealed = await read_framed(stream, SEALED_MAX)
             try:
-                status, receipt = await self._hear(sealed)
+                status, receipt = await self._receive(sealed)
             except RemoteError as error:
                 log.info("mail that is no message: %s", error)
                 status, receipt = Status.NOT_MINE, b""
             self.fetched.messages += status is Status.TAKEN
-            wasted = 0 if status is Status.TAKEN else wasted + 1
+            rejected_in_a_row = 0 if status is Status.TAKEN else rejected_in_a_row + 1
             await stream.send_all(encode_status(status, receipt))
         # A whole mailbox's worth of items arrived without one acceptable message, so stop for now.
         raise RemoteError(Code.FLOOD, "a mailbox full of what is no mail", penalty=0)
@@ -309,46 +315,46 @@ class MailboxClient(NamedMailboxes):
             TAKEN or REFUSED if the recipient has responded, HELD, TAKEN_BACK, or a status that says
             why the message is not stored.
         """
-        box = self.named_by(message.to)
-        key = self._sealing.key_of(message.to)
-        if box is None or key is None or box.peer == self._network.peer_id:
+        mailbox = self.named_by(message.to)
+        box_key = self._sealing.key_of(message.to)
+        if mailbox is None or box_key is None or mailbox.peer == self._network.peer_id:
             return MailStatus.NOT_SERVED
         now_s = trio.current_time()
-        asked_s = self._asked_s.get(message.id, -MAIL_ASK_AGAIN_S)
-        if errand is MailboxErrand.ASK and now_s - asked_s < MAIL_ASK_AGAIN_S:
+        last_query_s = self._asked_s.get(message.id, -MAIL_ASK_AGAIN_S)
+        if errand is MailboxErrand.ASK and now_s - last_query_s < MAIL_ASK_AGAIN_S:
             return MailStatus.HELD
-        sealed = _unframed(seal_message(message, key, self._drawn_for(message)))
-        was_here = box.peer in self._network.peers()
+        sealed = _strip_length_prefix(seal_message(message, box_key, self._drawn_for(message)))
+        was_connected = mailbox.peer in self._network.peers()
         try:
-            if not await self._reach(box):
+            if not await self._connect(mailbox):
                 return MailStatus.NOT_NOW
             try:
-                return await self._do(errand, box.peer, message, sealed)
+                return await self._run_errand(errand, mailbox.peer, message, sealed)
             finally:
-                if not was_here:
+                if not was_connected:
                     with trio.CancelScope(shield=True):
-                        await self._network.disconnect(box.peer, forget=False)
+                        await self._network.disconnect(mailbox.peer, forget=False)
         except RemoteError as error:
-            log.debug("the mailbox at %s: %s", box.peer, error)
+            log.debug("the mailbox at %s: %s", mailbox.peer, error)
             return MailStatus.NOT_NOW
 
-    async def _do(
+    async def _run_errand(
         self, errand: MailboxErrand, peer: PeerId, message: Message, sealed: bytes
     ) -> MailStatus:
-        async def answer_to(request: bytes) -> MailStatus:
-            answer = await ask(self._network, peer, MAIL_PROTOCOL, request, ANSWER_MAX)
-            return parse_answer(answer, message.receipt)
+        async def send_request(request: bytes) -> MailStatus:
+            response = await ask(self._network, peer, MAIL_PROTOCOL, request, ANSWER_MAX)
+            return parse_answer(response, message.receipt)
 
         if errand is MailboxErrand.TAKE_BACK:
-            return await answer_to(encode_back(message.to, mail_id(message.to, sealed)))
+            return await send_request(encode_back(message.to, mail_id(message.to, sealed)))
         status = MailStatus.UNKNOWN
         if errand is MailboxErrand.ASK:
-            status = await answer_to(encode_ask(message.to, mail_id(message.to, sealed)))
+            status = await send_request(encode_ask(message.to, mail_id(message.to, sealed)))
         if status is MailStatus.UNKNOWN:
-            status = await answer_to(encode_put(message.to, sealed))
+            status = await send_request(encode_put(message.to, sealed))
         if status is MailStatus.CROWDED:
             # Anonymous senders share a small quota. A sender that signs may get its own.
-            status = await answer_to(encode_named(message.to, sealed, self._key, peer))
+            status = await send_request(encode_named(message.to, sealed, self._key, peer))
         if status is MailStatus.HELD:
             while len(self._asked_s) >= TALK_WAITING_MAX:
                 del self._asked_s[next(iter(self._asked_s))]
@@ -360,27 +366,27 @@ class MailboxClient(NamedMailboxes):
         secret = self._key.sign(b"passby mail\x00" + message.id)
         return lambda size: hashlib.blake2b(message.raw, key=secret, digest_size=size).digest()
 
-    async def _reach(self, box: Posted) -> bool:
+    async def _connect(self, mailbox: Posted) -> bool:
         """Connect to a mailbox at its announced addresses, and return whether that succeeded."""
-        if box.peer in self._network.peers():
+        if mailbox.peer in self._network.peers():
             return True
         now_s = trio.current_time()
-        own = box == self.named_by(self._chains.author)
-        pause_s = 0 if own else MAIL_DIAL_AGAIN_S
-        if now_s - self._dialled_s.get(box.peer, -MAIL_DIAL_AGAIN_S) < pause_s:
+        is_own = mailbox == self.named_by(self._chains.author)
+        pause_s = 0 if is_own else MAIL_DIAL_AGAIN_S
+        if now_s - self._last_dial_s.get(mailbox.peer, -MAIL_DIAL_AGAIN_S) < pause_s:
             return False
-        while len(self._dialled_s) >= TALK_WAITING_MAX:
-            del self._dialled_s[next(iter(self._dialled_s))]
-        self._dialled_s[box.peer] = now_s
-        if not box.at:
+        while len(self._last_dial_s) >= TALK_WAITING_MAX:
+            del self._last_dial_s[next(iter(self._last_dial_s))]
+        self._last_dial_s[mailbox.peer] = now_s
+        if not mailbox.at:
             return False
         try:
-            await connect_first(self._network, box.at, keep=own)
+            await connect_first(self._network, mailbox.at, keep=is_own)
         except LocalError as error:
-            log.debug("no mailbox at %s: %s", ", ".join(box.at), error)
+            log.debug("no mailbox at %s: %s", ", ".join(mailbox.at), error)
             return False
         # The mailbox is reachable, so do not delay the next dial.
-        self._dialled_s.pop(box.peer, None)
+        self._last_dial_s.pop(mailbox.peer, None)
         return True
 
 
@@ -388,6 +394,6 @@ def _leads_to(address: str, peer: PeerId) -> bool:
     return address.startswith("/") and address.endswith(f"/p2p/{peer}")
 
 
-def _unframed(framed: bytes) -> bytes:
-    at = next(place for place, byte in enumerate(framed) if byte < 0x80)
-    return framed[at + 1 :]
+def _strip_length_prefix(framed: bytes) -> bytes:
+    prefix_end = next(index for index, byte in enumerate(framed) if byte < 0x80)
+    return framed[prefix_end + 1 :]
