@@ -14,9 +14,7 @@ from contextlib import asynccontextmanager
 from typing import Final, TypeVar
 
 import trio
-
-# The public trio.testing exports the same function, but imports pytest if it is installed (5 MB).
-from trio._core import wait_all_tasks_blocked  # type: ignore[attr-defined]
+from trio.testing import wait_all_tasks_blocked
 
 PIECE_S: Final = 0.004
 """How long a piece takes, about: a short answer may wait for three."""
