@@ -1,11 +1,11 @@
-"""A mailbox for others: this node holds messages for devices that are away.
+"""The mailbox server, which stores encrypted messages for other devices while they are offline.
 
-The person says for whom. An owner fetches its messages over one stream, which stays open, so that
-later ones reach it at once. Nobody else is told whether anything is held for somebody.
+The user chooses which devices to serve. A device (the owner) fetches its messages over a stream
+that stays open, so that new messages reach it immediately. Nobody else can find out whether a
+device has messages waiting.
 
-There are two doors. A sender need not say who it is, and then shares one small room with all others
-who do not. Only if that is full does it sign with its name, and has room of its own if it is
-vouched for.
+Senders deposit messages anonymously by default, and share one small quota. Only when that is used
+up does a sender sign its request, which gives it a quota of its own if it is in the web of trust.
 """
 
 from __future__ import annotations
@@ -48,14 +48,16 @@ from passby.protocol.keys import SIGNATURE_BYTES, verify
 from passby.protocol.limits import MAIL_ADDRESSES_MAX
 
 MAIL_PEER_RATE_PER_S: Final = 1.0
-"""Messages and questions that a peer brings on average: each may be a file written."""
+"""Rate limit on mailbox requests from one peer, per second. Each may write a file."""
 MAIL_PEER_BURST: Final = 64
-"""And at once, as after a night asleep."""
+"""Burst size of the rate limit on mailbox requests, for a peer that was offline overnight."""
 MAIL_PEERS_METERED_MAX: Final = 1024
-"""Peers whose rate is remembered; the oldest is forgotten first, and begins anew."""
+"""Maximum number of peers that the mailbox's rate limiter tracks. The oldest is forgotten."""
 MAIL_HAND_AGAIN_FIRST_S: Final = 2
-"""The first pause before an owner is given a message again that it could not take yet: sync soon
-brings what the message is about. The longest pause is MAIL_ASK_AGAIN_S."""
+"""Initial delay in seconds before redelivering a message that its recipient has deferred.
+
+Sync soon brings the entry that the message is about. The delay doubles up to MAIL_ASK_AGAIN_S.
+"""
 
 MAIL_PROTOCOL: Final = "/passby/mailbox/1"
 _ANSWERED: Final = frozenset({Status.TAKEN, Status.REFUSED})
@@ -63,21 +65,22 @@ log = logging.getLogger(__name__)
 
 
 class MailboxUsers(msgspec.Struct, frozen=True):
-    """For whom this node holds mail: nobody, the named authors, or also all who are vouched for."""
+    """Which devices this node runs a mailbox for: none, those in `authors`, or the web of trust.
+
+    Devices in `authors` are also served when `whom` is "vouched".
+    """
 
     whom: Literal["nobody", "named", "vouched"] = "nobody"
     authors: tuple[HexText, ...] = ()
 
 
 class MailboxServer:
-    """Holds mail, and hands it to its owners.
+    """Stores messages for offline devices, and delivers them when those devices connect.
 
-    Args:
-        network: carries it; the handler is set at once.
-        chains: draws random numbers.
-        is_vouched: whether somebody known here vouches for an author.
-        room_path: the folder of what is held; None keeps it in memory.
-        served_path: the file that says for whom; None keeps it in memory.
+    The stream handler is registered on `network` immediately. `chains` supplies random nonces, and
+    `is_vouched` returns whether an author is in the web of trust. `room_path` is the directory for
+    messages, and `served_path` the file that lists the served devices. If a path is None, that data
+    is kept in memory.
     """
 
     def __init__(
@@ -93,7 +96,7 @@ class MailboxServer:
         self._chains = chains
         self._is_vouched = is_vouched
         self.addresses: Callable[[], Sequence[str]] = network.addresses
-        """Where an owner finds this node again, the best first."""
+        """Returns this node's addresses, best first, so that served devices can reconnect."""
         self.room = MailboxStore(room_path, clock)
         self._file = PrivateFile[MailboxUsers](served_path, MailboxUsers, MailboxUsers())
         self._served = self._file.read()
@@ -101,27 +104,27 @@ class MailboxServer:
             MAIL_PEER_RATE_PER_S, MAIL_PEER_BURST, MAIL_PEERS_METERED_MAX
         )
         self._new_mail: dict[bytes, trio.Event] = {}
-        """Of owners that are connected."""
+        """For each connected owner, an event that is set when a message arrives for it."""
         self._fetching: dict[bytes, trio.CancelScope] = {}
         network.handle(MAIL_PROTOCOL, self._serve)
 
     @property
     def served(self) -> MailboxUsers:
-        """For whom mail is held."""
+        """The setting that determines which devices this node runs a mailbox for."""
         return self._served
 
     def serve(self, served: MailboxUsers) -> None:
-        """Hold mail for these from now on. What is held for others stays until it is fetched."""
+        """Change and save which devices are served. Stored messages remain until fetched."""
         self._file.write(served)
         self._served = served
 
     def serve_all(self, *, on: bool) -> None:
-        """Hold mail for all who are vouched for, or for nobody any more."""
+        """Run a mailbox for the whole web of trust or, if `on` is false, for nobody."""
         self.serve(MailboxUsers("vouched") if on else MailboxUsers())
         self.turn_away()
 
     def serve_also(self, author: bytes) -> bool:
-        """Hold mail for one author more; return False if that would be too many."""
+        """Add `author` to the named devices and serve only those. Return False if too many."""
         before = self._served.authors if self._served.whom == "named" else ()
         named = tuple(dict.fromkeys((*before, author.hex())))
         if len(named) > MAIL_OWNERS_MAX:
@@ -143,16 +146,16 @@ class MailboxServer:
                 return has_place and self._is_vouched(owner)
 
     def users(self) -> set[bytes]:
-        """Return whose mailbox this is: who is connected for it, or had something here lately."""
+        """Return the devices that use this mailbox: those connected, or with recent messages."""
         return self.room.owners() | self._fetching.keys()
 
     def turn_away(self) -> None:
-        """Let those go who are no longer served; they connect again, and so learn of it."""
+        """Close the streams of devices that are no longer served, so they reconnect and notice."""
         for owner, scope in list(self._fetching.items()):
             if not self.holds_for(owner):
                 scope.cancel()
 
-    # --- streams ---------------------------------------------------------------------
+    # --- stream handlers -------------------------------------------------------------
 
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S) as scope:
@@ -195,7 +198,7 @@ class MailboxServer:
             return MailStatus.NOT_NOW, b""
 
     async def _prove(self, stream: Stream, owner: bytes) -> bool:
-        """Have the peer prove that it is the owner; tell it whether mail is held for it."""
+        """Authenticate the peer as `owner`, then send and return whether it may fetch messages."""
         nonce = self._chains.draw(NONCE_BYTES)
         await stream.send_all(encode_uvarint(NONCE_BYTES) + nonce)
         signature = await read_framed(stream, SIGNATURE_BYTES)
@@ -209,7 +212,7 @@ class MailboxServer:
         return welcome
 
     async def _hand_over(self, stream: Stream, owner: bytes) -> None:
-        """Hand over what is held, and what comes, until the owner leaves or connects again."""
+        """Deliver stored and new messages until the owner disconnects or opens a newer stream."""
         if (former := self._fetching.get(owner)) is not None:
             former.cancel()
         with trio.CancelScope() as scope:
@@ -229,7 +232,8 @@ class MailboxServer:
                         if not await _is_still_here(stream, new_mail):
                             return
                     if waited.cancelled_caught:
-                        # Sync may have brought the owner what a message is about.
+                        # By now, sync may have delivered the entries that the deferred messages are
+                        # about.
                         put_off.clear()
                         pause_s = min(2 * pause_s, MAIL_ASK_AGAIN_S)
             finally:
@@ -238,11 +242,11 @@ class MailboxServer:
                     self._new_mail.pop(owner, None)
 
     async def _hand(self, stream: Stream, mail: HeldMail) -> bool:
-        """Hand one message over; tell whether the owner is done with it."""
+        """Deliver one message, and return False if it has to be delivered again later."""
         sealed = self.room.sealed(mail)
         if sealed is None:
             if self.room.answer(mail.owner, mail.id)[0] is not MailStatus.HELD:
-                return True  # taken back just now
+                return True  # just withdrawn by its sender
             log.warning("a held message was damaged on disk, and is dropped")
             return await self._settle(mail, bytes([MailStatus.REFUSED]) + bytes(ANSWER_MAX - 1))
         self.room.in_hand.add(mail.id)
@@ -264,7 +268,7 @@ class MailboxServer:
         try:
             await self.room.settle(mail, answer)
         except LocalError as error:
-            # It is handed over again, and its reader recognises it.
+            # The message will be delivered again, and the recipient detects the duplicate.
             log.warning("a message was fetched, but that cannot be noted: %s", error)
             return False
         return True
@@ -276,14 +280,14 @@ class MailboxServer:
 
 
 async def _is_still_here(stream: Stream, new_mail: trio.Event) -> bool:
-    """Wait for new mail; return False if the owner has left before."""
+    """Wait for a new message and return True, or return False if the owner leaves first."""
     is_here = True
 
     async def watch(nursery: trio.Nursery) -> None:
         nonlocal is_here
         with suppress(RemoteError):
             await stream.receive_some()
-        # The owner speaks only after it was given something. If it speaks now, it is out of step.
+        # The owner sends data only in response to a message, so any data now is a protocol error.
         is_here = False
         nursery.cancel_scope.cancel()
 

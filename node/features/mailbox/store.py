@@ -1,17 +1,17 @@
-"""What a mailbox holds for devices that are away: each message is a file.
+"""On-disk storage of the messages in a mailbox, with one file per message.
 
-    MAIL/OWNER/ID          at_ms u64 ‖ author b32 (zeros: one of the crowd) ‖ sealed
-    MAIL/OWNER/answers     (id b32 ‖ at_ms u64 ‖ answer b17) × n, in the order they came
+    MAIL/OWNER/ID          at_ms u64 ‖ author b32 (zeros if anonymous) ‖ encrypted message
+    MAIL/OWNER/answers     (id b32 ‖ at_ms u64 ‖ response b17) × n, in order of arrival
 
-The owner's answer is on disk before the message is erased. A crash between the two is safe: the
-message is offered once more, and its reader recognises it. An answer that a crash cut short is
-skipped, with the same result.
+The owner's response is written to disk before the message is deleted. A crash is safe at any point:
+at worst the message is delivered again, and its recipient detects the duplicate. A response that a
+crash has truncated is skipped, with the same result.
 
-All writing happens in a worker thread, one file after the other, so that others' mail does not hold
-up the node that keeps it.
+All writes run one at a time in a worker thread, so that others' messages do not block the node.
 
-These are files and not rows of the ledger: they live for days, and must not slow a commit. A
-message that is left twice has the same bytes, and so the same id: one is kept.
+Messages are files and not rows in the ledger database, because they live only for days and must not
+slow down commits. A message that is deposited twice has the same bytes and id, so it is stored
+once.
 """
 
 from __future__ import annotations
@@ -43,20 +43,32 @@ from passby.protocol.errors import LocalError
 from passby.protocol.keys import KEY_BYTES
 
 MAIL_BYTES_MAX: Final = 16 * 2**20
-"""Bytes held for all devices together, on the disk of the neighbour that lends it."""
+"""Maximum total size in bytes of all messages in the mailbox, to limit the host's disk use."""
 MAIL_HELD_MAX: Final = 8192
-"""Messages held for all devices: each is a file."""
+"""Maximum number of messages in the mailbox for all devices together. Each is a file."""
 MAIL_AUTHOR_ALL_MAX: Final = 256
-"""Messages by one such author for all devices: a megabyte."""
+"""Maximum number of messages from one vouched-for sender for all devices (one megabyte)."""
 MAIL_CROWD_MAX: Final = 32
-"""Messages held for one device by all other senders together: anybody can make up names."""
+"""Maximum number of messages for one device from all anonymous and unvouched senders.
+
+They share one quota because anyone can create identities.
+"""
 MAIL_CROWD_ALL_MAX: Final = 1024
-"""Messages by all such senders for all devices: four megabytes, so that others have room."""
+"""Maximum number of messages from anonymous and unvouched senders for all devices.
+
+At four megabytes, this leaves room for vouched-for senders.
+"""
 MAIL_PEER_MAX: Final = 8
-"""Messages by such senders that one peer may bring for one device: no peer may fill their share."""
+"""Maximum number of anonymous messages that one peer may deposit for one device.
+
+Stops a single peer from using up the shared quota.
+"""
 MAIL_TOLD_MAX: Final = 4096
-"""Answers kept for one device, 57 bytes each: senders ask for them, and a message that was fetched
-is not taken, and delivered, again. With more, the oldest go."""
+"""Maximum number of delivery results stored per device, at 57 bytes each.
+
+Senders query them, and they stop a fetched message from being stored and delivered again. The
+oldest are dropped first.
+"""
 
 _CROWD: Final = bytes(KEY_BYTES)
 _head = struct.Struct(f">Q{KEY_BYTES}s")
@@ -68,7 +80,11 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class HeldMail:
-    """A message that is held: for whom, by whom if that was proven, since when, and its bytes."""
+    """Metadata of a message stored in the mailbox for the device `owner`.
+
+    `author` is the sender's verified key, or all zeros for an anonymous or unvouched sender.
+    `at_ms` is the time of arrival and `size` is in bytes.
+    """
 
     id: bytes
     owner: bytes
@@ -78,43 +94,42 @@ class HeldMail:
 
 
 class MailboxStore:
-    """What is held, within bounds of each sender, each owner and all.
+    """Stores a mailbox's messages and enforces quotas per sender, per recipient and in total.
 
-    Args:
-        path: the folder; made when something is held. None keeps it in memory.
+    The directory `path` is created on first use. If it is None, messages are kept in memory.
     """
 
     def __init__(self, path: Path | None, clock: Clock) -> None:
         self._path = path
         self._clock = clock
         self._mail: dict[bytes, HeldMail] = {}
-        """By id, the oldest first."""
+        """The stored messages by id, oldest first."""
         self.in_hand: set[bytes] = set()
-        """Ids of messages that their owner was given and has not answered yet."""
+        """Ids of the messages that have been sent to their recipient and await its response."""
         self._writing = trio.Lock()
         self._sealed: dict[bytes, bytes] = {}
-        """The messages themselves, if there is no folder."""
+        """The encrypted messages by id, used only if there is no directory."""
         self._answers: dict[bytes, dict[bytes, tuple[int, bytes]]] = {}
-        """Owner -> id -> when and what it answered, the oldest first."""
+        """Delivery results as owner -> message id -> (time, response), oldest first."""
         self._written: Counter[bytes] = Counter()
-        """Owner -> answers in its file."""
+        """Number of delivery results in each owner's `answers` file."""
         self._by_peer: dict[bytes, PeerId] = {}
-        """Id -> who brought a message whose author is not known. Never written to disk."""
+        """The peer that deposited each anonymous message, by id. Never written to disk."""
         if path is not None:
             self._read(path)
 
-    # --- asking ----------------------------------------------------------------------
+    # --- queries ---------------------------------------------------------------------
 
     def held(self, owner: bytes) -> list[HeldMail]:
-        """Return what is held for a device, the oldest first."""
+        """Return the unexpired messages stored for a device, oldest first."""
         return [mail for mail in self.all() if mail.owner == owner]
 
     def owners(self) -> set[bytes]:
-        """Return for whom something is held, or was in the last MAIL_FOR_S."""
+        """Return the devices that have stored messages or stored delivery results."""
         return {mail.owner for mail in self._mail.values()} | self._answers.keys()
 
     def all(self) -> list[HeldMail]:
-        """Return all that is held and not too old."""
+        """Return all stored messages that have not expired."""
         oldest_ms = self._oldest_ms()
         return [mail for mail in self._mail.values() if mail.at_ms >= oldest_ms]
 
@@ -122,7 +137,7 @@ class MailboxStore:
         return self._clock() - MAIL_FOR_S * 1000
 
     def sealed(self, mail: HeldMail) -> bytes | None:
-        """Return the message itself; None if it is gone, or its file is damaged."""
+        """Return a message's encrypted bytes, or None if it was deleted or its file is corrupt."""
         if mail.id not in self._mail:
             return None
         if self._path is None:
@@ -134,7 +149,10 @@ class MailboxStore:
         return data if mail_id(mail.owner, data) == mail.id else None
 
     def answer(self, owner: bytes, message: bytes) -> tuple[MailStatus, bytes]:
-        """Return what became of a message: HELD, UNKNOWN, or as its owner answered."""
+        """Return the (status, receipt) of the message with the id `message`.
+
+        The status is HELD, UNKNOWN or the recipient's response. Only a response has a receipt.
+        """
         mail = self._mail.get(message)
         if mail is not None and mail.owner == owner and mail.at_ms >= self._oldest_ms():
             return MailStatus.HELD, b""
@@ -143,18 +161,18 @@ class MailboxStore:
             return MailStatus.UNKNOWN, b""
         return MailStatus(found[1][0]), found[1][1:]
 
-    # --- holding ---------------------------------------------------------------------
+    # --- updates ---------------------------------------------------------------------
 
     async def put(
         self, owner: bytes, sealed: bytes, peer: PeerId, author: bytes | None
     ) -> tuple[MailStatus, bytes]:
-        """Hold a message; it is on disk when this says HELD.
+        """Store a message and return (status, receipt). With HELD, the message is on disk.
 
         Args:
-            owner: for whom.
-            sealed: the message.
-            peer: who brought it.
-            author: its sender, if that was proven and somebody vouches for it; else None.
+            owner: the recipient's device key.
+            sealed: the encrypted message.
+            peer: the peer that deposited it.
+            author: the sender's key if it is verified and vouched for, otherwise None.
         """
         async with self._writing:
             await self._expire()
@@ -193,17 +211,18 @@ class MailboxStore:
         return MailStatus.HELD, b""
 
     async def take_back(self, owner: bytes, message: bytes) -> tuple[MailStatus, bytes]:
-        """Erase a message that nobody has fetched, and tell what became of it.
+        """Delete a message that has not been fetched, and return its (status, receipt).
 
         Raises:
-            LocalError: the disk; it is held as before.
+            LocalError: the file cannot be deleted. The message stays stored.
         """
         async with self._writing:
             mail = self._mail.get(message)
             if mail is None or mail.owner != owner or message in self.in_hand:
-                # Its owner may be reading it; the sender asks again, and learns the answer then.
+                # Unknown, or being delivered right now. The sender learns the result when it asks
+                # again.
                 return self.answer(owner, message)
-            # Gone from memory first, so that it is not handed over while its file is erased.
+            # Remove it from memory first, so that it is not delivered while its file is deleted.
             before = dict(self._mail)
             del self._mail[message]
             try:
@@ -214,14 +233,14 @@ class MailboxStore:
             return MailStatus.TAKEN_BACK, b""
 
     async def settle(self, mail: HeldMail, answer: bytes) -> None:
-        """Write down what the owner answered, and erase the message.
+        """Record the recipient's response to a message, and then delete the message.
 
         Raises:
-            LocalError: the disk; the message is held as before.
+            LocalError: writing to disk failed. The message stays stored.
         """
         async with self._writing:
             if mail.id not in self._mail:
-                return  # taken back, or too old since
+                return  # withdrawn or expired in the meantime
             told = self._answers.setdefault(mail.owner, {})
             told[mail.id] = (self._clock(), answer)
             oldest_ms = self._oldest_ms()
@@ -256,7 +275,7 @@ class MailboxStore:
         assert self._path is not None
         return unwritable(self._path, error, "Make room on the disk.")
 
-    # --- the folder ------------------------------------------------------------------
+    # --- files -----------------------------------------------------------------------
 
     def _folder(self, owner: bytes) -> Path:
         assert self._path is not None
@@ -295,7 +314,7 @@ class MailboxStore:
             return
         at_ms, said = told[message]
         with path.open("ab") as file:
-            # Cut off what a crash left half written, or it would shift all that follows.
+            # Drop a partial record left by a crash, which would misalign all later ones.
             file.truncate(path.stat().st_size // _answer.size * _answer.size)
             file.write(_answer.pack(message, at_ms, said))
             file.flush()
@@ -319,7 +338,7 @@ class MailboxStore:
             except OSError as error:
                 log.warning("held mail cannot be read, and is passed over: %s", error)
         for mail in sorted(found, key=lambda mail: (mail.at_ms, mail.id)):
-            # Answered just before a crash, which came before the message was erased.
+            # A crash came after the response was recorded but before the message was deleted.
             if mail.id in self._answers.get(mail.owner, {}):
                 self._unlink([mail])
             else:

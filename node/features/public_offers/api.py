@@ -1,6 +1,7 @@
-"""Sharing: own offers with a page for everybody, as for a street's chat group or a stairwell.
+"""Public web pages for the user's offers, to share in a chat group or on a printed sheet.
 
-None has one until that is asked for; which have stands in `shared.json` of the home.
+An offer has a public page only if the user asks for one. `shared.json` in the data directory lists
+those offers.
 """
 
 from __future__ import annotations
@@ -17,13 +18,13 @@ if TYPE_CHECKING:
     from passby.node.parsing.json_value import Json
 
 SHARED_MAX: Final = 200
-"""Own offers with a page for everybody: as many as one page of own things shows."""
+"""Maximum number of offers with a public page, as many as the user's own listings page shows."""
 _NAMED: Final = 12
-"""Digits of an offer's id in its address: 48 bits, among some twenty offers."""
+"""Hex digits of an offer's id in its public URL: 48 bits, for typically about 20 offers."""
 
 
 class PublicOffersFeature(NodeFeature):
-    """Which own offers everybody may see who has their address."""
+    """Manages which of the user's offers anyone can view through a public link."""
 
     def __init__(self, running: Service, lots: LotsApi | None = None) -> None:
         from passby.node.home.atomic_files import PrivateFile
@@ -31,14 +32,14 @@ class PublicOffersFeature(NodeFeature):
 
         self._running, self._node = running, running.participant
         self._lots = lots or running.lots
-        vars(running).setdefault("sharing", self)  # where programs of before look for it
+        vars(running).setdefault("sharing", self)  # for backward compatibility
         path = Home(running.home).shared_path
         self._shared = PrivateFile[tuple[str, ...]](path, tuple[str, ...], ())
-        """The first ids of these offers, hex, the newest last."""
+        """Original ids in hex of the shared offers, most recently shared last."""
 
     @route("GET /v1/shared")
     def all(self) -> Json:
-        """Return these offers, the newest first; those that have ended are left out."""
+        """Return the shared offers that are still open, most recently shared first."""
         found = ((each, self._lot(each)) for each in reversed(self._shared.read()))
         return {
             "offers": [
@@ -51,7 +52,7 @@ class PublicOffersFeature(NodeFeature):
 
     @route("POST /v1/lots/{id}/share")
     def share(self, id: str, *, on: bool = True) -> Json:
-        """Give an own offer a page for everybody, or take it away."""
+        """Publish a public page for one of the user's offers, or remove it if `on` is false."""
         found = self._lots.lot(id)
         first: str = found["id"]
         if found["side"] != "offer" or not (found["own"] or found["other_device"]):
@@ -67,14 +68,14 @@ class PublicOffersFeature(NodeFeature):
         return {"id": first, "link": link, "from_afar": self._is_open_to_all()}
 
     def _is_open_to_all(self) -> bool:
-        """Tell whether these pages can be opened from elsewhere than this home."""
+        """Return whether the public pages have an HTTPS origin, reachable from outside the LAN."""
         return (self._running.passes.origin_outside() or "").startswith("https:")
 
     @route("GET /v1/shared/{id}")
     def shown(self, id: str) -> Json:
-        """Return an offer by what its address says; null if it has no page, or has ended.
+        """Return the shared offer with this URL id, or null if it is not shared or has ended.
 
-        Beside it stands where somebody without a node gets one; null if this one takes no guests.
+        The response also has `come`, the guest sign-up URL, which is null unless sign-up is open.
         """
         is_name = len(id) == _NAMED
         first = next((one for one in self._shared.read() if is_name and one.startswith(id)), "")
@@ -86,7 +87,7 @@ class PublicOffersFeature(NodeFeature):
         }
 
     def come(self) -> str | None:
-        """Return where somebody becomes a guest here whom nobody has invited; None for nowhere."""
+        """Return the URL for signing up as a guest without an invite, or None if that is off."""
         from passby.node.home.tls_certificate import guests_origin
 
         config = self._running.config()

@@ -1,7 +1,8 @@
-"""Own offers for whoever has no node: a page of each for the street's chat, and a sheet to print.
+"""Pages that show the user's offers to people without a node: share links and a printable sheet.
 
-The page takes no pass and no script, and shows what the owner shows neighbours, but no place.
-Whoever has a pass goes on to the thing's own page, and asks there.
+A shared offer's page needs no session token and no JavaScript. It shows the offer as neighbours see
+it, but without its location. A signed-in visitor who wants the offer is redirected to its page in
+the web app.
 """
 
 from __future__ import annotations
@@ -30,25 +31,25 @@ from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 
 _DRAWN: Final = FOLDER / "static" / "drawn"
-# Chats fetch it from their own servers, and show it within their own pages.
+# Cacheable, because chat apps fetch the page from their own servers to show a preview.
 _HEADERS: Final = {"Cache-Control": "public, max-age=300", "X-Robots-Tag": "noindex"}
 _NEW: Final = {"Cache-Control": "no-store", "X-Robots-Tag": "noindex"}
 _Answer = Callable[[Request], Awaitable[Response]]
 
 
 def ways_to_ask(templates: Environment, invite: str, come: str | None) -> str:
-    """Return the page that says how to ask for a shared offer.
+    """Render the page that tells a visitor how to join passby to request a shared offer.
 
     Args:
-        templates: the pages.
-        invite: a link that connects another node with one here.
-        come: where somebody without a node gets one; None if nobody takes guests.
+        templates: the Jinja environment.
+        invite: an invite link for connecting another node to this one.
+        come: the guest sign-up URL, or None if sign-up is not open.
     """
     return templates.get_template("shared_ask.html").render(invite=invite, come=come)
 
 
 class SharedPages:
-    """Answers whoever opens the address of a shared offer."""
+    """Serves the public, unauthenticated pages of shared offers."""
 
     def __init__(self, node: Service, templates: Environment) -> None:
         self._node = node
@@ -56,7 +57,7 @@ class SharedPages:
         self._rate = Bucket(SHARED_PER_MINUTE / 60, SHARED_AT_ONCE, time.monotonic())
 
     def paths(self, holder: Callable[[Request], BrowserSession | None]) -> dict[str, _Answer]:
-        """Return what answers at each path; `holder` finds the pass of a browser."""
+        """Return the handler for each URL path. `holder` finds a request's browser session."""
 
         async def ask(request: Request) -> Response:
             return await self._answer(request, lambda found: self._ask(found, holder(request)))
@@ -94,19 +95,19 @@ class SharedPages:
         return HTMLResponse(text, 200, _HEADERS)
 
     async def _picture(self, found: Json) -> Response:
-        """Show its first photo; or a drawing, as a photo, since chats show no SVG."""
+        """Serve the offer's first photo, or else an illustration as a JPEG (chats show no SVG)."""
         lot = found["offer"]
         try:
             if pictures := lot["pictures"]:
                 jpeg = await self._node.photos.jpeg(pictures[0])
                 return Response(jpeg.body, 200, _HEADERS, "image/jpeg")
         except LocalError:
-            pass  # the drawing says what it is, too
+            pass  # fall back to the illustration
         drawn = _DRAWN / f"{drawing_of(lot)}.jpg"
         return Response(drawn.read_bytes(), 200, _HEADERS, "image/jpeg")
 
     async def _ask(self, found: Json, holder: BrowserSession | None) -> Response:
-        """Say how to ask for it: on its own page, for whoever is in passby here already."""
+        """Redirect a signed-in visitor to the offer, and show others how to join passby."""
         if holder is not None:
             return RedirectResponse(f"/thing/{found['offer']['id']}", 303)
         invite = (await self._node.people.new_invite(open=True))["link"]
@@ -114,10 +115,10 @@ class SharedPages:
 
 
 async def share(visit: RequestContext) -> Response:
-    """Give an own offer a page for everybody, or take that away."""
+    """Handle the form that turns the public page of one of the user's offers on or off."""
     sharing, is_on = visit.node.feature(PublicOffersFeature), visit.form.get("on") != "no"
     if is_on and visit.is_hosted and not sharing.all()["from_afar"]:
-        # What would help is for the operator to do, not for a guest.
+        # Only the host's operator can fix this, so give the guest a different hint.
         raise RefusedError(
             _("Only this machine’s own browsers can open your pages yet."),
             _("Ask whoever runs it for an address that begins with https."),
@@ -138,31 +139,32 @@ async def _link(visit: RequestContext, lot: Json, *, is_on_offer: bool) -> Marku
     )
 
 
-# The sheet for the stairwell: one page of paper with what is on offer here, and a way in.
+# The printable sheet for a noticeboard: the user's offers and a QR code for joining, on one page.
 
 SHEET_THINGS: Final = 30
-"""Things on the sheet for the stairwell: two columns that can be read from a step away."""
+"""Maximum number of offers on the printable sheet: two columns, legible from a step away."""
 SHEET_PICTURES: Final = 6
-"""So few things are shown with their pictures, in two rows."""
+"""Maximum number of offers for which the printable sheet shows pictures, in two rows."""
 SHEET_STRIPS: Final = 8
-"""Strips to tear off below it: as wide as a thumb."""
+"""Number of tear-off strips at the bottom of the printable sheet, each a thumb wide."""
 _WHERE_MAX: Final = 40
-"""Letters that say where to ring: as many as fit on a strip."""
+"""Maximum number of characters in the contact note, as many as fit on a tear-off strip."""
 _DENSITIES: Final = (
     ("few", SHEET_PICTURES // 2),
     ("six", SHEET_PICTURES),
     ("some", SHEET_THINGS // 2),
     ("many", SHEET_THINGS),
 )
-"""How the things are laid out, by how many there are at most."""
+"""Layouts of the printable sheet, as (name, maximum number of offers)."""
 
 
 async def sheet(visit: RequestContext) -> Response:
-    """Show the sheet as it will be printed."""
+    """Render the printable sheet with the user's offers and a QR code for joining."""
     book = await visit.node.lots.book(own=True, limit=SHOWN_OWN)
     resting = {one["id"] for one in book["paused"]}
     offers = [lot for lot in book["lots"] if lot["id"] not in resting]
-    # Whoever reads it may be a stranger: nobody is vouched for by this link, and it does not end.
+    # Strangers may read the sheet, so use an open invite, which vouches for nobody and never
+    # expires.
     made = await visit.node.people.new_invite(open=True)
     come = visit.node.feature(PublicOffersFeature).come()
     shown = [_line(visit, lot) for lot in offers[:SHEET_THINGS]]
@@ -180,7 +182,7 @@ async def sheet(visit: RequestContext) -> Response:
 
 
 def _line(visit: RequestContext, lot: dict[str, Any]) -> dict[str, Any]:
-    """Return a thing, and for how much it can be had."""
+    """Return the template values for one offer on the sheet, including its price label."""
     view = thing_view(lot, visit.now_ms, visit.zone)
     lent = _("to borrow") if lot["lent_s"] else ""
     price = "" if lent and view.is_free else view.tag

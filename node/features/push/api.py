@@ -1,6 +1,7 @@
-"""Phones: told that something waits, also while no page is open there; and a topic of ntfy.
+"""Push notifications by Web Push and ntfy, which arrive even when the web app is closed.
 
-Which phones, the home's `phones.json` says. Begin reading in `phones.py`.
+`phones.json` in the data directory stores the Web Push subscriptions. `subscriptions.py` implements
+the delivery.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
 
 
 class PushFeature(NodeFeature):
-    """Adds phones and ntfy to the ways by which the person is told."""
+    """Adds Web Push and ntfy as channels for notifying the user."""
 
     def __init__(self, node: Service) -> None:
         self._passes = node.passes
@@ -40,7 +41,7 @@ class PushFeature(NodeFeature):
 
     @staticmethod
     def tell_by(teller: Notifier, phones: Phones) -> None:
-        """Give a teller the two ways."""
+        """Register the Web Push ("phones") and ntfy channels with the notifier."""
         phones.on_told_later = lambda: teller.faults.pop("phones", None)
         teller.by["phones"] = NotificationChannel(
             lambda: _("on your phone"), lambda _: bool(phones.all()), lambda *_: phones.tell()
@@ -51,7 +52,7 @@ class PushFeature(NodeFeature):
 
     @route("GET /v1/phones")
     async def show(self) -> Json:
-        """Say by which key browsers know this node, and which are told that something waits."""
+        """Return this node's VAPID public key, and the ids of the sessions that get Web Push."""
         told = [one.holder for one in self._phones.all() if self._phones.can_tell(one.address)]
         return {"key": self._phones.key(), "told": told}
 
@@ -62,7 +63,7 @@ class PushFeature(NodeFeature):
         address: PushAddress | None = None,
         language: Annotated[str, Meta(max_length=35)] = "en",
     ) -> Json:
-        """Tell a browser from now on, also while it shows no page; without an address no more."""
+        """Subscribe a browser session to Web Push, or unsubscribe it if `address` is null."""
         held = self._passes.find(id)
         if address is None:
             self._phones.forget(held.id)

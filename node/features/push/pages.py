@@ -1,4 +1,4 @@
-"""Telling a browser that something waits, while no page is open there; see `static/told.js`."""
+"""Web endpoints for subscribing a browser to Web Push. The client side is `static/told.js`."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ _WORKER: Final = FilePath(__file__).parent / "static" / "worker.js"
 
 
 async def key(visit: RequestContext) -> Response:
-    """Say by which key browsers know this node, and whether this one is told."""
+    """Return this node's VAPID public key as JSON, and whether this browser is subscribed."""
     found = await visit.node.feature(PushFeature).show()
     is_told = visit.holder.id in found["told"]
     return JSONResponse({"key": found["key"], "told": is_told}, headers=_NO_STORE)
 
 
 async def tell(visit: RequestContext) -> Response:
-    """Tell this browser from now on."""
+    """Subscribe this browser to Web Push notifications."""
     endpoint, *keys = (visit.form.get(name, "") for name in ("endpoint", "p256dh", "auth"))
     address = PushAddress(endpoint, BrowserKeys(*keys))
     await visit.node.feature(PushFeature).tell(visit.holder.id, address, current_language())
@@ -34,26 +34,26 @@ async def tell(visit: RequestContext) -> Response:
 
 
 async def hush(visit: RequestContext) -> Response:
-    """Tell this browser no more."""
+    """Unsubscribe this browser from Web Push notifications."""
     await visit.node.feature(PushFeature).tell(visit.holder.id)
     return visit.go("/")
 
 
 async def worker(visit: RequestContext) -> Response:
-    """Return the script that shows the notice, with its words in the language of the browser.
+    """Serve the service worker that displays notifications, in the browser's language.
 
-    A guest's also answers for a host that is gone.
+    For a guest, the worker also serves a fallback when the host is unreachable.
     """
     words = msgspec.json.encode(something_waits()).decode()
     script = f"const WORDS = {words};\n{_WORKER.read_text(encoding='utf-8')}"
     if visit.is_hosted:
-        # Another version has the browser fetch anew what is to be there without the host.
+        # A new version in the URL makes the browser fetch its offline files again.
         script += f'importScripts("/static/host_gone.js?{version("passby")}");\n'
     return Response(script, headers={"Cache-Control": "no-cache"}, media_type="text/javascript")
 
 
 async def _card(visit: RequestContext) -> Markup:
-    """Return the question whether this browser is to be told."""
+    """Render the card that offers to enable push notifications in this browser."""
     return visit.piece("told")
 
 

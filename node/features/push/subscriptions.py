@@ -1,7 +1,7 @@
-"""Phones that are told when something waits, also while no page is open there.
+"""Web Push subscriptions and delivery, which notify a phone while the web app is closed.
 
-They hear no more than that: what it is stands on the pages. So one message is enough for all that
-is new, and a phone whose push service is busy gets one when that is over.
+A notification says only that something is waiting, and the details are in the web app. One message
+therefore covers all new events, and a phone whose push service is busy gets a single message later.
 """
 
 from __future__ import annotations
@@ -31,29 +31,38 @@ from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import use_catalogue
 
-# Push services: what a phone gets from them, and what they say (RFC 8030); and ntfy.
+# The Web Push protocol (RFC 8030), and ntfy.
 #
-# A message can be read by the phone's browser alone, and is signed by this node. The service sees
-# that something is for this phone, how long it is, and from which node.
+# A message is encrypted for the phone's browser and signed by this node. The push service learns
+# the recipient, the length and the sending node.
 #
-# A browser names the address at which its service takes messages. Whoever has a pass could name any
-# other, as one within the home network. So only the services of known browsers count, and those
-# that the owner has added.
+# The browser supplies the endpoint URL, so anyone with a session token could point it elsewhere,
+# such as at a host on the LAN (SSRF). Only the push services of known browsers, and those that the
+# user has added, are therefore allowed.
 
 PUSH_WITHIN_S: Final = 20.0
-"""A push service, or ntfy, that answers later counts as away."""
+"""Timeout in seconds for a request to a push service or to ntfy."""
 PUSH_KEPT_S: Final = 24 * 3600
-"""How long a push service keeps a message for a phone that is off; a day later, the pages tell."""
+"""Seconds for which a push service stores a message for an offline phone (the TTL).
+
+After a day, the user sees the news in the web app instead.
+"""
 PUSH_SIGNED_S: Final = 12 * 3600
-"""How long its signature is good: a day at most (RFC 8292, section 2)."""
+"""Lifetime in seconds of a message's VAPID token, at most a day (RFC 8292, section 2)."""
 PUSH_AGAIN_MAX_MS: Final = 24 * 3600 * 1000
-"""The longest wait for a service that is away, also if it asks for more."""
+"""Maximum delay in milliseconds before retrying a push, even if the service asks for more."""
 PUSH_ENDPOINT_MAX: Final = 2000
-"""Characters of the address at which a push service takes messages for a phone: they have 500."""
+"""Maximum number of characters in a Web Push endpoint URL. Real ones have about 500."""
 
 PushResult = Literal["sent", "gone", "too_large", "later", "refused"]
-"""sent: the service has it. gone: the browser wants no more. too_large: for a message. later: the
-service is busy or away. refused: it will never take it."""
+"""Outcome of a request to a push service.
+
+- sent: the service accepted the message.
+- gone: the subscription has ended.
+- too_large: the payload is too large.
+- later: the service is busy or unavailable.
+- refused: the service rejected the message permanently.
+"""
 
 _KNOWN: Final = ("fcm.googleapis.com", "web.push.apple.com")
 _APPLE: Final = ".push.apple.com"
@@ -61,13 +70,16 @@ _KNOWN_BELOW: Final = (_APPLE, ".push.services.mozilla.com", ".notify.windows.co
 
 
 def service_of(endpoint: str, added: Sequence[str]) -> str:
-    """Return the origin of the push service that a browser has named.
+    """Check that a Web Push endpoint belongs to an allowed service, and return its origin.
 
     Args:
-        endpoint: where the service takes messages for this browser.
-        added: origins of services that the owner trusts, besides those of known browsers.
+        endpoint: the endpoint URL from the browser's subscription.
+        added: the origins that the user allows in addition to those of known browsers.
+
+    Raises:
+        UsageError: the URL is invalid or its service is not allowed.
     """
-    with suppress(ValueError):  # no address at all
+    with suppress(ValueError):  # not a valid URL
         parts = urlsplit(endpoint)
         host, origin = parts.hostname or "", f"{parts.scheme}://{parts.netloc}"
         is_plain = parts.username is None and endpoint.isascii() and endpoint.isprintable()
@@ -85,7 +97,7 @@ def service_of(endpoint: str, added: Sequence[str]) -> str:
 def post(
     endpoint: str, headers: Mapping[str, str], body: bytes, added: Sequence[str]
 ) -> HttpResponse:
-    """Hand a message to a push service, in this thread."""
+    """POST a message to an allowed Web Push endpoint and return the response. Blocks."""
     origin = service_of(endpoint, added)
     place = find_place(origin, at_home=origin in added)
     path = endpoint.removeprefix(origin) or "/"
@@ -93,7 +105,7 @@ def post(
 
 
 def result_of(answer: HttpResponse) -> PushResult:
-    """Return what an answer means (RFC 8030, sections 5 and 8.4, and 7.3 for a browser gone)."""
+    """Classify a push service's response by its HTTP status (RFC 8030, sections 5, 7.3, 8.4)."""
     match answer.status:
         case status if 200 <= status < 300:
             return "sent"
@@ -110,9 +122,10 @@ def result_of(answer: HttpResponse) -> PushResult:
 
 
 def wait_of(answer: HttpResponse, now_ms: int) -> int:
-    """Return how long a service wants to be left alone, in ms; 0 if it does not say.
+    """Return the response's `Retry-After` delay in milliseconds, or 0 if it has none.
 
-    `Retry-After` has seconds or a date (RFC 9110, section 10.2.3).
+    The header has seconds or a date (RFC 9110, section 10.2.3). The result is capped at
+    PUSH_AGAIN_MAX_MS.
     """
     said = answer.headers.get("retry-after", "").strip()
     if said.isascii() and said.isdigit():
@@ -131,28 +144,31 @@ _SECRET_BYTES: Final = 16
 
 
 class BrowserKeys(msgspec.Struct, frozen=True):
-    """The keys of a browser, as it names them (RFC 8291, section 2), base64url."""
+    """The encryption keys of a Web Push subscription, in base64url (RFC 8291, section 2)."""
 
     p256dh: _Key
     auth: _Key
 
 
 class PushAddress(msgspec.Struct, frozen=True):
-    """What a browser says of itself (https://www.w3.org/TR/push-api/#dom-pushsubscriptionjson)."""
+    """A browser's Web Push subscription.
+
+    See https://www.w3.org/TR/push-api/#dom-pushsubscriptionjson.
+    """
 
     endpoint: Annotated[str, Meta(max_length=PUSH_ENDPOINT_MAX)]
     keys: BrowserKeys
 
 
 class ServerKey(NamedTuple):
-    """The key by which push services know this node: private and public, base64url."""
+    """The VAPID key pair that identifies this node to push services, in base64url."""
 
     private: str
     public: str
 
     @classmethod
     def of(cls, private: str) -> ServerKey:
-        """Return a key with its public half; "" makes a new one."""
+        """Return the key pair for a private key, or generate a new pair if `private` is ""."""
         from cryptography.hazmat.primitives.asymmetric import ec
         from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
@@ -166,7 +182,11 @@ class ServerKey(NamedTuple):
 
 
 def seal(text: bytes, keys: BrowserKeys) -> bytes:
-    """Return a text that only this browser can read (RFC 8291)."""
+    """Encrypt a Web Push payload for the browser that has `keys` (RFC 8291).
+
+    Raises:
+        UsageError: the keys are invalid.
+    """
     import http_ece
     from cryptography.hazmat.primitives.asymmetric import ec
 
@@ -182,19 +202,19 @@ def seal(text: bytes, keys: BrowserKeys) -> bytes:
 
 
 def headers_of(key: ServerKey, service: str, contact: str, now_ms: int) -> dict[str, str]:
-    """Return the headers of a message, with the node's signature (RFC 8292).
+    """Return the HTTP headers of a Web Push request, including VAPID authorisation (RFC 8292).
 
     Args:
-        key: of this node.
+        key: this node's VAPID key.
         service: the origin of the push service.
-        contact: "https://" and a host: who sends this. Apple's service wants one that it finds.
-        now_ms: Unix milliseconds.
+        contact: the sender's HTTPS origin. Apple's service requires a host name that resolves.
+        now_ms: the current time in Unix milliseconds.
     """
     from py_vapid import Vapid02
 
     claims = {"aud": service, "sub": contact, "exp": now_ms // 1000 + PUSH_SIGNED_S}
     signed: dict[str, str] = Vapid02.from_raw(key.private.encode()).sign(claims)
-    # A newer message takes the place of one that its phone has not fetched yet.
+    # With the same Topic, a new message replaces one that the phone has not fetched yet.
     return {**signed, "TTL": str(PUSH_KEPT_S), "Urgency": "high", "Topic": "news"}
 
 
@@ -207,11 +227,11 @@ def _text(data: bytes) -> str:
 
 
 async def tell_topic(topic: str, text: str) -> str | None:
-    """Publish a text; return what went wrong, or None."""
+    """Publish `text` to the ntfy topic URL. Return an error message, or None on success."""
 
     def publish() -> int:
         server, _, name = topic.rpartition("/")
-        # The owner has typed it, so it may lie in the home network.
+        # The user configured this URL, so it may point into the LAN.
         place = find_place(server, at_home=True)
         headers = {"Title": "passby"}
         body = text.encode()
@@ -226,22 +246,25 @@ async def tell_topic(topic: str, text: str) -> str | None:
 
 log = logging.getLogger(__name__)
 PUSH_AGAIN_MS: Final = 60 * 1000
-"""The first wait for a service that is away; doubled each time."""
+"""Initial delay in milliseconds before retrying an unavailable push service. It then doubles."""
 PUSH_TRIES_MAX: Final = 10
-"""Nine doubled waits are nine hours: after that, whoever waited has waited in vain."""
+"""Maximum number of attempts to deliver a push notification.
+
+The nine delays add up to about nine hours, after which the notification is no longer useful.
+"""
 _HERE: Final = "https://localhost"
-"""Who sends a message, where browsers of this machine alone see the pages."""
+"""VAPID contact to use when the web UI has no public HTTPS host name."""
 
 
 class ToldPhone(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A browser that is told.
+    """A browser that is subscribed to Web Push, with its retry state.
 
     Attributes:
-        holder: the id of its pass, with which this ends.
-        address: where it is told.
-        language: in which.
-        due_ms: it is to be told again then, Unix milliseconds; 0 if nothing waits for it.
-        tries: how often in a row its service was busy or away.
+        holder: the id of its browser session. The subscription ends with the session.
+        address: the Web Push subscription.
+        language: the language of its notifications.
+        due_ms: the time of the next retry in Unix milliseconds, or 0 if none is pending.
+        tries: the number of consecutive attempts at which the service was busy or unavailable.
     """
 
     holder: str
@@ -257,12 +280,12 @@ class _KeptPhones(msgspec.Struct, frozen=True):
 
 
 def something_waits() -> str:
-    """Return all that a phone, and whoever is on the way to it, is told."""
+    """Return the translated generic text that is the only content of every push notification."""
     return _("Something waits for you")
 
 
 class Phones:
-    """Tells the phones of one home."""
+    """Stores a node's Web Push subscriptions and sends notifications to them, with retries."""
 
     def __init__(
         self,
@@ -280,10 +303,10 @@ class Phones:
         self._due = trio.Event()
         self._fault: str | None = None
         self.on_told_later: Callable[[], object] = lambda: None
-        """Called when a phone was told whose service had been away."""
+        """Callback for when a notification is delivered after earlier attempts failed."""
 
     def key(self) -> str:
-        """Return by which key browsers know this node; it is made when first asked for."""
+        """Return this node's VAPID public key, generating and saving it on first use."""
         kept = self._file.read()
         key = ServerKey.of(kept.key)
         if not kept.key:
@@ -291,12 +314,16 @@ class Phones:
         return key.public
 
     def all(self) -> tuple[ToldPhone, ...]:
-        """Return those whose pass is still good."""
+        """Return the subscriptions whose browser sessions are still valid."""
         good = {each.id for each in self._passes.all()}
         return tuple(phone for phone in self._file.read().phones if phone.holder in good)
 
     def add(self, holder: str, address: PushAddress, language: str) -> None:
-        """Tell a browser from now on, instead of the one before with its pass."""
+        """Subscribe the browser session `holder`, replacing its previous subscription.
+
+        Raises:
+            UsageError: the push service is not allowed or not usable, or the keys are invalid.
+        """
         service_of(address.endpoint, self._config().push_services)
         if not self.can_tell(address):
             raise UsageError(_("Safari is told only if these pages have a name and a certificate."))
@@ -309,38 +336,42 @@ class Phones:
         self._keep((*others, ToldPhone(holder, address, language)))
 
     def can_tell(self, address: PushAddress) -> bool:
-        """Tell whether its service takes messages of this node: Apple's wants a sender's name."""
+        """Return whether the subscription's push service accepts messages from this node.
+
+        Apple's service requires the node to have a public HTTPS host name.
+        """
         host = urlsplit(address.endpoint).hostname or ""
         return not host.endswith(_APPLE) or self._contact() != _HERE
 
     def forget(self, holder: str) -> None:
-        """Tell the browser with this pass no more."""
+        """Remove the subscription of the browser session `holder`, if it has one."""
         left = tuple(one for one in self.all() if one.holder != holder)
         if left != self._file.read().phones:
             self._keep(left)
 
     async def tell(self) -> str | None:
-        """Tell all phones that something waits; return what went wrong, or None.
+        """Notify all subscribed browsers. Return an error message, or None if there was no error.
 
-        One whose service is busy or away is told later, by `run`.
+        If a push service is busy or unavailable, `run` retries later. Browsers with a pending retry
+        are skipped.
         """
         self._fault = None
         await self._tell([phone for phone in self.all() if not phone.due_ms])
         return self._fault
 
     async def run(self, is_quiet: Callable[[], bool], waits: Callable[[], bool]) -> None:
-        """Tell those later whose service was busy, until cancelled.
+        """Retry the notifications whose push service was unavailable, until cancelled.
 
         Args:
-            is_quiet: whether nobody is to be told anything now.
-            waits: whether there is something that the person has not looked at yet.
+            is_quiet: returns whether notifications are muted right now.
+            waits: returns whether the user still has unseen notifications.
         """
         while True:
             due = [phone.due_ms for phone in self.all() if phone.due_ms]
             wait_s = (min(due) - self._clock()) / 1000 if due else float("inf")
             if wait_s > 0:
                 self._due = trio.Event()
-                # The clock on the wall may be set meanwhile.
+                # Wake up regularly, because the wall clock may be adjusted.
                 with trio.move_on_after(min(wait_s, QUIET_LOOK_S) if due else wait_s):
                     await self._due.wait()
                 continue
@@ -349,12 +380,12 @@ class Phones:
                 continue
             now_ms = self._clock()
             late = [one for one in self.all() if 0 < one.due_ms <= now_ms]
-            # On the disk nothing waits for them any more: a crash now does not tell them twice.
+            # Clear the retry on disk first, so that a crash cannot cause a duplicate notification.
             noted = [phone for phone in late if self._change(phone, due_ms=0)]
             if waits():
                 await self._tell(noted)
             if len(noted) < len(late):
-                await trio.sleep(QUIET_LOOK_S)  # until the disk has room
+                await trio.sleep(QUIET_LOOK_S)  # saving failed, so wait for disk space
 
     async def _tell(self, phones: list[ToldPhone]) -> None:
         async with trio.open_nursery() as nursery:
@@ -368,7 +399,7 @@ class Phones:
         try:
             answer = await self._post(phone, seal(text, phone.address.keys))
             if result_of(answer) == "too_large":
-                # Its page knows the words, too.
+                # Send no payload. The service worker has the same text built in.
                 answer = await self._post(phone, b"")
             result: str = result_of(answer)
         except LocalError as error:
@@ -408,7 +439,7 @@ class Phones:
         return f"https://{origin.hostname}" if is_named else _HERE
 
     def _wait(self, phone: ToldPhone, answer: HttpResponse | None) -> str:
-        """Note when to tell a phone again; return the result to count."""
+        """Schedule a retry with exponential backoff, and return "later" or "given_up"."""
         if phone.tries + 1 >= PUSH_TRIES_MAX:
             self._change(phone, due_ms=0, tries=0)
             return "given_up"
@@ -420,7 +451,10 @@ class Phones:
         return "later"
 
     def _change(self, phone: ToldPhone, *, is_gone: bool = False, **changed: int) -> bool:
-        """Note something of a phone, unless it has another address by now; return if it is kept."""
+        """Update or remove a subscription, and return whether the change could be saved.
+
+        Has no effect if the browser has subscribed with a new address in the meantime.
+        """
         found = []
         for one in self.all():
             if one.address != phone.address:

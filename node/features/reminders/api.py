@@ -1,6 +1,6 @@
-"""Reminders: what a person wants to be told of at a moment of their own.
+"""Reminders: private notes that notify the user at a time of their choice.
 
-`reminders.json` of the home has those that are still to come. No neighbour learns of them.
+`reminders.json` in the data directory stores the pending ones. They are never sent to peers.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _Words = Annotated[str, Meta(min_length=1, max_length=200)]
 
 
 class RemindersFeature(NodeFeature):
-    """Keeps reminders, and tells each in its time."""
+    """API routes for reminders, and the background task that delivers them."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.home.data_directory import Home
@@ -40,28 +40,28 @@ class RemindersFeature(NodeFeature):
 
     @route("GET /v1/reminders")
     async def every(self) -> Json:
-        """Return what is still to come, the next first."""
+        """Return the pending reminders, soonest first."""
         return {"reminders": [one.shown() for one in self._kept.held()]}
 
     @route("POST /v1/reminders")
     async def add(self, text: _Words, at_ms: int) -> Json:
-        """Tell the person `text` at a moment."""
+        """Schedule a notification with `text` for the time `at_ms`, in Unix milliseconds."""
         return self._kept.add(text, at_ms).shown()
 
     @route("POST /v1/reminders/{id}/drop")
     async def drop(self, id: str) -> Json:
-        """Forget a reminder."""
+        """Delete a pending reminder and return it."""
         return self._kept.drop(id).shown()
 
 
 REMINDERS_MAX: Final = 200
-"""As many as of anything else that one writes down by hand."""
+"""Maximum number of pending reminders, the same as for other lists that the user maintains."""
 LOOK_S: Final = 60
-"""How often the clock is looked at: a machine may sleep, and its clock may be put right."""
+"""Maximum seconds between checks for due reminders, in case of suspend or a clock change."""
 
 
 class Reminder(msgspec.Struct, frozen=True):
-    """What the person is told, and when, in Unix milliseconds."""
+    """A text that the user is notified of at `at_ms`, in Unix milliseconds."""
 
     id: Annotated[str, Meta(max_length=12)]
     text: str
@@ -72,12 +72,12 @@ class Reminder(msgspec.Struct, frozen=True):
 
 
 class Reminders:
-    """The reminders of this node.
+    """Stores the user's reminders and creates a notification for each when it is due.
 
     Args:
-        path: the private file that keeps them; None keeps them in memory.
-        book: takes the notice when it is time.
-        clock: returns Unix milliseconds.
+        path: the private file that stores them, or None to keep them in memory.
+        book: the store to which notifications are added.
+        clock: returns the time in Unix milliseconds.
     """
 
     def __init__(self, path: Path | None, book: NoticeStore, clock: Clock) -> None:
@@ -100,7 +100,7 @@ class Reminders:
         self._added = trio.Event()
 
     def held(self) -> list[Reminder]:
-        """Return those that are still to come, the next first."""
+        """Return the pending reminders, soonest first."""
         return sorted(self._file.read(), key=lambda one: one.at_ms)
 
     def add(self, text: str, at_ms: int) -> Reminder:
@@ -113,11 +113,11 @@ class Reminders:
         return kept
 
     def drop(self, named: str) -> Reminder:
-        """Forget a reminder, by its id or the beginning of it."""
+        """Delete and return the reminder with the id or id prefix `named`."""
         return self._kept.drop(named)
 
     async def run(self) -> None:
-        """Tell each in its time, until cancelled."""
+        """Deliver each reminder when it is due, until cancelled."""
         import trio
 
         while True:
@@ -128,9 +128,10 @@ class Reminders:
                 await self._added.wait()
 
     def look(self) -> int | None:
-        """Tell what it is time for; return when the next one is due.
+        """Deliver and delete the due reminders. Return when the next is due, or None.
 
-        A crash between the two steps tells nothing twice: the book knows what it has.
+        A crash between the two steps causes no duplicate, because notifications are deduplicated by
+        id.
         """
         from passby.node.notifications.notice_store import Notice, notice_id
 
