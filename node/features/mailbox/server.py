@@ -60,7 +60,7 @@ Sync soon brings the entry that the message is about. The delay doubles up to MA
 """
 
 MAIL_PROTOCOL: Final = "/passby/mailbox/1"
-_ANSWERED: Final = frozenset({Status.TAKEN, Status.REFUSED})
+_FINAL_STATUSES: Final = frozenset({Status.TAKEN, Status.REFUSED})
 log = logging.getLogger(__name__)
 
 
@@ -125,11 +125,11 @@ class MailboxServer:
 
     def serve_also(self, author: bytes) -> bool:
         """Add `author` to the named devices and serve only those. Return False if too many."""
-        before = self._served.authors if self._served.whom == "named" else ()
-        named = tuple(dict.fromkeys((*before, author.hex())))
-        if len(named) > MAIL_OWNERS_MAX:
+        previous = self._served.authors if self._served.whom == "named" else ()
+        authors = tuple(dict.fromkeys((*previous, author.hex())))
+        if len(authors) > MAIL_OWNERS_MAX:
             return False
-        self.serve(MailboxUsers("named", named))
+        self.serve(MailboxUsers("named", authors))
         return True
 
     def holds_for(self, owner: bytes) -> bool:
@@ -142,8 +142,8 @@ class MailboxServer:
                 if owner.hex() in self._served.authors:
                     return True
                 users = self.users()
-                has_place = owner in users or len(users) < MAIL_OWNERS_MAX
-                return has_place and self._is_vouched(owner)
+                has_capacity = owner in users or len(users) < MAIL_OWNERS_MAX
+                return has_capacity and self._is_vouched(owner)
 
     def users(self) -> set[bytes]:
         """Return the devices that use this mailbox: those connected, or with recent messages."""
@@ -168,21 +168,23 @@ class MailboxServer:
                 case MailPut():
                     await stream.send_all(encode_answer(*await self._put(request, stream.peer)))
                 case MailAsk():
-                    answer = self.room.answer(request.owner, request.id)
-                    await stream.send_all(encode_answer(*answer))
+                    response = self.room.answer(request.owner, request.id)
+                    await stream.send_all(encode_answer(*response))
                 case MailBack():
-                    await stream.send_all(encode_answer(*await self._take_back(request)))
+                    await stream.send_all(encode_answer(*await self._withdraw(request)))
                 case MailFetch():
-                    if await self._prove(stream, request.owner):
+                    if await self._authenticate(stream, request.owner):
                         scope.deadline = float("inf")
-                        await self._hand_over(stream, request.owner)
+                        await self._deliver_all(stream, request.owner)
 
     async def _put(self, put: MailPut, peer: PeerId) -> tuple[MailStatus, bytes]:
         if not self.holds_for(put.owner):
             return MailStatus.NOT_SERVED, b""
-        known = put.author is not None and self._is_vouched(put.author)
+        is_vouched = put.author is not None and self._is_vouched(put.author)
         try:
-            status = await self.room.put(put.owner, put.sealed, peer, put.author if known else None)
+            status = await self.room.put(
+                put.owner, put.sealed, peer, put.author if is_vouched else None
+            )
         except LocalError as error:
             log.warning("mail cannot be held: %s", error)
             return MailStatus.NOT_NOW, b""
@@ -190,65 +192,67 @@ class MailboxServer:
             new_mail.set()
         return status
 
-    async def _take_back(self, back: MailBack) -> tuple[MailStatus, bytes]:
+    async def _withdraw(self, request: MailBack) -> tuple[MailStatus, bytes]:
         try:
-            return await self.room.take_back(back.owner, back.id)
+            return await self.room.take_back(request.owner, request.id)
         except LocalError as error:
             log.warning("mail cannot be erased: %s", error)
             return MailStatus.NOT_NOW, b""
 
-    async def _prove(self, stream: Stream, owner: bytes) -> bool:
+    async def _authenticate(self, stream: Stream, owner: bytes) -> bool:
         """Authenticate the peer as `owner`, then send and return whether it may fetch messages."""
         nonce = self._chains.draw(NONCE_BYTES)
         await stream.send_all(encode_uvarint(NONCE_BYTES) + nonce)
         signature = await read_framed(stream, SIGNATURE_BYTES)
-        said = fetching(nonce, self._network.peer_id, stream.peer, owner)
-        if len(signature) != SIGNATURE_BYTES or not verify(owner, signature + said):
+        challenge = fetching(nonce, self._network.peer_id, stream.peer, owner)
+        if len(signature) != SIGNATURE_BYTES or not verify(owner, signature + challenge):
             raise RemoteError(Code.BAD_SIGNATURE, "another's mail asked for")
-        welcome = self.holds_for(owner) or bool(self.room.held(owner))
-        status = MailStatus.WELCOME if welcome else MailStatus.NOT_SERVED
-        told = encode([int(status), list(self.addresses()[:MAIL_ADDRESSES_MAX])])
-        await stream.send_all(encode_uvarint(len(told)) + told)
-        return welcome
+        is_admitted = self.holds_for(owner) or bool(self.room.held(owner))
+        status = MailStatus.WELCOME if is_admitted else MailStatus.NOT_SERVED
+        response = encode([int(status), list(self.addresses()[:MAIL_ADDRESSES_MAX])])
+        await stream.send_all(encode_uvarint(len(response)) + response)
+        return is_admitted
 
-    async def _hand_over(self, stream: Stream, owner: bytes) -> None:
+    async def _deliver_all(self, stream: Stream, owner: bytes) -> None:
         """Deliver stored and new messages until the owner disconnects or opens a newer stream."""
-        if (former := self._fetching.get(owner)) is not None:
-            former.cancel()
+        if (old_scope := self._fetching.get(owner)) is not None:
+            old_scope.cancel()
         with trio.CancelScope() as scope:
             self._fetching[owner] = scope
-            put_off: set[bytes] = set()
+            deferred: set[bytes] = set()
             pause_s = MAIL_HAND_AGAIN_FIRST_S
             try:
                 await self._read(stream, 0)
                 while True:
                     self._new_mail[owner] = new_mail = trio.Event()
                     for mail in self.room.held(owner):
-                        if mail.id not in put_off and not await self._hand(stream, mail):
-                            put_off.add(mail.id)
-                    if not put_off:
+                        if mail.id not in deferred and not await self._deliver(stream, mail):
+                            deferred.add(mail.id)
+                    if not deferred:
                         pause_s = MAIL_HAND_AGAIN_FIRST_S
-                    with trio.move_on_after(pause_s if put_off else float("inf")) as waited:
-                        if not await _is_still_here(stream, new_mail):
+                    with trio.move_on_after(pause_s if deferred else float("inf")) as retry_scope:
+                        if not await _wait_for_mail(stream, new_mail):
                             return
-                    if waited.cancelled_caught:
+                    if retry_scope.cancelled_caught:
                         # By now, sync may have delivered the entries that the deferred messages are
                         # about.
-                        put_off.clear()
+                        deferred.clear()
                         pause_s = min(2 * pause_s, MAIL_ASK_AGAIN_S)
             finally:
                 if self._fetching.get(owner) is scope:
                     del self._fetching[owner]
                     self._new_mail.pop(owner, None)
 
-    async def _hand(self, stream: Stream, mail: HeldMail) -> bool:
+    async def _deliver(self, stream: Stream, mail: HeldMail) -> bool:
         """Deliver one message, and return False if it has to be delivered again later."""
         sealed = self.room.sealed(mail)
         if sealed is None:
             if self.room.answer(mail.owner, mail.id)[0] is not MailStatus.HELD:
                 return True  # just withdrawn by its sender
             log.warning("a held message was damaged on disk, and is dropped")
-            return await self._settle(mail, bytes([MailStatus.REFUSED]) + bytes(ANSWER_MAX - 1))
+            return await self._record_result(
+                mail, bytes([MailStatus.REFUSED]) + bytes(ANSWER_MAX - 1)
+            )
         self.room.in_hand.add(mail.id)
         try:
             await stream.send_all(encode_uvarint(len(sealed)) + sealed)
@@ -260,39 +264,39 @@ class MailboxServer:
         status = Status(answer[0]) if answer and answer[0] in set(Status) else Status.NOT_NOW
         if status is Status.NOT_NOW:
             return False
-        if status not in _ANSWERED or len(answer) != ANSWER_MAX:
+        if status not in _FINAL_STATUSES or len(answer) != ANSWER_MAX:
             answer = bytes([MailStatus.REFUSED]) + bytes(ANSWER_MAX - 1)
-        return await self._settle(mail, answer)
+        return await self._record_result(mail, answer)
 
-    async def _settle(self, mail: HeldMail, answer: bytes) -> bool:
+    async def _record_result(self, mail: HeldMail, response: bytes) -> bool:
         try:
-            await self.room.settle(mail, answer)
+            await self.room.settle(mail, response)
         except LocalError as error:
             # The message will be delivered again, and the recipient detects the duplicate.
             log.warning("a message was fetched, but that cannot be noted: %s", error)
             return False
         return True
 
-    async def _read(self, stream: Stream, most: int) -> bytes:
+    async def _read(self, stream: Stream, max_bytes: int) -> bytes:
         with trio.move_on_after(ASK_WITHIN_S):
-            return await read_framed(stream, most)
+            return await read_framed(stream, max_bytes)
         raise RemoteError(Code.GONE, "an owner that does not answer", penalty=0)
 
 
-async def _is_still_here(stream: Stream, new_mail: trio.Event) -> bool:
+async def _wait_for_mail(stream: Stream, new_mail: trio.Event) -> bool:
     """Wait for a new message and return True, or return False if the owner leaves first."""
-    is_here = True
+    is_connected = True
 
     async def watch(nursery: trio.Nursery) -> None:
-        nonlocal is_here
+        nonlocal is_connected
         with suppress(RemoteError):
             await stream.receive_some()
         # The owner sends data only in response to a message, so any data now is a protocol error.
-        is_here = False
+        is_connected = False
         nursery.cancel_scope.cancel()
 
     async with trio.open_nursery() as nursery:
         nursery.start_soon(watch, nursery)
         await new_mail.wait()
         nursery.cancel_scope.cancel()
-    return is_here
+    return is_connected

@@ -70,11 +70,11 @@ Senders query them, and they stop a fetched message from being stored and delive
 oldest are dropped first.
 """
 
-_CROWD: Final = bytes(KEY_BYTES)
-_head = struct.Struct(f">Q{KEY_BYTES}s")
+_ANONYMOUS: Final = bytes(KEY_BYTES)
+_mail_header = struct.Struct(f">Q{KEY_BYTES}s")
 _answer = struct.Struct(f">{ID_BYTES}sQ{ANSWER_MAX}s")
-_ANSWERS: Final = "answers"
-_STATES: Final = frozenset(MailStatus)
+_RESULTS_FILE: Final = "answers"
+_VALID_STATUSES: Final = frozenset(MailStatus)
 log = logging.getLogger(__name__)
 
 
@@ -106,17 +106,17 @@ class MailboxStore:
         """The stored messages by id, oldest first."""
         self.in_hand: set[bytes] = set()
         """Ids of the messages that have been sent to their recipient and await its response."""
-        self._writing = trio.Lock()
+        self._write_lock = trio.Lock()
         self._sealed: dict[bytes, bytes] = {}
         """The encrypted messages by id, used only if there is no directory."""
-        self._answers: dict[bytes, dict[bytes, tuple[int, bytes]]] = {}
+        self._results: dict[bytes, dict[bytes, tuple[int, bytes]]] = {}
         """Delivery results as owner -> message id -> (time, response), oldest first."""
-        self._written: Counter[bytes] = Counter()
+        self._results_on_disk: Counter[bytes] = Counter()
         """Number of delivery results in each owner's `answers` file."""
         self._by_peer: dict[bytes, PeerId] = {}
         """The peer that deposited each anonymous message, by id. Never written to disk."""
         if path is not None:
-            self._read(path)
+            self._load(path)
 
     # --- queries ---------------------------------------------------------------------
 
@@ -126,7 +126,7 @@ class MailboxStore:
 
     def owners(self) -> set[bytes]:
         """Return the devices that have stored messages or stored delivery results."""
-        return {mail.owner for mail in self._mail.values()} | self._answers.keys()
+        return {mail.owner for mail in self._mail.values()} | self._results.keys()
 
     def all(self) -> list[HeldMail]:
         """Return all stored messages that have not expired."""
@@ -143,7 +143,7 @@ class MailboxStore:
         if self._path is None:
             return self._sealed.get(mail.id)
         try:
-            data = self._file(mail).read_bytes()[_head.size :]
+            data = self._file(mail).read_bytes()[_mail_header.size :]
         except OSError:
             return None
         return data if mail_id(mail.owner, data) == mail.id else None
@@ -156,10 +156,10 @@ class MailboxStore:
         mail = self._mail.get(message)
         if mail is not None and mail.owner == owner and mail.at_ms >= self._oldest_ms():
             return MailStatus.HELD, b""
-        found = self._answers.get(owner, {}).get(message)
-        if found is None:
+        result = self._results.get(owner, {}).get(message)
+        if result is None:
             return MailStatus.UNKNOWN, b""
-        return MailStatus(found[1][0]), found[1][1:]
+        return MailStatus(result[1][0]), result[1][1:]
 
     # --- updates ---------------------------------------------------------------------
 
@@ -174,40 +174,48 @@ class MailboxStore:
             peer: the peer that deposited it.
             author: the sender's key if it is verified and vouched for, otherwise None.
         """
-        async with self._writing:
+        async with self._write_lock:
             await self._expire()
             return await self._put(owner, sealed, peer, author)
 
     async def _put(
         self, owner: bytes, sealed: bytes, peer: PeerId, author: bytes | None
     ) -> tuple[MailStatus, bytes]:
-        message = mail_id(owner, sealed)
-        status, receipt = self.answer(owner, message)
+        message_id = mail_id(owner, sealed)
+        status, receipt = self.answer(owner, message_id)
         if status is not MailStatus.UNKNOWN:
             return status, receipt
-        box = self.held(owner)
-        mail = HeldMail(message, owner, author or _CROWD, self._clock(), len(sealed))
-        size = sum(held.size for held in self._mail.values()) + mail.size
-        if len(box) >= MAIL_BOX_MAX or len(self._mail) >= MAIL_HELD_MAX or size > MAIL_BYTES_MAX:
+        owner_mail = self.held(owner)
+        mail = HeldMail(message_id, owner, author or _ANONYMOUS, self._clock(), len(sealed))
+        total_size = sum(stored.size for stored in self._mail.values()) + mail.size
+        if (
+            len(owner_mail) >= MAIL_BOX_MAX
+            or len(self._mail) >= MAIL_HELD_MAX
+            or total_size > MAIL_BYTES_MAX
+        ):
             return MailStatus.NOT_NOW, b""
-        room = sum(held.author == mail.author for held in box)
-        everywhere = sum(held.author == mail.author for held in self._mail.values())
+        from_author = sum(stored.author == mail.author for stored in owner_mail)
+        from_author_all = sum(stored.author == mail.author for stored in self._mail.values())
         if author is None:
-            mine = sum(self._by_peer.get(held.id) == peer for held in box)
-            if room >= MAIL_CROWD_MAX or mine >= MAIL_PEER_MAX or everywhere >= MAIL_CROWD_ALL_MAX:
+            from_peer = sum(self._by_peer.get(stored.id) == peer for stored in owner_mail)
+            if (
+                from_author >= MAIL_CROWD_MAX
+                or from_peer >= MAIL_PEER_MAX
+                or from_author_all >= MAIL_CROWD_ALL_MAX
+            ):
                 return MailStatus.CROWDED, b""
-        elif room >= MAIL_AUTHOR_MAX or everywhere >= MAIL_AUTHOR_ALL_MAX:
+        elif from_author >= MAIL_AUTHOR_MAX or from_author_all >= MAIL_AUTHOR_ALL_MAX:
             return MailStatus.NOT_NOW, b""
         if self._path is None:
-            self._sealed[message] = sealed
+            self._sealed[message_id] = sealed
         else:
             try:
                 await in_thread(self._write, mail, sealed)
             except OSError as error:
-                raise self._failing(error) from error
-        self._mail[message] = mail
+                raise self._disk_error(error) from error
+        self._mail[message_id] = mail
         if author is None:
-            self._by_peer[message] = peer
+            self._by_peer[message_id] = peer
         return MailStatus.HELD, b""
 
     async def take_back(self, owner: bytes, message: bytes) -> tuple[MailStatus, bytes]:
@@ -216,20 +224,20 @@ class MailboxStore:
         Raises:
             LocalError: the file cannot be deleted. The message stays stored.
         """
-        async with self._writing:
+        async with self._write_lock:
             mail = self._mail.get(message)
             if mail is None or mail.owner != owner or message in self.in_hand:
                 # Unknown, or being delivered right now. The sender learns the result when it asks
                 # again.
                 return self.answer(owner, message)
             # Remove it from memory first, so that it is not delivered while its file is deleted.
-            before = dict(self._mail)
+            snapshot = dict(self._mail)
             del self._mail[message]
             try:
                 await self._erase([mail])
             except OSError as error:
-                self._mail = before
-                raise self._failing(error) from error
+                self._mail = snapshot
+                raise self._disk_error(error) from error
             return MailStatus.TAKEN_BACK, b""
 
     async def settle(self, mail: HeldMail, answer: bytes) -> None:
@@ -238,40 +246,40 @@ class MailboxStore:
         Raises:
             LocalError: writing to disk failed. The message stays stored.
         """
-        async with self._writing:
+        async with self._write_lock:
             if mail.id not in self._mail:
                 return  # withdrawn or expired in the meantime
-            told = self._answers.setdefault(mail.owner, {})
-            told[mail.id] = (self._clock(), answer)
+            results = self._results.setdefault(mail.owner, {})
+            results[mail.id] = (self._clock(), answer)
             oldest_ms = self._oldest_ms()
-            for old in [id_ for id_, (at_ms, _) in told.items() if at_ms < oldest_ms]:
-                del told[old]
-            while len(told) > MAIL_TOLD_MAX:
-                del told[next(iter(told))]
+            for expired_id in [id_ for id_, (at_ms, _) in results.items() if at_ms < oldest_ms]:
+                del results[expired_id]
+            while len(results) > MAIL_TOLD_MAX:
+                del results[next(iter(results))]
             try:
                 if self._path is not None:
                     await in_thread(self._tell, mail.owner, mail.id)
                 await self._erase([mail])
             except OSError as error:
-                raise self._failing(error) from error
+                raise self._disk_error(error) from error
 
     async def _expire(self) -> None:
         oldest_ms = self._oldest_ms()
-        old = [mail for mail in self._mail.values() if mail.at_ms < oldest_ms]
+        expired = [mail for mail in self._mail.values() if mail.at_ms < oldest_ms]
         try:
-            await self._erase(old)
+            await self._erase(expired)
         except OSError as error:
             log.warning("mail that is too old cannot be erased: %s", error)
 
-    async def _erase(self, gone: Collection[HeldMail]) -> None:
-        if self._path is not None and gone:
-            await in_thread(self._unlink, gone)
-        for mail in gone:
+    async def _erase(self, messages: Collection[HeldMail]) -> None:
+        if self._path is not None and messages:
+            await in_thread(self._unlink, messages)
+        for mail in messages:
             self._mail.pop(mail.id, None)
             self._sealed.pop(mail.id, None)
             self._by_peer.pop(mail.id, None)
 
-    def _failing(self, error: OSError) -> LocalError:
+    def _disk_error(self, error: OSError) -> LocalError:
         assert self._path is not None
         return unwritable(self._path, error, "Make room on the disk.")
 
@@ -286,76 +294,84 @@ class MailboxStore:
 
     def _write(self, mail: HeldMail, sealed: bytes) -> None:
         self._make_folder(mail.owner)
-        replace_private(self._file(mail), _head.pack(mail.at_ms, mail.author) + sealed)
+        replace_private(self._file(mail), _mail_header.pack(mail.at_ms, mail.author) + sealed)
 
-    def _unlink(self, gone: Collection[HeldMail]) -> None:
-        for mail in gone:
+    def _unlink(self, messages: Collection[HeldMail]) -> None:
+        for mail in messages:
             self._file(mail).unlink(missing_ok=True)
-        for owner in {mail.owner for mail in gone}:
+        for owner in {mail.owner for mail in messages}:
             if self._folder(owner).exists():
                 sync_folder(self._folder(owner))
 
     def _make_folder(self, owner: bytes) -> None:
         folder = self._folder(owner)
-        for each in (folder.parent, folder):
-            if not each.exists():
-                each.mkdir(mode=0o700)
-                sync_folder(each.parent)
+        for directory in (folder.parent, folder):
+            if not directory.exists():
+                directory.mkdir(mode=0o700)
+                sync_folder(directory.parent)
 
     def _tell(self, owner: bytes, message: bytes) -> None:
-        told = self._answers[owner]
+        results = self._results[owner]
         self._make_folder(owner)
-        path = self._folder(owner) / _ANSWERS
-        self._written[owner] += 1
-        if self._written[owner] > 2 * MAIL_TOLD_MAX or not path.exists():
+        path = self._folder(owner) / _RESULTS_FILE
+        self._results_on_disk[owner] += 1
+        if self._results_on_disk[owner] > 2 * MAIL_TOLD_MAX or not path.exists():
             write = replace_private if path.exists() else write_private
-            write(path, b"".join(_answer.pack(id_, at, said) for id_, (at, said) in told.items()))
-            self._written[owner] = len(told)
+            write(
+                path,
+                b"".join(
+                    _answer.pack(id_, result_ms, response)
+                    for id_, (result_ms, response) in results.items()
+                ),
+            )
+            self._results_on_disk[owner] = len(results)
             return
-        at_ms, said = told[message]
+        at_ms, response = results[message]
         with path.open("ab") as file:
             # Drop a partial record left by a crash, which would misalign all later ones.
             file.truncate(path.stat().st_size // _answer.size * _answer.size)
-            file.write(_answer.pack(message, at_ms, said))
+            file.write(_answer.pack(message, at_ms, response))
             file.flush()
             os.fsync(file.fileno())
 
-    def _read(self, path: Path) -> None:
-        found: list[HeldMail] = []
+    def _load(self, path: Path) -> None:
+        loaded: list[HeldMail] = []
         for file in files_in(path, "*/*"):
-            owner, message = _unhex(file.parent.name, KEY_BYTES), _unhex(file.name, ID_BYTES)
+            owner, message_id = _unhex(file.parent.name, KEY_BYTES), _unhex(file.name, ID_BYTES)
             if owner is None:
                 continue
             try:
-                if file.name == _ANSWERS:
-                    self._read_answers(owner, file.read_bytes())
-                elif message is not None and file.stat().st_size <= _head.size + SEALED_MAX:
+                if file.name == _RESULTS_FILE:
+                    self._load_results(owner, file.read_bytes())
+                elif (
+                    message_id is not None and file.stat().st_size <= _mail_header.size + SEALED_MAX
+                ):
                     data = file.read_bytes()
-                    if len(data) > _head.size:
-                        at_ms, author = _head.unpack_from(data)
-                        size = len(data) - _head.size
-                        found.append(HeldMail(message, owner, author, at_ms, size))
+                    if len(data) > _mail_header.size:
+                        at_ms, author = _mail_header.unpack_from(data)
+                        size = len(data) - _mail_header.size
+                        loaded.append(HeldMail(message_id, owner, author, at_ms, size))
             except OSError as error:
                 log.warning("held mail cannot be read, and is passed over: %s", error)
-        for mail in sorted(found, key=lambda mail: (mail.at_ms, mail.id)):
+        for mail in sorted(loaded, key=lambda mail: (mail.at_ms, mail.id)):
             # A crash came after the response was recorded but before the message was deleted.
-            if mail.id in self._answers.get(mail.owner, {}):
+            if mail.id in self._results.get(mail.owner, {}):
                 self._unlink([mail])
             else:
                 self._mail[mail.id] = mail
 
-    def _read_answers(self, owner: bytes, data: bytes) -> None:
-        whole = len(data) // _answer.size * _answer.size
-        told = self._answers.setdefault(owner, {})
-        for message, at_ms, said in _answer.iter_unpack(data[:whole]):
-            if said[0] in _STATES:
-                told[message] = (at_ms, said)
-        self._written[owner] = whole // _answer.size
+    def _load_results(self, owner: bytes, data: bytes) -> None:
+        valid_length = len(data) // _answer.size * _answer.size
+        results = self._results.setdefault(owner, {})
+        for message_id, at_ms, response in _answer.iter_unpack(data[:valid_length]):
+            if response[0] in _VALID_STATUSES:
+                results[message_id] = (at_ms, response)
+        self._results_on_disk[owner] = valid_length // _answer.size
 
 
 def _unhex(text: str, size: int) -> bytes | None:
     try:
-        found = bytes.fromhex(text)
+        decoded = bytes.fromhex(text)
     except ValueError:
         return None
-    return found if len(found) == size else None
+    return decoded if len(decoded) == size else None

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 SHARED_MAX: Final = 200
 """Maximum number of offers with a public page, as many as the user's own listings page shows."""
-_NAMED: Final = 12
+_URL_ID_DIGITS: Final = 12
 """Hex digits of an offer's id in its public URL: 48 bits, for typically about 20 offers."""
 
 
@@ -40,34 +40,36 @@ class PublicOffersFeature(NodeFeature):
     @route("GET /v1/shared")
     def all(self) -> Json:
         """Return the shared offers that are still open, most recently shared first."""
-        found = ((each, self._lot(each)) for each in reversed(self._shared.read()))
+        listings = (
+            (lot_id, self._open_listing(lot_id)) for lot_id in reversed(self._shared.read())
+        )
         return {
             "offers": [
-                {"id": each, "name": lot["name"], "link": self._link(each)}
-                for each, lot in found
+                {"id": lot_id, "name": lot["name"], "link": self._link(lot_id)}
+                for lot_id, lot in listings
                 if lot is not None
             ],
-            "from_afar": self._is_open_to_all(),
+            "from_afar": self._is_public(),
         }
 
     @route("POST /v1/lots/{id}/share")
     def share(self, id: str, *, on: bool = True) -> Json:
         """Publish a public page for one of the user's offers, or remove it if `on` is false."""
-        found = self._lots.lot(id)
-        first: str = found["id"]
-        if found["side"] != "offer" or not (found["own"] or found["other_device"]):
+        listing = self._lots.lot(id)
+        original_id: str = listing["id"]
+        if listing["side"] != "offer" or not (listing["own"] or listing["other_device"]):
             raise UsageError(_("Only what you offer yourself can have a page for everybody."))
         if on and self._running.passes.origin_outside() is None:
             raise RefusedError(
                 _("Nobody else can open this node’s pages yet."),
                 _("Have it show them: passby config set page_home 0.0.0.0:4481"),
             )
-        others = tuple(each for each in self._shared.read() if each != first)
-        self._shared.write((*others, first)[-SHARED_MAX:] if on else others)
-        link = self._link(first) if on else None
-        return {"id": first, "link": link, "from_afar": self._is_open_to_all()}
+        others = tuple(lot_id for lot_id in self._shared.read() if lot_id != original_id)
+        self._shared.write((*others, original_id)[-SHARED_MAX:] if on else others)
+        link = self._link(original_id) if on else None
+        return {"id": original_id, "link": link, "from_afar": self._is_public()}
 
-    def _is_open_to_all(self) -> bool:
+    def _is_public(self) -> bool:
         """Return whether the public pages have an HTTPS origin, reachable from outside the LAN."""
         return (self._running.passes.origin_outside() or "").startswith("https:")
 
@@ -77,11 +79,18 @@ class PublicOffersFeature(NodeFeature):
 
         The response also has `come`, the guest sign-up URL, which is null unless sign-up is open.
         """
-        is_name = len(id) == _NAMED
-        first = next((one for one in self._shared.read() if is_name and one.startswith(id)), "")
-        link = self._link(first)
+        has_valid_length = len(id) == _URL_ID_DIGITS
+        original_id = next(
+            (
+                lot_id
+                for lot_id in self._shared.read()
+                if has_valid_length and lot_id.startswith(id)
+            ),
+            "",
+        )
+        link = self._link(original_id)
         return {
-            "offer": self._lot(first) if first and link else None,
+            "offer": self._open_listing(original_id) if original_id and link else None,
             "link": link,
             "come": self.come(),
         }
@@ -94,15 +103,17 @@ class PublicOffersFeature(NodeFeature):
         origin = guests_origin(config) if config.guests_open else None
         return f"{origin}/come" if origin else None
 
-    def _lot(self, first: str) -> Json | None:
+    def _open_listing(self, original_id: str) -> Json | None:
         try:
-            found = self._lots.lot(first)
+            listing = self._lots.lot(original_id)
         except LocalError:
             return None
-        return found if found["remaining"] and found["until_ms"] > self._node.clock() else None
+        return (
+            listing if listing["remaining"] and listing["until_ms"] > self._node.clock() else None
+        )
 
-    def _link(self, first: str) -> str | None:
+    def _link(self, original_id: str) -> str | None:
         origin = self._running.passes.origin_outside()
         if origin is None:
             return None
-        return f"{origin}/see/{self._node.chains.author.hex()[:8]}/{first[:_NAMED]}"
+        return f"{origin}/see/{self._node.chains.author.hex()[:8]}/{original_id[:_URL_ID_DIGITS]}"

@@ -30,11 +30,11 @@ from passby.node.web.request_context import Path, RequestContext, Slots
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 
-_DRAWN: Final = FOLDER / "static" / "drawn"
+_ILLUSTRATIONS: Final = FOLDER / "static" / "drawn"
 # Cacheable, because chat apps fetch the page from their own servers to show a preview.
-_HEADERS: Final = {"Cache-Control": "public, max-age=300", "X-Robots-Tag": "noindex"}
-_NEW: Final = {"Cache-Control": "no-store", "X-Robots-Tag": "noindex"}
-_Answer = Callable[[Request], Awaitable[Response]]
+_CACHED_HEADERS: Final = {"Cache-Control": "public, max-age=300", "X-Robots-Tag": "noindex"}
+_UNCACHED_HEADERS: Final = {"Cache-Control": "no-store", "X-Robots-Tag": "noindex"}
+_Handler = Callable[[Request], Awaitable[Response]]
 
 
 def ways_to_ask(templates: Environment, invite: str, come: str | None) -> str:
@@ -56,35 +56,37 @@ class SharedPages:
         self._templates = templates
         self._rate = Bucket(SHARED_PER_MINUTE / 60, SHARED_AT_ONCE, time.monotonic())
 
-    def paths(self, holder: Callable[[Request], BrowserSession | None]) -> dict[str, _Answer]:
+    def paths(self, holder: Callable[[Request], BrowserSession | None]) -> dict[str, _Handler]:
         """Return the handler for each URL path. `holder` finds a request's browser session."""
 
         async def ask(request: Request) -> Response:
-            return await self._answer(request, lambda found: self._ask(found, holder(request)))
+            return await self._handle(
+                request, lambda shared: self._request_page(shared, holder(request))
+            )
 
         return {
-            "/see/{node}/{offer}.jpg": lambda request: self._answer(request, self._picture),
+            "/see/{node}/{offer}.jpg": lambda request: self._handle(request, self._picture),
             "/see/{node}/{offer}/ask": ask,
-            "/see/{node}/{offer}": lambda request: self._answer(request, self._page),
+            "/see/{node}/{offer}": lambda request: self._handle(request, self._page),
         }
 
-    async def _answer(
-        self, request: Request, answer: Callable[[Json], Awaitable[Response]]
+    async def _handle(
+        self, request: Request, handler: Callable[[Json], Awaitable[Response]]
     ) -> Response:
         if not self._rate.take(time.monotonic()):
-            return self._nothing(429, _("That was too much at once. Try it again in a minute."))
-        found = self._node.feature(PublicOffersFeature).shown(request.path_params["offer"])
-        if found["offer"] is None:
-            return self._nothing(404, _("This is no longer on offer."))
-        return await answer(found)
+            return self._error_page(429, _("That was too much at once. Try it again in a minute."))
+        shared = self._node.feature(PublicOffersFeature).shown(request.path_params["offer"])
+        if shared["offer"] is None:
+            return self._error_page(404, _("This is no longer on offer."))
+        return await handler(shared)
 
-    def _nothing(self, status: int, message: str) -> Response:
-        text = self._templates.get_template("scanned_nothing.html").render(message=message)
-        return HTMLResponse(text, status, {"Cache-Control": "no-store"})
+    def _error_page(self, status: int, message: str) -> Response:
+        html = self._templates.get_template("scanned_nothing.html").render(message=message)
+        return HTMLResponse(html, status, {"Cache-Control": "no-store"})
 
     async def _page(self, found: Json) -> Response:
         lot, now_ms, zone = found["offer"], time.time_ns() // 1_000_000, local_zone()
-        text = self._templates.get_template("shared.html").render(
+        html = self._templates.get_template("shared.html").render(
             thing=thing_view(lot, now_ms, zone),
             text=lot["text"] or "",
             owner=lot["author_name"] or _("a neighbour"),
@@ -92,7 +94,7 @@ class SharedPages:
             link=found["link"],
             path=urlsplit(found["link"]).path,
         )
-        return HTMLResponse(text, 200, _HEADERS)
+        return HTMLResponse(html, 200, _CACHED_HEADERS)
 
     async def _picture(self, found: Json) -> Response:
         """Serve the offer's first photo, or else an illustration as a JPEG (chats show no SVG)."""
@@ -100,18 +102,20 @@ class SharedPages:
         try:
             if pictures := lot["pictures"]:
                 jpeg = await self._node.photos.jpeg(pictures[0])
-                return Response(jpeg.body, 200, _HEADERS, "image/jpeg")
+                return Response(jpeg.body, 200, _CACHED_HEADERS, "image/jpeg")
         except LocalError:
             pass  # fall back to the illustration
-        drawn = _DRAWN / f"{drawing_of(lot)}.jpg"
-        return Response(drawn.read_bytes(), 200, _HEADERS, "image/jpeg")
+        illustration = _ILLUSTRATIONS / f"{drawing_of(lot)}.jpg"
+        return Response(illustration.read_bytes(), 200, _CACHED_HEADERS, "image/jpeg")
 
-    async def _ask(self, found: Json, holder: BrowserSession | None) -> Response:
+    async def _request_page(self, shared: Json, browser_session: BrowserSession | None) -> Response:
         """Redirect a signed-in visitor to the offer, and show others how to join passby."""
-        if holder is not None:
-            return RedirectResponse(f"/thing/{found['offer']['id']}", 303)
+        if browser_session is not None:
+            return RedirectResponse(f"/thing/{shared['offer']['id']}", 303)
         invite = (await self._node.people.new_invite(open=True))["link"]
-        return HTMLResponse(ways_to_ask(self._templates, invite, found["come"]), 200, _NEW)
+        return HTMLResponse(
+            ways_to_ask(self._templates, invite, shared["come"]), 200, _UNCACHED_HEADERS
+        )
 
 
 async def share(visit: RequestContext) -> Response:
@@ -127,13 +131,13 @@ async def share(visit: RequestContext) -> Response:
     return visit.go(f"/thing/{visit.part('id')}?done={'shared' if is_on else 'unshared'}")
 
 
-async def _link(visit: RequestContext, lot: Json, *, is_on_offer: bool) -> Markup:
+async def _share_link_slot(visit: RequestContext, lot: Json, *, is_on_offer: bool) -> Markup:
     shared = visit.node.feature(PublicOffersFeature).all()
     return visit.piece(
         "shared_link",
         visit=visit,
         id=lot["id"],
-        link=next((one["link"] for one in shared["offers"] if one["id"] == lot["id"]), None),
+        link=next((offer["link"] for offer in shared["offers"] if offer["id"] == lot["id"]), None),
         from_afar=shared["from_afar"],
         is_on_offer=is_on_offer,
     )
@@ -161,20 +165,20 @@ _DENSITIES: Final = (
 async def sheet(visit: RequestContext) -> Response:
     """Render the printable sheet with the user's offers and a QR code for joining."""
     book = await visit.node.lots.book(own=True, limit=SHOWN_OWN)
-    resting = {one["id"] for one in book["paused"]}
-    offers = [lot for lot in book["lots"] if lot["id"] not in resting]
+    paused_ids = {paused["id"] for paused in book["paused"]}
+    offers = [lot for lot in book["lots"] if lot["id"] not in paused_ids]
     # Strangers may read the sheet, so use an open invite, which vouches for nobody and never
     # expires.
-    made = await visit.node.people.new_invite(open=True)
-    come = visit.node.feature(PublicOffersFeature).come()
-    shown = [_line(visit, lot) for lot in offers[:SHEET_THINGS]]
+    invite = await visit.node.people.new_invite(open=True)
+    signup_url = visit.node.feature(PublicOffersFeature).come()
+    sheet_items = [_line(visit, lot) for lot in offers[:SHEET_THINGS]]
     return await visit.page(
         "sheet",
-        things=shown,
-        density=next(name for name, most in _DENSITIES if len(shown) <= most),
-        more=len(offers) - len(shown),
-        code=qr_code.drawn(come or made["link"]),
-        come=come,
+        things=sheet_items,
+        density=next(name for name, capacity in _DENSITIES if len(sheet_items) <= capacity),
+        more=len(offers) - len(sheet_items),
+        code=qr_code.drawn(signup_url or invite["link"]),
+        come=signup_url,
         strips=range(SHEET_STRIPS),
         where=" ".join(visit.query.get("where", "").split())[:_WHERE_MAX],
         where_max=_WHERE_MAX,
@@ -184,27 +188,27 @@ async def sheet(visit: RequestContext) -> Response:
 def _line(visit: RequestContext, lot: dict[str, Any]) -> dict[str, Any]:
     """Return the template values for one offer on the sheet, including its price label."""
     view = thing_view(lot, visit.now_ms, visit.zone)
-    lent = _("to borrow") if lot["lent_s"] else ""
-    price = "" if lent and view.is_free else view.tag
+    loan_label = _("to borrow") if lot["lent_s"] else ""
+    price = "" if loan_label and view.is_free else view.tag
     return {
         "view": view,
         "text": lot["text"],
-        "price": ", ".join(part for part in (lent, price) if part),
+        "price": ", ".join(part for part in (loan_label, price) if part),
     }
 
 
-async def _way_to_sheet(visit: RequestContext) -> Markup:
+async def _sheet_link_slot(visit: RequestContext) -> Markup:
     return visit.piece("sheet_link")
 
 
-async def _below_offers(visit: RequestContext) -> Markup:
-    return Markup("") if visit.is_hosted else await _way_to_sheet(visit)
+async def _below_offers_slot(visit: RequestContext) -> Markup:
+    return Markup("") if visit.is_hosted else await _sheet_link_slot(visit)
 
 
 PATHS: Final[list[Path]] = [("POST", "/thing/{id}/share", share), ("GET", "/sheet", sheet)]
 SLOTS: Final[Slots] = {
-    "own-steps": _link,
-    "invite-ways": _way_to_sheet,
-    "things-below-offers": _below_offers,
+    "own-steps": _share_link_slot,
+    "invite-ways": _sheet_link_slot,
+    "things-below-offers": _below_offers_slot,
 }
 PUBLIC_PAGES: Final = SharedPages

@@ -30,7 +30,7 @@ class PushFeature(NodeFeature):
     """Adds Web Push and ntfy as channels for notifying the user."""
 
     def __init__(self, node: Service) -> None:
-        self._passes = node.passes
+        self._sessions = node.passes
         path, clock = Home(node.home).phones_path, node.participant.clock
         self._phones = phones = Phones(path, node.passes, node.config, clock, node.pushes)
         node.passes.on_take_back(phones.forget)
@@ -47,14 +47,16 @@ class PushFeature(NodeFeature):
             lambda: _("on your phone"), lambda _: bool(phones.all()), lambda *_: phones.tell()
         )
         teller.by["ntfy"] = NotificationChannel(
-            lambda: _("by ntfy"), lambda config: config.ntfy is not None, _tell_topic
+            lambda: _("by ntfy"), lambda config: config.ntfy is not None, _notify_by_ntfy
         )
 
     @route("GET /v1/phones")
     async def show(self) -> Json:
         """Return this node's VAPID public key, and the ids of the sessions that get Web Push."""
-        told = [one.holder for one in self._phones.all() if self._phones.can_tell(one.address)]
-        return {"key": self._phones.key(), "told": told}
+        session_ids = [
+            phone.holder for phone in self._phones.all() if self._phones.can_tell(phone.address)
+        ]
+        return {"key": self._phones.key(), "told": session_ids}
 
     @route("POST /v1/passes/{id}/tell")
     async def tell(
@@ -64,14 +66,14 @@ class PushFeature(NodeFeature):
         language: Annotated[str, Meta(max_length=35)] = "en",
     ) -> Json:
         """Subscribe a browser session to Web Push, or unsubscribe it if `address` is null."""
-        held = self._passes.find(id)
+        browser_session = self._sessions.find(id)
         if address is None:
-            self._phones.forget(held.id)
+            self._phones.forget(browser_session.id)
         else:
-            self._phones.add(held.id, address, language)
-        return shown_pass(held)
+            self._phones.add(browser_session.id, address, language)
+        return shown_pass(browser_session)
 
 
-async def _tell_topic(config: Config, _: Json) -> str | None:
+async def _notify_by_ntfy(config: Config, _: Json) -> str | None:
     with use_catalogue(catalogue(config.language)):
         return await tell_topic(config.ntfy or "", something_waits())

@@ -20,9 +20,9 @@ _WORKER: Final = FilePath(__file__).parent / "static" / "worker.js"
 
 async def key(visit: RequestContext) -> Response:
     """Return this node's VAPID public key as JSON, and whether this browser is subscribed."""
-    found = await visit.node.feature(PushFeature).show()
-    is_told = visit.holder.id in found["told"]
-    return JSONResponse({"key": found["key"], "told": is_told}, headers=_NO_STORE)
+    status = await visit.node.feature(PushFeature).show()
+    is_subscribed = visit.holder.id in status["told"]
+    return JSONResponse({"key": status["key"], "told": is_subscribed}, headers=_NO_STORE)
 
 
 async def tell(visit: RequestContext) -> Response:
@@ -44,15 +44,15 @@ async def worker(visit: RequestContext) -> Response:
 
     For a guest, the worker also serves a fallback when the host is unreachable.
     """
-    words = msgspec.json.encode(something_waits()).decode()
-    script = f"const WORDS = {words};\n{_WORKER.read_text(encoding='utf-8')}"
+    text_json = msgspec.json.encode(something_waits()).decode()
+    script = f"const WORDS = {text_json};\n{_WORKER.read_text(encoding='utf-8')}"
     if visit.is_hosted:
         # A new version in the URL makes the browser fetch its offline files again.
         script += f'importScripts("/static/host_gone.js?{version("passby")}");\n'
     return Response(script, headers={"Cache-Control": "no-cache"}, media_type="text/javascript")
 
 
-async def _card(visit: RequestContext) -> Markup:
+async def _subscribe_card(visit: RequestContext) -> Markup:
     """Render the card that offers to enable push notifications in this browser."""
     return visit.piece("told")
 
@@ -64,4 +64,4 @@ PATHS: Final[list[Path]] = [
     ("POST", "/told/no-more", hush),
     ("GET", "/worker.js", worker),
 ]
-SLOTS: Final[Slots] = {"home_end": _card}
+SLOTS: Final[Slots] = {"home_end": _subscribe_card}

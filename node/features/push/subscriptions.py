@@ -64,9 +64,9 @@ PushResult = Literal["sent", "gone", "too_large", "later", "refused"]
 - refused: the service rejected the message permanently.
 """
 
-_KNOWN: Final = ("fcm.googleapis.com", "web.push.apple.com")
-_APPLE: Final = ".push.apple.com"
-_KNOWN_BELOW: Final = (_APPLE, ".push.services.mozilla.com", ".notify.windows.com")
+_KNOWN_HOSTS: Final = ("fcm.googleapis.com", "web.push.apple.com")
+_APPLE_SUFFIX: Final = ".push.apple.com"
+_KNOWN_SUFFIXES: Final = (_APPLE_SUFFIX, ".push.services.mozilla.com", ".notify.windows.com")
 
 
 def service_of(endpoint: str, added: Sequence[str]) -> str:
@@ -84,9 +84,9 @@ def service_of(endpoint: str, added: Sequence[str]) -> str:
         host, origin = parts.hostname or "", f"{parts.scheme}://{parts.netloc}"
         is_plain = parts.username is None and endpoint.isascii() and endpoint.isprintable()
         if is_plain and not parts.fragment and len(endpoint) <= PUSH_ENDPOINT_MAX:
-            is_known = host in _KNOWN or host.endswith(_KNOWN_BELOW)
-            is_usual = parts.scheme == "https" and parts.port in {None, 443}
-            if origin in added or (is_known and is_usual):
+            is_known = host in _KNOWN_HOSTS or host.endswith(_KNOWN_SUFFIXES)
+            is_standard_https = parts.scheme == "https" and parts.port in {None, 443}
+            if origin in added or (is_known and is_standard_https):
                 return origin
     raise UsageError(
         _("Your browser is told by a service that this node does not know."),
@@ -99,9 +99,9 @@ def post(
 ) -> HttpResponse:
     """POST a message to an allowed Web Push endpoint and return the response. Blocks."""
     origin = service_of(endpoint, added)
-    place = find_place(origin, at_home=origin in added)
+    target = find_place(origin, at_home=origin in added)
     path = endpoint.removeprefix(origin) or "/"
-    return tell_place(place, path, headers, body, within_s=PUSH_WITHIN_S)
+    return tell_place(target, path, headers, body, within_s=PUSH_WITHIN_S)
 
 
 def result_of(answer: HttpResponse) -> PushResult:
@@ -127,12 +127,12 @@ def wait_of(answer: HttpResponse, now_ms: int) -> int:
     The header has seconds or a date (RFC 9110, section 10.2.3). The result is capped at
     PUSH_AGAIN_MAX_MS.
     """
-    said = answer.headers.get("retry-after", "").strip()
-    if said.isascii() and said.isdigit():
-        wait_ms = int(said[:9]) * 1000
+    retry_after = answer.headers.get("retry-after", "").strip()
+    if retry_after.isascii() and retry_after.isdigit():
+        wait_ms = int(retry_after[:9]) * 1000
     else:
         try:
-            wait_ms = int(parsedate_to_datetime(said).timestamp() * 1000) - now_ms
+            wait_ms = int(parsedate_to_datetime(retry_after).timestamp() * 1000) - now_ms
         except (ValueError, OverflowError):
             wait_ms = 0
     return min(max(wait_ms, 0), PUSH_AGAIN_MAX_MS)
@@ -173,12 +173,15 @@ class ServerKey(NamedTuple):
         from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
         key = (
-            ec.derive_private_key(int.from_bytes(_bytes(private)), ec.SECP256R1())
+            ec.derive_private_key(int.from_bytes(_decode_base64url(private)), ec.SECP256R1())
             if private
             else ec.generate_private_key(ec.SECP256R1())
         )
         point = key.public_key().public_bytes(Encoding.X962, PublicFormat.UncompressedPoint)
-        return cls(_text(key.private_numbers().private_value.to_bytes(32)), _text(point))
+        return cls(
+            _encode_base64url(key.private_numbers().private_value.to_bytes(32)),
+            _encode_base64url(point),
+        )
 
 
 def seal(text: bytes, keys: BrowserKeys) -> bytes:
@@ -191,14 +194,16 @@ def seal(text: bytes, keys: BrowserKeys) -> bytes:
     from cryptography.hazmat.primitives.asymmetric import ec
 
     try:
-        point, secret = _bytes(keys.p256dh), _bytes(keys.auth)
+        point, secret = _decode_base64url(keys.p256dh), _decode_base64url(keys.auth)
         if (len(point), len(secret)) != (_POINT_BYTES, _SECRET_BYTES):
             raise ValueError(keys.p256dh)
-        once = ec.generate_private_key(ec.SECP256R1())
-        sealed: bytes = http_ece.encrypt(text, private_key=once, dh=point, auth_secret=secret)
+        ephemeral_key = ec.generate_private_key(ec.SECP256R1())
+        ciphertext: bytes = http_ece.encrypt(
+            text, private_key=ephemeral_key, dh=point, auth_secret=secret
+        )
     except (ValueError, http_ece.ECEException):
         raise UsageError(_("Your browser’s keys do not fit.")) from None
-    return sealed
+    return ciphertext
 
 
 def headers_of(key: ServerKey, service: str, contact: str, now_ms: int) -> dict[str, str]:
@@ -218,11 +223,11 @@ def headers_of(key: ServerKey, service: str, contact: str, now_ms: int) -> dict[
     return {**signed, "TTL": str(PUSH_KEPT_S), "Urgency": "high", "Topic": "news"}
 
 
-def _bytes(text: str) -> bytes:
+def _decode_base64url(text: str) -> bytes:
     return base64.urlsafe_b64decode(text + "=" * (-len(text) % 4))
 
 
-def _text(data: bytes) -> str:
+def _encode_base64url(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
 
 
@@ -232,10 +237,10 @@ async def tell_topic(topic: str, text: str) -> str | None:
     def publish() -> int:
         server, _, name = topic.rpartition("/")
         # The user configured this URL, so it may point into the LAN.
-        place = find_place(server, at_home=True)
+        target = find_place(server, at_home=True)
         headers = {"Title": "passby"}
         body = text.encode()
-        return tell_place(place, f"/{name}", headers, body, within_s=PUSH_WITHIN_S).status
+        return tell_place(target, f"/{name}", headers, body, within_s=PUSH_WITHIN_S).status
 
     try:
         status = await trio.to_thread.run_sync(publish, abandon_on_cancel=True)
@@ -252,7 +257,7 @@ PUSH_TRIES_MAX: Final = 10
 
 The nine delays add up to about nine hours, after which the notification is no longer useful.
 """
-_HERE: Final = "https://localhost"
+_LOCAL_CONTACT: Final = "https://localhost"
 """VAPID contact to use when the web UI has no public HTTPS host name."""
 
 
@@ -274,7 +279,7 @@ class ToldPhone(msgspec.Struct, frozen=True, omit_defaults=True):
     tries: int = 0
 
 
-class _KeptPhones(msgspec.Struct, frozen=True):
+class _StoredSubscriptions(msgspec.Struct, frozen=True):
     key: str = ""
     phones: tuple[ToldPhone, ...] = ()
 
@@ -295,28 +300,30 @@ class Phones:
         clock: Clock,
         results: Counter[str],
     ) -> None:
-        self._file = PrivateFile[_KeptPhones](path, _KeptPhones, _KeptPhones())
-        self._passes = passes
+        self._file = PrivateFile[_StoredSubscriptions](
+            path, _StoredSubscriptions, _StoredSubscriptions()
+        )
+        self._sessions = passes
         self._config = config
         self._clock = clock
         self._results = results
-        self._due = trio.Event()
+        self._retry_scheduled = trio.Event()
         self._fault: str | None = None
         self.on_told_later: Callable[[], object] = lambda: None
         """Callback for when a notification is delivered after earlier attempts failed."""
 
     def key(self) -> str:
         """Return this node's VAPID public key, generating and saving it on first use."""
-        kept = self._file.read()
-        key = ServerKey.of(kept.key)
-        if not kept.key:
-            self._file.write(msgspec.structs.replace(kept, key=key.private))
+        stored = self._file.read()
+        key = ServerKey.of(stored.key)
+        if not stored.key:
+            self._file.write(msgspec.structs.replace(stored, key=key.private))
         return key.public
 
     def all(self) -> tuple[ToldPhone, ...]:
         """Return the subscriptions whose browser sessions are still valid."""
-        good = {each.id for each in self._passes.all()}
-        return tuple(phone for phone in self._file.read().phones if phone.holder in good)
+        valid_ids = {browser_session.id for browser_session in self._sessions.all()}
+        return tuple(phone for phone in self._file.read().phones if phone.holder in valid_ids)
 
     def add(self, holder: str, address: PushAddress, language: str) -> None:
         """Subscribe the browser session `holder`, replacing its previous subscription.
@@ -329,11 +336,11 @@ class Phones:
             raise UsageError(_("Safari is told only if these pages have a name and a certificate."))
         seal(b"", address.keys)
         others = (
-            one
-            for one in self.all()
-            if one.holder != holder and one.address.endpoint != address.endpoint
+            phone
+            for phone in self.all()
+            if phone.holder != holder and phone.address.endpoint != address.endpoint
         )
-        self._keep((*others, ToldPhone(holder, address, language)))
+        self._save((*others, ToldPhone(holder, address, language)))
 
     def can_tell(self, address: PushAddress) -> bool:
         """Return whether the subscription's push service accepts messages from this node.
@@ -341,13 +348,13 @@ class Phones:
         Apple's service requires the node to have a public HTTPS host name.
         """
         host = urlsplit(address.endpoint).hostname or ""
-        return not host.endswith(_APPLE) or self._contact() != _HERE
+        return not host.endswith(_APPLE_SUFFIX) or self._contact() != _LOCAL_CONTACT
 
     def forget(self, holder: str) -> None:
         """Remove the subscription of the browser session `holder`, if it has one."""
-        left = tuple(one for one in self.all() if one.holder != holder)
-        if left != self._file.read().phones:
-            self._keep(left)
+        remaining = tuple(phone for phone in self.all() if phone.holder != holder)
+        if remaining != self._file.read().phones:
+            self._save(remaining)
 
     async def tell(self) -> str | None:
         """Notify all subscribed browsers. Return an error message, or None if there was no error.
@@ -356,7 +363,7 @@ class Phones:
         are skipped.
         """
         self._fault = None
-        await self._tell([phone for phone in self.all() if not phone.due_ms])
+        await self._notify_all([phone for phone in self.all() if not phone.due_ms])
         return self._fault
 
     async def run(self, is_quiet: Callable[[], bool], waits: Callable[[], bool]) -> None:
@@ -367,58 +374,58 @@ class Phones:
             waits: returns whether the user still has unseen notifications.
         """
         while True:
-            due = [phone.due_ms for phone in self.all() if phone.due_ms]
-            wait_s = (min(due) - self._clock()) / 1000 if due else float("inf")
+            retry_times = [phone.due_ms for phone in self.all() if phone.due_ms]
+            wait_s = (min(retry_times) - self._clock()) / 1000 if retry_times else float("inf")
             if wait_s > 0:
-                self._due = trio.Event()
+                self._retry_scheduled = trio.Event()
                 # Wake up regularly, because the wall clock may be adjusted.
-                with trio.move_on_after(min(wait_s, QUIET_LOOK_S) if due else wait_s):
-                    await self._due.wait()
+                with trio.move_on_after(min(wait_s, QUIET_LOOK_S) if retry_times else wait_s):
+                    await self._retry_scheduled.wait()
                 continue
             if is_quiet():
                 await trio.sleep(QUIET_LOOK_S)
                 continue
             now_ms = self._clock()
-            late = [one for one in self.all() if 0 < one.due_ms <= now_ms]
+            overdue = [subscribed for subscribed in self.all() if 0 < subscribed.due_ms <= now_ms]
             # Clear the retry on disk first, so that a crash cannot cause a duplicate notification.
-            noted = [phone for phone in late if self._change(phone, due_ms=0)]
+            cleared = [phone for phone in overdue if self._update(phone, due_ms=0)]
             if waits():
-                await self._tell(noted)
-            if len(noted) < len(late):
+                await self._notify_all(cleared)
+            if len(cleared) < len(overdue):
                 await trio.sleep(QUIET_LOOK_S)  # saving failed, so wait for disk space
 
-    async def _tell(self, phones: list[ToldPhone]) -> None:
+    async def _notify_all(self, phones: list[ToldPhone]) -> None:
         async with trio.open_nursery() as nursery:
             for phone in phones:
-                nursery.start_soon(self._tell_one, phone)
+                nursery.start_soon(self._notify, phone)
 
-    async def _tell_one(self, phone: ToldPhone) -> None:
+    async def _notify(self, phone: ToldPhone) -> None:
         with use_catalogue(catalogue(phone.language)):
-            text = msgspec.json.encode({"text": something_waits()})
-        answer: HttpResponse | None = None
+            payload = msgspec.json.encode({"text": something_waits()})
+        response: HttpResponse | None = None
         try:
-            answer = await self._post(phone, seal(text, phone.address.keys))
-            if result_of(answer) == "too_large":
+            response = await self._post(phone, seal(payload, phone.address.keys))
+            if result_of(response) == "too_large":
                 # Send no payload. The service worker has the same text built in.
-                answer = await self._post(phone, b"")
-            result: str = result_of(answer)
+                response = await self._post(phone, b"")
+            result: str = result_of(response)
         except LocalError as error:
             result, self._fault = "later", error.message
         if result == "gone":
-            self._change(phone, is_gone=True)
+            self._update(phone, is_gone=True)
         elif result == "later":
-            result = self._wait(phone, answer)
+            result = self._schedule_retry(phone, response)
         elif result == "sent":
             if phone.tries:
                 self.on_told_later()
-                self._change(phone, tries=0)
+                self._update(phone, tries=0)
         else:
             host = service_of(phone.address.endpoint, self._config().push_services)
-            told = b"" if answer is None else answer.data
+            error_body = b"" if response is None else response.data
             self._fault = _(
                 "{host} refuses to tell a phone: {why}.",
                 host=host,
-                why=told.decode("ascii", "replace") or (answer.status if answer else ""),
+                why=error_body.decode("ascii", "replace") or (response.status if response else ""),
             )
         self._results[result] += 1
         log.info("a phone was told: %s", result)
@@ -434,39 +441,39 @@ class Phones:
         )
 
     def _contact(self) -> str:
-        origin = urlsplit(self._passes.origin_outside() or _HERE)
+        origin = urlsplit(self._sessions.origin_outside() or _LOCAL_CONTACT)
         is_named = origin.scheme == "https" and ":" not in (origin.hostname or ":")
-        return f"https://{origin.hostname}" if is_named else _HERE
+        return f"https://{origin.hostname}" if is_named else _LOCAL_CONTACT
 
-    def _wait(self, phone: ToldPhone, answer: HttpResponse | None) -> str:
+    def _schedule_retry(self, phone: ToldPhone, response: HttpResponse | None) -> str:
         """Schedule a retry with exponential backoff, and return "later" or "given_up"."""
         if phone.tries + 1 >= PUSH_TRIES_MAX:
-            self._change(phone, due_ms=0, tries=0)
+            self._update(phone, due_ms=0, tries=0)
             return "given_up"
         now_ms = self._clock()
-        asked_ms = 0 if answer is None else wait_of(answer, now_ms)
-        wait_ms = asked_ms or min(PUSH_AGAIN_MS * 2**phone.tries, PUSH_AGAIN_MAX_MS)
-        self._change(phone, due_ms=now_ms + wait_ms, tries=phone.tries + 1)
-        self._due.set()
+        retry_after_ms = 0 if response is None else wait_of(response, now_ms)
+        wait_ms = retry_after_ms or min(PUSH_AGAIN_MS * 2**phone.tries, PUSH_AGAIN_MAX_MS)
+        self._update(phone, due_ms=now_ms + wait_ms, tries=phone.tries + 1)
+        self._retry_scheduled.set()
         return "later"
 
-    def _change(self, phone: ToldPhone, *, is_gone: bool = False, **changed: int) -> bool:
+    def _update(self, phone: ToldPhone, *, is_gone: bool = False, **changed: int) -> bool:
         """Update or remove a subscription, and return whether the change could be saved.
 
         Has no effect if the browser has subscribed with a new address in the meantime.
         """
-        found = []
-        for one in self.all():
-            if one.address != phone.address:
-                found.append(one)
+        updated = []
+        for existing in self.all():
+            if existing.address != phone.address:
+                updated.append(existing)
             elif not is_gone:
-                found.append(msgspec.structs.replace(one, **changed))
+                updated.append(msgspec.structs.replace(existing, **changed))
         try:
-            self._keep(tuple(found))
+            self._save(tuple(updated))
         except LocalError as error:
             log.warning("%s %s", error.message, error.hint)
             return False
         return True
 
-    def _keep(self, phones: tuple[ToldPhone, ...]) -> None:
+    def _save(self, phones: tuple[ToldPhone, ...]) -> None:
         self._file.write(msgspec.structs.replace(self._file.read(), phones=phones))

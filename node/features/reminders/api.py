@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from passby.node.parsing.json_value import Json
 
 
-_Words = Annotated[str, Meta(min_length=1, max_length=200)]
+_ReminderText = Annotated[str, Meta(min_length=1, max_length=200)]
 
 
 class RemindersFeature(NodeFeature):
@@ -41,10 +41,10 @@ class RemindersFeature(NodeFeature):
     @route("GET /v1/reminders")
     async def every(self) -> Json:
         """Return the pending reminders, soonest first."""
-        return {"reminders": [one.shown() for one in self._kept.held()]}
+        return {"reminders": [reminder.shown() for reminder in self._kept.held()]}
 
     @route("POST /v1/reminders")
-    async def add(self, text: _Words, at_ms: int) -> Json:
+    async def add(self, text: _ReminderText, at_ms: int) -> Json:
         """Schedule a notification with `text` for the time `at_ms`, in Unix milliseconds."""
         return self._kept.add(text, at_ms).shown()
 
@@ -101,16 +101,16 @@ class Reminders:
 
     def held(self) -> list[Reminder]:
         """Return the pending reminders, soonest first."""
-        return sorted(self._file.read(), key=lambda one: one.at_ms)
+        return sorted(self._file.read(), key=lambda reminder: reminder.at_ms)
 
     def add(self, text: str, at_ms: int) -> Reminder:
         if at_ms <= self._clock():
             raise UsageError(_("That time is over already."), "Give a time still to come.")
         from passby.node.notifications.notice_store import shortened
 
-        kept = self._kept.keep(Reminder(secrets.token_hex(4), shortened(text), at_ms))
+        reminder = self._kept.keep(Reminder(secrets.token_hex(4), shortened(text), at_ms))
         self._added.set()
-        return kept
+        return reminder
 
     def drop(self, named: str) -> Reminder:
         """Delete and return the reminder with the id or id prefix `named`."""
@@ -123,8 +123,8 @@ class Reminders:
         while True:
             self._added = trio.Event()
             next_ms = self.look()
-            rest_s = LOOK_S if next_ms is None else (next_ms - self._clock()) / 1000
-            with trio.move_on_after(max(0.1, min(rest_s, LOOK_S))):
+            wait_s = LOOK_S if next_ms is None else (next_ms - self._clock()) / 1000
+            with trio.move_on_after(max(0.1, min(wait_s, LOOK_S))):
                 await self._added.wait()
 
     def look(self) -> int | None:
@@ -136,11 +136,15 @@ class Reminders:
         from passby.node.notifications.notice_store import Notice, notice_id
 
         now_ms = self._clock()
-        due = [one for one in self.held() if one.at_ms <= now_ms]
-        for one in due:
-            named = notice_id("reminder", one.id)
-            self._book.add(Notice(named, "reminder", one.text, now_ms))
+        due = [reminder for reminder in self.held() if reminder.at_ms <= now_ms]
+        for reminder in due:
+            notification_id = notice_id("reminder", reminder.id)
+            self._book.add(Notice(notification_id, "reminder", reminder.text, now_ms))
         if due:
-            gone = {one.id for one in due}
-            self._file.write(tuple(one for one in self._file.read() if one.id not in gone))
-        return min((one.at_ms for one in self.held()), default=None)
+            delivered_ids = {reminder.id for reminder in due}
+            self._file.write(
+                tuple(
+                    reminder for reminder in self._file.read() if reminder.id not in delivered_ids
+                )
+            )
+        return min((reminder.at_ms for reminder in self.held()), default=None)
