@@ -1,4 +1,4 @@
-"""What the local API does with the home itself: settings, devices, who sees the pages, a copy."""
+"""API routes for administering a node: settings, places, devices, browser sessions and backups."""
 
 from __future__ import annotations
 
@@ -32,22 +32,23 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import Certificate
 from passby.protocol.trade import Trade, TradeState
 
-# What the local API does with places: finds them by name, and keeps own names for them.
-
 
 class PlacesApi(ApiComponent):
-    """Places by name."""
+    """Routes for searching places by name and for managing the user's own named places."""
 
     def __init__(self, places: OwnPlaces) -> None:
         self._places = places
 
     @route("GET /v1/places")
     async def places(self, text: str | None = None, limit: int = 10) -> Json:
-        """Return what `text` may mean, the likeliest first; without it, the own places."""
+        """Return up to `limit` places that match `text`, best match first.
+
+        Without `text`, returns all of the user's own named places.
+        """
         if text is None:
             found = self._places.held()
         else:
-            # A name from abroad takes up to a second, in which the node must answer others.
+            # Looking up a place abroad can take a second, which must not block the event loop.
             found = await trio.to_thread.run_sync(self._places.search, text, limit)
         return {
             "places": [
@@ -64,12 +65,12 @@ class PlacesApi(ApiComponent):
 
     @route("POST /v1/places")
     async def add(self, name: str, place: str) -> Json:
-        """Keep an own name for a place."""
+        """Look up `place` and save it among the user's named places under `name`."""
         return _shown(await trio.to_thread.run_sync(self._places.add, name, place))
 
     @route("POST /v1/places/remove")
     def remove(self, name: str) -> Json:
-        """Forget an own name."""
+        """Delete one of the user's named places and return it."""
         return _shown(self._places.remove(name))
 
 
@@ -82,7 +83,7 @@ _Word = Annotated[str, Meta(max_length=40)]
 
 
 class OwnHomeApi(RunningApiComponent):
-    """The home of the running node."""
+    """Routes for the node's settings, devices, browser sessions, recovery phrase and backup."""
 
     def __init__(self, running: RunningNode) -> None:
         super().__init__(running)
@@ -91,7 +92,7 @@ class OwnHomeApi(RunningApiComponent):
 
     @route("GET /v1/settings")
     def settings(self) -> Json:
-        """Return every setting as it is typed, and what it means."""
+        """Return every setting with its description and its value in the form that users type."""
         config = self._home.config()
         return {
             "settings": [
@@ -102,10 +103,11 @@ class OwnHomeApi(RunningApiComponent):
 
     @route("POST /v1/settings")
     def change(self, key: _Word, value: Annotated[str, Meta(max_length=4000)]) -> Json:
-        """Change a setting to a value as one types it; "none" takes it away.
+        """Change one setting, parsing `value` as user input. The value "none" unsets the setting.
 
-        Language, look, phones, notices, where to come and how to pay hold at once; others from the
-        next start on.
+        The settings in `config.AT_ONCE` (language, theme, phone access, notifications, pickup
+        address, payment details and a few more) apply immediately. The others apply at the next
+        start.
         """
         typed = unicodedata.normalize("NFC", value.strip())
         if key == "cell":
@@ -118,7 +120,7 @@ class OwnHomeApi(RunningApiComponent):
 
     @route("GET /v1/devices")
     def devices(self) -> Json:
-        """Return the devices of this person, as far as this one knows them."""
+        """Return this device and the user's other devices that appear in the local ledger."""
         reader, me = self._node.chains.reader, self._node.chains.author
         root = Certificate.parse(self._node.identity.certificate).root
         known = {device.key: device for device in reader.devices(root)}
@@ -133,14 +135,14 @@ class OwnHomeApi(RunningApiComponent):
                     "sealed_at": device.seal.seq if device and device.seal else None,
                     "frozen_from": frozen.get(key),
                 }
-                # A trip's chain does not show whose it is.
+                # Always include this device: the chain of a trip device does not reveal its owner.
                 for key, device in {me: known.get(me), **known}.items()
             ]
         }
 
     @route("GET /v1/passes")
     def passes(self) -> Json:
-        """Return which browsers may see the pages, and where phones find them."""
+        """Return the signed-in browser sessions and the web UI's local and LAN addresses."""
         return {
             "passes": [shown_pass(each) for each in self._running.passes.all()],
             "address": self._running.passes.address,
@@ -150,25 +152,35 @@ class OwnHomeApi(RunningApiComponent):
 
     @route("POST /v1/page")
     def give(self, scope: Scope = "whole", name: Annotated[str, Meta(max_length=80)] = "") -> Json:
-        """Return a link that gives a browser a pass, once."""
+        """Return a single-use sign-in link that gives a browser a session token for the web UI."""
         return {"link": self._running.passes.link(scope, name.strip())}
 
     @route("POST /v1/passes/{id}/take-back")
     def take_back(self, id: str) -> Json:
-        """Have a browser see nothing any more."""
+        """Revoke a browser's session token, which signs the browser out.
+
+        Returns the revoked session.
+        """
         held = self._running.passes.find(id)
         self._running.passes.take_back(id)
         return shown_pass(held)
 
     @route("GET /v1/words")
     def words(self) -> Json:
-        """Return whether this home keeps the 24 words, and which two it asks for."""
+        """Return whether the node still stores the recovery phrase, and which words to confirm.
+
+        `asked` lists the positions of the two words that prove that the user has written the phrase
+        down.
+        """
         is_kept = self._unwritten.are_kept
         return {"kept": is_kept, "asked": list(self._unwritten.asked()) if is_kept else []}
 
     @route("POST /v1/words")
     def show_words(self, written: Annotated[tuple[_Word, ...], Meta(max_length=2)] = ()) -> Json:
-        """Return the 24 words; or forget them, if two show that they are on paper."""
+        """Return the stored recovery phrase, or delete it once the user has written it down.
+
+        To delete the phrase, pass as `written` the two words that `GET /v1/words` requests.
+        """
         if not written:
             return {"words": list(self._unwritten.read())}
         self._unwritten.confirm(written)
@@ -176,7 +188,10 @@ class OwnHomeApi(RunningApiComponent):
 
     @route("GET /v1/backup")
     async def backup(self) -> Response:
-        """Return a copy of the home, which only the 24 words open."""
+        """Return an encrypted backup of this device, and record the time of the download.
+
+        Only the recovery phrase can decrypt the backup.
+        """
         data = await self._running.daily_backup.copy()
         self._running.copied.write(self._node.clock())
         self._node.events.tell({"kind": "backup"})
@@ -184,18 +199,23 @@ class OwnHomeApi(RunningApiComponent):
 
 
 def shown_pass(held: BrowserSession) -> Json:
-    """Return a pass as the API answers it."""
+    """Return the JSON representation of a browser session, which the API calls a pass."""
     return {"id": held.id, "name": held.name, "scope": held.scope, "given_ms": held.given_ms}
 
 
-# What the local API does for a lost device or a copied home: this one goes on in its place.
-
 WORDS_FRESH_S: Final = 600
-"""How old a certificate may be that shows that the 24 words are at hand: older ones are public."""
+"""Maximum age in seconds of a certificate that proves possession of the recovery phrase.
+
+Older certificates prove nothing, because they are public.
+"""
 
 
 class LostDeviceApi(ApiComponent):
-    """Other devices of this person; of what one has left, `offers_max` lots at most go on here."""
+    """Routes for taking over from a lost device and for unlocking a copied data directory.
+
+    A takeover relists only as many listings as keep this device within `offers_max` open listings.
+    0 means no limit.
+    """
 
     def __init__(
         self, participant: Participant, reading_only: ReadingOnly, offers_max: int = 0
@@ -203,17 +223,17 @@ class LostDeviceApi(ApiComponent):
         super().__init__(participant)
         self._offers_max = offers_max
         self.on_listed_again: list[Callable[[Mapping[bytes, bytes]], Awaitable[None]]] = []
-        """Called with the old and the new ids of lots that go on."""
+        """Callbacks that receive a mapping from old to new listing IDs during a takeover."""
         self._reading_only = reading_only
         self._taking_over = trio.Lock()
 
     @route("POST /v1/unlock")
     async def unlock(self, certificate: str) -> Json:
-        """Have this device write again, though its home may be a copy.
+        """Allow this device to append entries again, although its data directory may be a copy.
 
         Args:
-            certificate: a new one for this device, hexadecimal: it shows that the person's words
-                are at hand, and is not kept.
+            certificate: a newly signed certificate for this device, in hex. It proves that the user
+                has the recovery phrase, and is not stored.
         """
         node = self._node
         try:
@@ -230,7 +250,7 @@ class LostDeviceApi(ApiComponent):
 
     @route("GET /v1/devices/{id}/left")
     def left(self, id: str) -> Json:
-        """Return what another device of this person still offers, asks for and has agreed."""
+        """Return the open listings and trades of another of the user's devices."""
         node, key = self._node, self._other(id)
         replication = node.replication
         return {
@@ -244,11 +264,11 @@ class LostDeviceApi(ApiComponent):
 
     @route("POST /v1/devices/{id}/take-over")
     async def take_over(self, id: str) -> Json:
-        """List again what a lost device has left, and have what it agreed agreed anew.
+        """Relist the open listings of a revoked device and start renewing its agreed trades.
 
-        It can be done again: nothing is listed or asked for twice.
+        Idempotent: repeating the request creates no duplicate listings or proposals.
         """
-        CALL.set("")  # what is listed again already stands in the ledger
+        CALL.set("")  # no idempotency key needed: the ledger shows which are relisted
         async with self._taking_over:
             return await self._take_over(id)
 
@@ -262,7 +282,7 @@ class LostDeviceApi(ApiComponent):
         trades, left = node.agreed_anew.left(key), self._left(key)
         promised = node.agreed_anew.promised(trades, key)
         if self._offers_max:
-            # What somebody waits for comes first, then the newest.
+            # Prefer listings that are reserved for a buyer, then the newest.
             left.sort(key=lambda lot: (not lot.before & promised.keys(), -lot.record.entry.seq))
             del left[max(self._offers_max - len(node.market.own(*Side)), 0) :]
         listed = await list_again(node, left, promised)

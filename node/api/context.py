@@ -1,4 +1,4 @@
-"""What a running node consists of: the parts of the API take from it what they speak of."""
+"""The state and services of a running node, shared by all API components."""
 
 from __future__ import annotations
 
@@ -27,62 +27,70 @@ from passby.protocol.errors import LocalError
 
 @dataclass(eq=False, repr=False)
 class RunningNode:
-    """The parts of a node below its API. The daemon makes them once, and starts their tasks."""
+    """The services of a running node on which the API is built.
+
+    The daemon creates one instance and starts the tasks of its services.
+    """
 
     participant: Participant
     home: Path
-    """The node's folder, for what `passby doctor` looks at."""
+    """Path of the node's data directory."""
     radius_m: int
-    """How far around the home `passby book` looks unless told."""
+    """Default search radius of `passby book`, in metres around the user's location."""
     stop: Callable[[], None]
-    """Ends the daemon."""
+    """Shuts down the daemon."""
     restart: Callable[[], None]
-    """Ends the node, and begins anew with the settings of then."""
+    """Stops the node and starts it again with the current settings."""
     refusal: Callable[[], LocalError | None]
-    """Tells why own entries cannot be appended, or None."""
+    """Returns the error that prevents this device from appending entries, or None if it can append.
+    """
     runs: DaemonRuns
-    """How the daemon's last runs ended."""
+    """Record of how the daemon's recent runs ended, including crashes."""
     reading_only: ReadingOnly
-    """Ends what keeps this device from writing."""
+    """Lifts the read-only mode that a device enters when its data directory was copied or moved."""
     daily_backup: DailyBackup
-    """Leaves a backup with others every day."""
+    """Uploads an encrypted backup of this device to other nodes once a day."""
     notices: NoticeStore
-    """What the person is told."""
+    """The stored notifications for the user."""
     teller: Notifier
-    """Tells it."""
+    """Delivers notifications to the user through the configured channels."""
     passes: BrowserSessions
-    """Who may see the pages."""
+    """The session tokens of browsers that are signed in to the web UI."""
     pictures: Pictures
-    """Photos of offers."""
+    """Stores the photos of offers and exchanges them with peers."""
     others_backups: BackupStore
-    """Backups that are kept for others."""
+    """The backups that this node stores for other devices."""
     relay_use: Callable[[], RelayUse]
-    """Tells what is relayed."""
+    """Returns usage statistics of the relay that this node runs for its peers."""
     serve_anew: Callable[[], Awaitable[None]]
-    """Does for others what the settings say now."""
+    """Reloads the settings for the services that this node provides to peers, and applies them."""
     pushes: Counter[str] = field(default_factory=Counter)
-    """What came of notices that were pushed to phones, by result; whoever pushes counts here."""
+    """Number of Web Push notifications sent, by outcome. Updated by the push feature."""
     offers_max: int = 0
-    """How many offers and requests may be open at a time; 0 sets no bound."""
+    """Maximum number of listings that this device may have open at once, or 0 for no limit."""
     tasks: dict[str, Callable[[], Awaitable[None]]] = field(default_factory=dict)
-    """What features do all the time, by its name in the log; each is begun anew if it fails."""
+    """Background tasks of features, keyed by the name used in the log.
+
+    A task that fails is restarted.
+    """
     at_end: list[Callable[[], None]] = field(default_factory=list)
-    """What features do when the node has stopped, as closing their files."""
+    """Cleanup callbacks that features register to run after the node stops, such as closing files.
+    """
     on_look: list[Callable[[str], None]] = field(default_factory=list)
-    """Called with what the person looks for among offers."""
+    """Callbacks that receive the query text when the user searches the listings."""
 
     def __post_init__(self) -> None:
         self.copied = PrivateFile(Home(self.home).copied_path, int, 0)
-        """When the person last took a copy of the home away, Unix milliseconds."""
+        """When the user last exported a backup, in Unix milliseconds, or 0 if never."""
         self.settings = self.config()
-        """The settings as the node last heard of them, for who asks often."""
+        """Cached settings for frequent readers. `heed_settings` refreshes the cache."""
         self.spoken = HomeLanguage(self.settings.language)
-        """The language of the home, whichever that is by then."""
+        """The node's configured language. Updated in place when the setting changes."""
         self.on_settings: list[Callable[[Config], None]] = []
-        """Called with the settings after each change."""
+        """Callbacks that receive the new settings after each change."""
 
     def heed_settings(self) -> None:
-        """Go on by the settings as they are now, as far as they are `AT_ONCE`."""
+        """Reload the settings and apply those that need no restart (see `config.AT_ONCE`)."""
         self.settings = self.config()
         self.spoken.become(self.settings.language)
         for heed in self.on_settings:
@@ -93,7 +101,7 @@ class RunningNode:
 
 
 class RunningApiComponent(ApiComponent):
-    """A part of the API that speaks of more than the participant."""
+    """An API component that needs the whole `RunningNode`, not only its `Participant`."""
 
     def __init__(self, running: RunningNode) -> None:
         super().__init__(running.participant)

@@ -1,8 +1,12 @@
-"""One person at several devices: a step goes to the device that has to sign it.
+"""Forwards an action to the user's device that has to sign it.
 
-Who offers something, or has agreed to a trade, is one device, and only its chain can go on with it.
-What is typed at another device of the same person is sent there (`messages.orders`), done there by
-the same route, and answered from here.
+A listing or a trade belongs to one device, and only that device's chain can continue it. When the
+user acts on another of their devices, the request is sent to the owning device
+(`messages.device_rpc`). That device handles it with the same route, and its response is returned to
+the caller.
+
+This module also contains the in-process API client (`LocalApi`) and `NodesAgree`, which waits for
+the automatic steps of a trade.
 """
 
 from __future__ import annotations
@@ -32,20 +36,30 @@ from passby.protocol.trade import Trade
 from passby.protocol.trade_turns import turns
 
 OWN_DEVICE_ANSWERS_S: Final = 15
-"""How long a step waits for the device that has to sign it: a device that is awake needs a second.
-After that it is done whenever that device wakes."""
+"""Seconds to wait for the user's other device to respond to a forwarded request, if connected.
+
+A device that is online needs about a second. After the timeout, the request stays queued until the
+device receives it.
+"""
 OWN_DEVICE_CALLED_S: Final = 2
-"""The same for a device that is not connected: a mailbox or a neighbour may still reach it."""
+"""Seconds to wait for the user's other device to respond if that device is not connected.
+
+A mailbox or a peer may still deliver the forwarded request.
+"""
 OWN_DEVICE_TELLS_S: Final = 5
-"""How long the answer waits for the entries that such a step has written."""
+"""Seconds to wait for the entries written by a forwarded trade step to sync back to this device."""
 
 _F = TypeVar("_F", bound=Callable[..., Any])
 _BETWEEN_DEVICES: Final = ("/v1/lots/", "/v1/trades/")
-"""Where the routes begin by which one device may act for another."""
+"""Path prefixes of the routes that the user's other devices may call on this device."""
 
 
 def signed_by_lister(ability: _F) -> _F:
-    """Have a step about a lot done by the device of this person that has listed it."""
+    """Decorate a listing route so that it runs on the user's device that published the listing.
+
+    If the listing belongs to another of the user's devices, the request is forwarded there.
+    Otherwise, the method runs locally.
+    """
     question = signature(ability)
 
     @wraps(ability)
@@ -67,29 +81,33 @@ def signed_by_lister(ability: _F) -> _F:
 async def taken_elsewhere(
     node: Participant, id: str, step: str, body: object, code: str | None
 ) -> bool:
-    """Have a step of a trade taken by the device of this person that takes part; tell if one does.
+    """Forward a trade step if the party to the trade is another of the user's devices.
 
     Args:
-        node: the running node.
-        id: of the trade, or how it begins.
-        step: its name.
-        body: what goes with it.
-        code: the words that show that the goods are there, for a hand-over.
+        node: the local node.
+        id: the trade's ID, or a prefix of it.
+        step: the name of the step. `say` is never forwarded.
+        body: the step's request body.
+        code: the handover code, for the `handover` step.
+
+    Returns:
+        True if the other device took the step, or False if the caller should handle it locally.
     """
     try:
         trade = node.desk.trade(find_entry(node.chains, id).entry.id)
     except RefusedError:
-        return False  # the step itself says what is wrong
+        return False  # the local handler reports the error
     parties = trade.parties()
     signer = next(filter(node.orders.is_own, sorted(parties)), None)
     if signer is None or node.chains.author in parties or step == "say":
         return False
     if step == "handover":
-        # The other device may sleep, and the goods are gone when it wakes.
+        # Check the code now. If the other device is offline, its check would come after the goods
+        # are gone.
         await node.desk.check_code(trade, signer, code or "")
     with node.events.listen() as happened:
         await _have_done(node, signer, trade.id, f"/v1/trades/{trade.id.hex()}/{step}", body)
-        # What that device has written is on its way here, too.
+        # Wait for the entries that the other device wrote to arrive here.
         with trio.move_on_after(OWN_DEVICE_TELLS_S):
             async for event in happened:
                 if event.get("trade") == trade.id.hex():
@@ -100,10 +118,11 @@ async def taken_elsewhere(
 async def _have_done(
     node: Participant, device: bytes, about: bytes, path: str, body: object
 ) -> Json:
-    """Return what another device answers.
+    """Send a request to another of the user's devices and return its JSON response.
 
     Raises:
-        LocalError: what it refuses; or, as nothing wrong, that it sleeps.
+        LocalError: the device rejected the request. With `Exit.DONE`, the device did not respond in
+            time and will handle the request once it is online.
     """
     said = await node.orders.ask(
         device,
@@ -128,7 +147,11 @@ async def _have_done(
 
 
 def local_requests(app: ASGIApp) -> Callable[[str, bytes], Awaitable[tuple[int, bytes]]]:
-    """Return what answers a path and a JSON body as the local API would: (status, answer)."""
+    """Return a handler that runs POST requests from the user's other devices against `app`.
+
+    The handler takes a path and a JSON body, and returns the HTTP status and the response body.
+    Paths other than those of listings and trades get status 404.
+    """
 
     async def ask(path: str, body: bytes) -> tuple[int, bytes]:
         if not path.startswith(_BETWEEN_DEVICES) or not path.isascii():
@@ -138,7 +161,7 @@ def local_requests(app: ASGIApp) -> Callable[[str, bytes], Awaitable[tuple[int, 
     return ask
 
 
-# The local API, asked from within the process: by another device of the person, or a story.
+# In-process calls to the API, used for requests from the user's other devices and by simulations.
 
 
 async def answer_of(
@@ -150,16 +173,16 @@ async def answer_of(
     language: str = "",
     key: str = "",
 ) -> tuple[int, bytes]:
-    """Return what the API answers to a request: its HTTP status, and the body.
+    """Call the API in-process and return the HTTP status and the response body.
 
     Args:
-        app: the API.
+        app: the API's ASGI application.
         method: GET or POST.
-        path: ASCII, as in docs/API.md.
-        query: encoded.
-        body: JSON.
-        language: in which errors are said; "" is English.
-        key: the same for a request that may come twice and is to be done once; "" for none.
+        path: an ASCII route path, as listed in docs/reference/api/.
+        query: the URL-encoded query string.
+        body: the JSON request body.
+        language: the language of error messages, or "" for English.
+        key: an idempotency key, or "" for none.
     """
     status, answer = 500, bytearray()
     is_asked = False
@@ -195,30 +218,30 @@ async def answer_of(
 
 
 class LocalApi:
-    """Asks the API, and raises what it refuses."""
+    """An in-process client for the local API. Raises `LocalError` for error responses."""
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app
 
     async def get(self, path: str, **query: object) -> Json:
-        """Return the answer to a GET; values that are None are left out of the query."""
+        """Send a GET request and return the JSON response. Omits query parameters that are None."""
         asked = {key: str(value) for key, value in query.items() if value is not None}
         return await self._json("GET", path, urlencode(asked), b"")
 
     async def post(
         self, path: str, body: Mapping[str, object] | None = None, *, key: str = ""
     ) -> Json:
-        """Return the answer to a POST.
+        """Send a POST request and return the JSON response.
 
         Args:
-            path: as in docs/API.md.
-            body: sent as JSON.
-            key: any text, "" for none; of several with one key and path, only the first does
-                anything.
+            path: a route path, as listed in docs/reference/api/.
+            body: the request body, sent as JSON.
+            key: any text as an idempotency key, or "" for none. Of several requests with the same
+                key and path, only the first has an effect.
 
         Raises:
-            LocalError: what the node refuses; or, with the code DONE, that another device of the
-                person does it once it is awake.
+            LocalError: the node rejected the request. With `Exit.DONE`, the action is deferred, for
+                example until another of the user's devices is online.
         """
         told = sha256(f"{path} {key}".encode("utf-8", "replace")).hexdigest() if key else ""
         answer = await self._ask("POST", path, "", msgspec.json.encode(body or {}), told)
@@ -240,30 +263,33 @@ class LocalApi:
         raise refusal(status, msgspec.json.decode(answer))
 
 
-# A yes is answered once the nodes agree, too: so the next command finds the trade agreed.
-#
-# After the persons have agreed, the taker's node confirms and the listers' commit, by themselves.
+# Once both users have agreed to a trade, the buyer's node confirms and the sellers' nodes commit
+# automatically. The response to an acceptance waits for these steps, so that the next command finds
+# the trade confirmed.
 
 NODES_AGREE_S: Final = 3
-"""How long a yes waits for the nodes to agree as well: two entries there and back, each on disk."""
+"""Seconds to wait for the automatic `confirm` and `commit` entries after a trade is accepted.
+
+This allows for one round trip in which both entries are written to disk.
+"""
 
 _BY_NODES: Final = (EntryType.CONFIRM, EntryType.COMMIT)
 
 
 class NodesAgree:
-    """Waits for what nodes say in a trade by themselves."""
+    """Waits for the `confirm` and `commit` entries that nodes write automatically in a trade."""
 
     def __init__(self, participant: Participant) -> None:
         self._node = participant
         self._moved = trio.Event()
-        """Set when a trade moves; the next move has another."""
+        """Set, and then replaced by a new event, whenever any trade changes."""
         participant.desk.on_trade(self._has_moved)
 
     async def agreed(self, trade: Trade) -> Trade:
-        """Return a trade as it is once no node that is here has yet to agree.
+        """Wait for connected nodes to confirm and commit `trade`, and return the updated trade.
 
-        It waits for a few seconds after the last yes. A node that is off, or has to wait for
-        witnesses, says its own later.
+        Gives up `NODES_AGREE_S` after the latest `reserve` or `confirm` entry. A node that is
+        offline, or is waiting for witnesses, writes its entry later.
         """
         yes = [*trade.confirms, *(leg.reserve for leg in trade.legs if leg.reserve)]
         waited_s = (self._node.clock() - max((one.at_ms for one in yes), default=0)) / 1000
@@ -279,7 +305,7 @@ class NodesAgree:
         return any(
             step.automatic
             and step.type in _BY_NODES
-            # Who has just come may not have proven yet whose node it is.
+            # None is a newly connected peer that has not proved its identity yet.
             and (step.party == node.desk.me or not here.isdisjoint({step.party, None}))
             for step in turns(trade, node.clock())
         )

@@ -1,4 +1,4 @@
-"""What the local API does with the chains: read them, add a statement, prune and erase."""
+"""API routes for reading, exporting, pruning and erasing the ledger, and for root statements."""
 
 from __future__ import annotations
 
@@ -30,11 +30,11 @@ from passby.protocol.root_statements import ForkResolution, Revocation, parse_st
 
 
 class LedgerApi(RunningApiComponent):
-    """Every chain that is held here."""
+    """Routes for inspecting and maintaining the chains that this node stores."""
 
     @route("GET /v1/ledger/heads")
     def heads(self) -> Json:
-        """Return the head of every chain."""
+        """Return the head of every stored chain."""
         frozen = self._node.chains.reader.frozen()
         return {
             "heads": [
@@ -52,7 +52,10 @@ class LedgerApi(RunningApiComponent):
 
     @route("GET /v1/ledger/log")
     def log(self, author: str | None = None, before: int | None = None, limit: int = 50) -> Json:
-        """Return entries of a chain, newest first, and behind which one it is sealed."""
+        """Return a chain's entries, newest first, and the point at which it is revoked, if any.
+
+        `author` defaults to this device. Pass a sequence number as `before` to get older entries.
+        """
         key = self._node.chains.author if author is None else self._author(author)
         records = self._node.chains.reader.log(key, before, limit)
         return {
@@ -62,16 +65,17 @@ class LedgerApi(RunningApiComponent):
 
     @route("GET /v1/ledger/entries/{id}")
     def entry(self, id: str) -> Json:
-        """Return one entry with its bytes."""
+        """Return the entry whose ID starts with `id`, including its encoded bytes in hex."""
         record = find_entry(self._node.chains, id)
         return {**self._shown(record), "raw": record.entry.raw.hex()}
 
     @route("POST /v1/statements")
     async def state(self, statement: str) -> Json:
-        """Carry a root statement, about any device, in the own chain.
+        """Publish a hex-encoded statement signed by a root key by appending it to our chain.
 
-        A heal is told to every neighbour alone, too: the own chain may be what it heals. One that
-        seals this device is told alone: nothing that the chain says from then on counts.
+        The statement may concern any device. A fork resolution is also sent directly to every peer,
+        because our own chain may be the forked one. A revocation of this device is only sent
+        directly, because any further entry in its chain would be ignored.
         """
         try:
             stated = parse_statement(bytes.fromhex(statement))
@@ -88,7 +92,7 @@ class LedgerApi(RunningApiComponent):
 
     @route("POST /v1/ledger/prune")
     async def prune(self, keep_days: int | None = None, *, dry_run: bool = False) -> Json:
-        """Prune others' old history, or tell what would go."""
+        """Delete old entries of other people's chains. With `dry_run`, only report the effect."""
         pruning = self._node.pruner
         keep_ms = pruning.keep_ms if keep_days is None else keep_days * DAY_MS
         done = await pruning.prune(checked_keep_ms(keep_ms), dry=dry_run)
@@ -96,7 +100,10 @@ class LedgerApi(RunningApiComponent):
 
     @route("POST /v1/ledger/entries/{id}/erase")
     async def erase(self, id: str) -> Json:
-        """Forget what an entry says, for good."""
+        """Permanently erase an entry's payload from this node, along with an offer's photos.
+
+        Refuses to erase this device's genesis entry or an entry of one of the user's open trades.
+        """
         node = self._node
         record = find_entry(node.chains, id)
         body = record.entry.body
@@ -126,13 +133,13 @@ class LedgerApi(RunningApiComponent):
 
     @route("GET /v1/ledger/export")
     def exported(self, author: str | None = None) -> Response:
-        """Return every record of one chain, or of all, in chain order, a line of JSON each."""
+        """Stream the records of one chain, or of all chains, as NDJSON in chain order."""
         records = self.export(author)
         lines = (msgspec.json.encode({"record": one.hex()}) + b"\n" async for one in records)
         return StreamingResponse(lines, media_type="application/x-ndjson")
 
     def export(self, author: str | None) -> AsyncIterator[bytes]:
-        """Return the records of one chain, or of all, as they travel."""
+        """Return an iterator over the wire-encoded records of one chain, or of all if None."""
         known = sorted(self._node.chains.heads)
         return self._export(known if author is None else [self._author(author)])
 
@@ -153,7 +160,7 @@ class LedgerApi(RunningApiComponent):
         return self._node.names.find(text, self._node.chains.heads)
 
     def _shown(self, record: Record) -> Json:
-        """Return one entry of a chain, its payload read where it is held."""
+        """Return the JSON representation of an entry, with its decoded payload if that is stored."""
         body = record.entry.body
         return {
             "id": record.entry.id.hex(),
@@ -182,7 +189,7 @@ class LedgerApi(RunningApiComponent):
 
 
 def find_entry(chains: Chains, text: str) -> Record:
-    """Return the entry whose id begins with `text`."""
+    """Return the record whose entry ID starts with the hex prefix `text`, or raise `RefusedError`."""
     record = chains.reader.find(text.strip().lower())
     if record is None:
         raise RefusedError(
@@ -193,14 +200,14 @@ def find_entry(chains: Chains, text: str) -> Record:
 
 
 def find_lot(node: Participant, text: str) -> Record:
-    """Return an offer or request as it stands now, by the beginning of any id it has had."""
+    """Return the newest version of a listing, given a hex prefix of the ID of any of its versions."""
     found = find_entry(node.chains, text)
     newest = node.chains.reader.record(node.own_offers.newest(found.entry.id))
     return found if newest is None else newest
 
 
 def type_name(entry: Entry) -> str:
-    """Return the name of an entry's type, or its number where this version knows none."""
+    """Return the lower-case name of an entry's type, or "type N" if the type is unknown."""
     try:
         return EntryType(entry.body.type).name.lower()
     except ValueError:
@@ -216,15 +223,12 @@ def _payload(record: Record) -> Any:
         return None
 
 
-# What is left of a lot as the local API tells it, counted again from signed entries.
-
-
 class RecountApi(ApiComponent):
-    """Counts lots again."""
+    """The route that recomputes an offer's stock from the signed entries."""
 
     @route("GET /v1/lots/{id}/recount")
     async def count(self, id: str) -> Json:
-        """Return what is left of an offer, and the lines that come to it."""
+        """Recompute an offer's remaining stock from its seller's chain, listing each stock change."""
         node = self._node
         offer = find_lot(node, id).entry
         if offer.body.type != EntryType.OFFER:
@@ -249,7 +253,7 @@ class RecountApi(ApiComponent):
         count = LotCount(offer, chains.head_seq(offer.author))
         try:
             while count.read(chains.reader):
-                await trio.lowlevel.checkpoint()  # a shop's chain is long
+                await trio.lowlevel.checkpoint()  # a shop's chain can be long
         except DamagedError:
             return LotCounted((), 0, 0, CountFault.DAMAGED)
         return count.end()

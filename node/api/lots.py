@@ -1,4 +1,7 @@
-"""What the local API does on the market, and what it answers for a lot."""
+"""API routes for publishing, editing and searching listings, and for their photos.
+
+`LotsJson` converts listings to their JSON representation.
+"""
 
 from __future__ import annotations
 
@@ -58,14 +61,19 @@ from passby.protocol.payloads import Offer, Request, Window
 from passby.protocol.picture import HASH_BYTES, SKETCH_BYTES, PictureSize
 
 _MAPS: Final = (8, 7, 6)
-"""Resolutions of maps: a cell is ten minutes' walk across, half an hour's, or an hour's ride."""
+"""H3 resolutions that the map supports, starting with the default.
+
+A cell takes about ten minutes to cross on foot at resolution 8, half an hour at 7, and an hour's
+ride at 6.
+"""
 
 
 class LotsBody(msgspec.Struct, forbid_unknown_fields=True):
-    """Lots to list, each a `Listing`; with `source` and a key each, they follow that file's rows.
+    """Request body of `POST /v1/lots`: the listings to publish, each in the form of a `Listing`.
 
-    They are read one by one, so that one that cannot be read does not hold up the others. `run`
-    names the import that they are a part of, so that it can be taken back as one.
+    The listings are validated individually, so an invalid one does not block the others. With
+    `source` and one key per listing, they are kept in sync with the rows of that file. `run` names
+    the import to which they belong, so that it can be undone as a whole.
     """
 
     lots: list[dict[str, Any]]
@@ -82,13 +90,13 @@ _Moment = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
 
 
 class LotsApi(ApiComponent):
-    """Open offers and requests, the own ones among them.
+    """Routes for searching open listings and for managing the user's own.
 
     Args:
-        shown: says what lots look like.
-        radius_m: how far around the home `book` looks unless told.
-        offers_max: how many lots may be open at a time; 0 sets no bound.
-        on_look: called with what the person looks for among offers.
+        shown: converts listings to JSON.
+        radius_m: the default search radius of `book`, around the user's location.
+        offers_max: the maximum number of own open listings, or 0 for no limit.
+        on_look: callbacks that receive the text of the user's searches.
     """
 
     def __init__(
@@ -102,15 +110,19 @@ class LotsApi(ApiComponent):
         super().__init__(participant)
         self._on_look = on_look
         self.keep: Callable[[str, LotsBody], Awaitable[Json]] | None = None
-        """Has lots follow the rows of a file, if a feature does so."""
+        """Hook that syncs listings with the rows of a source file. Set by the imports feature."""
         self._shown = shown
         self._radius_m = radius_m
         self._offers_max = offers_max
         self.beside_matches: dict[str, Callable[[int], list[Json]]] = {}
-        """What features show with the matches of all own lots, of each at most so many."""
+        """Hooks that add lists to the response of `GET /v1/matches`, keyed by the JSON field name.
+
+        Each hook receives the maximum length of its list. They run only for a request without
+        `lot`.
+        """
 
     def knows(self, name: str) -> bool:
-        """Tell whether a name is that of a thing, as far as this home knows."""
+        """Return whether the name classifier recognises `name` as a product or category."""
         return self._node.market.meanings.knows(name)
 
     def category(self, name: str) -> str:
@@ -118,7 +130,7 @@ class LotsApi(ApiComponent):
 
     @route("POST /v1/lots")
     async def add(self, body: LotsBody) -> Json:
-        """List lots; if a feature sees to it, those of a file follow its rows."""
+        """Publish listings. With a `source`, the imports feature syncs them with that file's rows."""
         if body.source is None or self.keep is None:
             return await self.open(body.lots, body.run, is_dry=body.dry_run)
         return await self.keep(body.source, body)
@@ -126,12 +138,14 @@ class LotsApi(ApiComponent):
     async def open(
         self, lots: list[dict[str, Any]], run: str = "", *, is_dry: bool = False
     ) -> Json:
-        """List lots, each for itself: what cannot be read does not hold up the others.
+        """Publish listings and return one result each.
+
+        An invalid listing does not block the others.
 
         Args:
-            lots: each as a `Listing`.
-            run: names the import that can be taken back with them.
-            is_dry: only tell which cannot be read.
+            lots: the listings, each a dictionary in the form of a `Listing`.
+            run: the name of the import that they belong to, so that it can be undone.
+            is_dry: only validate the listings, without publishing them.
         """
         if len(lots) > API_LOTS_MAX:
             raise UsageError(_("At most {api_lots_max} lots at once.", api_lots_max=API_LOTS_MAX))
@@ -170,10 +184,10 @@ class LotsApi(ApiComponent):
         return {"results": results}
 
     def check_count(self, more: int) -> None:
-        """Refuse so many lots more if this home may not have them open.
+        """Check that this device may publish `more` additional listings.
 
         Raises:
-            RefusedError: it may not.
+            RefusedError: they would exceed the maximum number of open listings.
         """
         most, own = self._offers_max, len(self._node.market.own(*Side))
         if most and more > 0 and own + more > most:
@@ -183,7 +197,10 @@ class LotsApi(ApiComponent):
             )
 
     def _draft(self, listed: Listing, now_ms: int) -> tuple[Draft, Json]:
-        """Return the entry that opens a lot, and which wider area others are told, if any."""
+        """Return the draft entry for a new listing, and JSON fields that describe its location.
+
+        The fields are empty unless the location was coarsened for privacy.
+        """
         told: list[Coarsened] = []
 
         def cell(exact: int) -> int:
@@ -198,7 +215,7 @@ class LotsApi(ApiComponent):
 
     @route("GET /v1/cells")
     async def on_map(self, res: int | None = None, side: str | None = None) -> Json:
-        """Return how many lots of others lie in each cell of a map around home."""
+        """Return the number of other people's listings in each H3 cell around the user's location."""
         shown = _MAPS[0] if res is None else res
         if shown not in _MAPS:
             raise UsageError("A map has cells of resolution 8, 7 or 6.")
@@ -217,7 +234,7 @@ class LotsApi(ApiComponent):
     @route("POST /v1/lots/{id}/close")
     @signed_by_lister
     async def close(self, id: str) -> Json:
-        """Take an own offer or request off the market."""
+        """Close one of the user's offers or requests, which takes it off the market."""
         record = find_lot(self._node, id)
         said = await close(self._node.chains, record)
         first = self._node.own_offers.first(record.entry.id)
@@ -233,32 +250,38 @@ class LotsApi(ApiComponent):
     @route("POST /v1/lots/{id}/edit")
     @signed_by_lister
     async def edit(self, id: str, changes: dict[str, Any]) -> Json:
-        """Change fields of an own `Listing`; null takes one away. People see the same one go on."""
+        """Change `Listing` fields of one of the user's listings. A null value removes the field.
+
+        The listing keeps its permanent ID, so other people see it as the same listing.
+        """
         return self._changed(await self._node.own_offers.change(self._id(id), changes))
 
     @route("POST /v1/lots/{id}/pause")
     @signed_by_lister
     async def pause(self, id: str, until_ms: _Moment = 0, from_ms: _Moment = 0) -> Json:
-        """Have nobody ask for an own offer until then; 0: until it is resumed."""
+        """Pause one of the user's offers until `until_ms`, or until it is resumed if that is 0.
+
+        A `from_ms` in the future schedules the start of the pause.
+        """
         return self._changed(await self._node.own_offers.pause(self._id(id), until_ms, from_ms))
 
     @route("POST /v1/lots/{id}/resume")
     @signed_by_lister
     async def resume(self, id: str) -> Json:
-        """Offer again what was paused."""
+        """Make a paused offer available again."""
         return self._changed(await self._node.own_offers.resume(self._id(id)))
 
     @route("POST /v1/lots/{id}/repeat")
     @signed_by_lister
     async def repeat(self, id: str, every_s: Annotated[int, Meta(ge=1, le=10**9)] | None) -> Json:
-        """Have an own offer come again so long after the last time; null: not any more."""
+        """Republish one of the user's offers every `every_s` seconds. Null stops the repetition."""
         repeats, lot_id = self._node.repeats, self._id(id)
         return self._changed(
             repeats.stop(lot_id) if every_s is None else repeats.start(lot_id, every_s)
         )
 
     def _changed(self, lot: bytes) -> Json:
-        """Return how an own lot stands after a change."""
+        """Return the stock, pause and repeat status of one of the user's listings as JSON."""
         own, reader = self._node.own_offers, self._node.chains.reader
         first, newest = own.first(lot), own.newest(lot)
         said, stock = said_in(reader.record(newest)), reader.lot(newest)
@@ -293,12 +316,13 @@ class LotsApi(ApiComponent):
         newest: bool = False,
         looks: bool = False,
     ) -> Json:
-        """Return the nearest open lots after `skip`; of those with the words of `text`, the best.
+        """Search the open listings, nearest first, or best match first if `text` is given.
 
-        With `newest`, and without `text`, those that came last are first.
+        `skip` and `limit` select a page of results. With `newest` and without `text`, the most
+        recent listings come first. A listing beyond the default radius is included if its author is
+        willing to travel that far, unless `radius_m` sets an explicit limit.
 
-        A lot of somebody who would come from farther away is among them, unless `radius_m` says
-        how far away it may be. With `looks` it is what the person looks for: features may learn.
+        `looks` marks the query as a search by the user, which features may learn from.
         """
         if looks and text:
             for tell in self._on_look:
@@ -328,21 +352,22 @@ class LotsApi(ApiComponent):
 
     @route("GET /v1/ended")
     def ended(self, limit: int = 20) -> Json:
-        """Return own offers and requests that are off the market, the newest first."""
+        """Return the user's offers and requests that are no longer on the market, newest first."""
         found = islice(ended(self._node.chains, self._node.clock()), limit)
         return {"ended": [{"id": one.first.hex(), "why": one.why, "lot": one.lot} for one in found]}
 
     @route("GET /v1/lots/{id}")
     def lot(self, id: str) -> Json:
-        """Return an open lot with all that its lister says; or an own offer that has ended."""
+        """Return the details of an open listing, or of an own offer that is paused or expired."""
         lot_id = self._id(id)
         return self._shown.lot(resting_lot(self._node, lot_id) or self._node.market.lot(lot_id))
 
     @route("GET /v1/matches")
     async def matches(self, lot: str | None = None, limit: int = 20) -> Json:
-        """Return the best matches of a lot, or of all own ones.
+        """Return the best matches for one listing, or for all of the user's listings.
 
-        Each says how much is suggested, where all who want the same are to have most.
+        Each match has a `suggested` amount, chosen so that competing requests get as much as
+        possible in total.
         """
         market = self._node.market
         lot_id = None if lot is None else self._id(lot)
@@ -361,7 +386,7 @@ class LotsApi(ApiComponent):
 
     @route("GET /v1/swaps")
     async def swaps(self, limit: int = 20) -> Json:
-        """Return own offers and others' that may be given for each other."""
+        """Return the nearest possible swaps between the user's offers and other people's."""
         found = await in_pieces(each_swaps(self._node.chains, self._node.market))
         return {
             "swaps": await in_pieces(
@@ -381,22 +406,23 @@ class LotsApi(ApiComponent):
 
 
 class LotsJson(ApiComponent):
-    """Turns open offers and requests into plain values.
+    """Converts listings and matches to their JSON representation.
 
     Args:
-        pictures: hears whose photos are shown, where there are any.
+        pictures: if given, is informed of the author of each photo in a converted offer, so that
+            the photo can be fetched later.
     """
 
     def __init__(self, participant: Participant, pictures: Pictures | None = None) -> None:
         super().__init__(participant)
         self.warning: Callable[[bytes], str | None] = lambda _lot: None
-        """Tells in a word what is grave of an offer, if a feature knows."""
+        """Hook that returns a short warning about an offer's item, such as a recall, or None."""
         self.fitted: Callable[[Iterable[str]], list[str]] = lambda _: []
-        """Returns the names of own things that a product fits which says so."""
+        """Hook that returns the names of the user's products that match an offer's `fits` list."""
         self._pictures = pictures
 
     def lot(self, lot: BookLot) -> Json:
-        """Return one open lot with what its payload says."""
+        """Return the JSON representation of a listing, including the details from its payload."""
         node, reader = self._node, self._node.chains.reader
         record = reader.record(lot.id)
         said = said_in(record)
@@ -432,7 +458,7 @@ class LotsJson(ApiComponent):
         }
 
     def match(self, match: Match) -> Json:
-        """Return a match with the reasons of its score."""
+        """Return the JSON representation of a match, including the components of its score."""
         return {
             "request": self.lot(match.request),
             "offer": self.lot(match.offer),
@@ -449,12 +475,12 @@ class LotsJson(ApiComponent):
 
 
 def _listed(record: Record | None) -> int | None:
-    """Return how much there was of an offer when its newest entry put it on the market."""
+    """Return the quantity stated in an offer's entry, or None for a request or a missing record."""
     return record.entry.body.stock[3] if record is not None and record.entry.body.stock else None
 
 
 def shown_way(said: Offer | Request | None) -> Json | None:
-    """Return from where to where a ride or carriage goes and when, by the names of towns."""
+    """Return the start town, destination and time window of a ride or transport listing, else None."""
     if said is None or said.carriage is None:
         return None
     ends = {"from": place_near(said.cell), "to": place_near(said.carriage.to)}
@@ -462,12 +488,15 @@ def shown_way(said: Offer | Request | None) -> Json | None:
 
 
 def shown_window(window: Window | None) -> Json | None:
-    """Return a span of time, if there is one."""
+    """Return the JSON representation of a time window, or None if there is no window."""
     return {"from_ms": window.from_ms, "until_ms": window.until_ms} if window else None
 
 
 def resting_lot(node: Participant, lot_id: bytes) -> BookLot | None:
-    """Return an own offer that no book has, since it is over or paused, and that is not closed."""
+    """Return this device's offer `lot_id` if it is paused or expired but not closed, else None.
+
+    Such an offer is not in the market's order book, so it is rebuilt from the ledger.
+    """
     reader = node.chains.reader
     record, stock = reader.record(lot_id), reader.lot(lot_id)
     if record is None or stock is None or stock.closed:
@@ -484,18 +513,18 @@ _PICTURE: Final = re.compile(f"[0-9a-f]{{{2 * HASH_BYTES}}}(?:[0-9a-f]{{{2 * SKE
 
 
 class PicturesApi(RunningApiComponent):
-    """Takes photos for own offers, and shows everybody's."""
+    """Routes for uploading and downloading the photos of offers."""
 
     @route("POST /v1/pictures")
     async def add(self, photo: AsyncIterable[bytes]) -> Json:
-        """Take a photo for an offer that is listed next."""
+        """Store an uploaded photo and return its reference, for use in an offer's `pictures`."""
         return {
             "picture": (await self._running.pictures.add(await whole_body(photo, PHOTO_MAX))).hex()
         }
 
     @route("GET /v1/pictures/{id}")
     async def jpeg(self, id: str, size: str = "") -> Response:
-        """Answer with a photo; what is not here is fetched from neighbours."""
+        """Return a photo as JPEG, fetching it from peers if it is not stored locally."""
         if not _PICTURE.fullmatch(id):
             raise UsageError("This names no photo.")
         wanted = PictureSize.SMALL if size == "small" else PictureSize.LARGE

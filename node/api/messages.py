@@ -1,4 +1,4 @@
-"""What the local API does with messages: talk, bids, quotes, and how to pay."""
+"""API routes for chat messages, bids, quotes, payment details and notifications."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ from passby.protocol.trade import Trade
 
 
 class QuoteBody(msgspec.Struct, forbid_unknown_fields=True):
-    """A quote as the local API takes it: an own lot's price, and maybe where and when."""
+    """Request body of `POST /v1/quotes`: a price for an own offer, and optionally a place and time."""
 
     about: str
     lot: str
@@ -51,13 +51,13 @@ class QuoteBody(msgspec.Struct, forbid_unknown_fields=True):
     at: tuple[Latitude, Longitude] | None = None
     window: ListingWindow | None = None
     to: str | None = None
-    """Which bidder is answered, by name or key; the last one unless told."""
+    """The name or key of the bidder to respond to. Defaults to the most recent bidder."""
     seen: SeenLots = []
-    """What the person was shown of the request or the bid that is answered."""
+    """The terms of the request or bid as the user saw them, to guard against changes."""
 
 
 class BidBody(msgspec.Struct, forbid_unknown_fields=True):
-    """A bid as the local API takes it; what the lot asks unless told."""
+    """Request body of `POST /v1/bids`. Omitted values default to the terms of the offer."""
 
     lot: str
     total_minor: int | None = None
@@ -65,11 +65,12 @@ class BidBody(msgspec.Struct, forbid_unknown_fields=True):
     amount: int | None = None
     text: str | None = None
     seen: SeenLots = []
-    """What the person was shown of the offer, at the price that it asks."""
+    """The terms of the offer, at its asking price, as the user saw them, to guard against changes.
+    """
 
 
 class MessagesApi(ApiComponent):
-    """Messages of this node."""
+    """Routes for bids and quotes, and helpers for the messages and payment details of a trade."""
 
     async def say(
         self,
@@ -78,13 +79,13 @@ class MessagesApi(ApiComponent):
         refunded_minor: int | None = None,
         paid_minor: int | None = None,
     ) -> None:
-        """Say something to the other parties of a trade, also for another device of this person.
+        """Send a chat message to the other parties of a trade of any of the user's devices.
 
         Args:
-            trade_id: of the trade.
-            text: what they read.
-            refunded_minor: how much of what was paid was given back, in all.
-            paid_minor: how much this person says that they have paid.
+            trade_id: the ID of the trade.
+            text: the message.
+            refunded_minor: the total that the user has refunded so far, in minor units.
+            paid_minor: the sum that the user claims to have paid, in minor units.
         """
         words = plain_text(text)
         if not words:
@@ -97,7 +98,7 @@ class MessagesApi(ApiComponent):
         if not others:
             raise RefusedError("Nobody else takes part in this trade.")
         readers = {reader for party in others for reader in readers_for(node.chains, party)}
-        # Who has written from another device reads the answer there.
+        # A party who wrote from another of their devices gets the reply on that device too.
         heard = {
             held.message.author for held in node.messenger.about(trade_id) if held.state == "in"
         }
@@ -108,7 +109,10 @@ class MessagesApi(ApiComponent):
         await node.messenger.save()
 
     def about(self, subject: bytes) -> list[Json]:
-        """Return what was said about a trade, a lot or a request, oldest first."""
+        """Return the messages about a trade or listing as JSON, oldest first.
+
+        Omits control messages between the user's own devices.
+        """
         said = self._node.messenger.about(subject)
         return [self.shown(held) for held in said if not is_between_devices(held.message)]
 
@@ -131,7 +135,7 @@ class MessagesApi(ApiComponent):
 
     @route("GET /v1/quotes")
     def quotes(self) -> Json:
-        """Return what was quoted to this device and can still be taken, and bids for its lots."""
+        """Return the received quotes that are still valid, and the bids on this device's offers."""
         quoting = self._node.quotes
         unanswered, refused = {bid.id for bid in quoting.unanswered()}, quoting.refused()
         return {
@@ -166,10 +170,13 @@ class MessagesApi(ApiComponent):
 
     @route("POST /v1/quotes")
     async def quote(self, body: QuoteBody) -> Json:
-        """Answer a request, or a bid: the lot itself and who has bid name it.
+        """Send a quote in response to a request or a bid.
+
+        To respond to a bid, set both `about` and `lot` to the offer, and select the bidder with
+        `to`.
 
         Raises:
-            ChangedError: what is answered is not as the person saw it.
+            ChangedError: the request or bid has changed since the user saw it.
         """
         if not 1 <= body.valid_within_s <= ANSWER_AWAITED_MAX_S:
             raise UsageError("A price holds for 1 second to 30 days.")
@@ -211,10 +218,10 @@ class MessagesApi(ApiComponent):
 
     @route("POST /v1/bids")
     async def bid(self, body: BidBody) -> Json:
-        """Tell a lister what one would give.
+        """Send a bid, a non-binding price suggestion, to the seller of an offer.
 
         Raises:
-            ChangedError: the offer is not as the person saw it.
+            ChangedError: the offer has changed since the user saw it.
         """
         lot = find_lot(self._node, body.lot)
         self._check_bid(lot, body)
@@ -225,9 +232,12 @@ class MessagesApi(ApiComponent):
         return self._with_lot(StoredMessage(message, "waiting"))
 
     def _check_bid(self, lot: Record, body: BidBody) -> None:
-        """Refuse a bid for something else than was shown, and one above what is asked by now."""
+        """Raise `ChangedError` if the offer's terms are no longer those that the user saw.
+
+        A price drop counts as a change only if the bid exceeds the new asking price.
+        """
         if not body.seen:
-            return  # the offer may be one that `bid` refuses
+            return  # `lot` may not be a valid offer, which `quotes.bid` reports
         offer, stock = offer_of(lot), self._node.chains.reader.lot(lot.entry.id)
         amount = body.amount or share_of(offer, stock.remaining if stock else 0)
         asked = offer.price.total_minor(amount, self._node.clock())
@@ -236,7 +246,7 @@ class MessagesApi(ApiComponent):
 
     @route("POST /v1/bids/{id}/refuse")
     async def refuse(self, id: str, text: str | None = None) -> Json:
-        """Say no to a bid, and tell the bidder, in these words if there are any."""
+        """Decline a bid and send the bidder `text`, or a default message."""
         node = self._node
         bid = next((bid for bid in node.quotes.bids() if bid.id.hex() == id), None)
         if bid is None:
@@ -251,7 +261,11 @@ class MessagesApi(ApiComponent):
         return self.shown(StoredMessage(said[0], "waiting"))
 
     def payments(self, trade: Trade) -> list[Json]:
-        """Return how this device may pay what it owes in a trade, as far as it was told."""
+        """Return the payment details that sellers have sent for our unpaid legs of `trade`.
+
+        Each element has the sum owed and, for an IBAN and a sum in euros, the text of an EPC QR
+        code.
+        """
         node = self._node
         terms = terms_in(node.chains, trade)
         if trade.taker != node.chains.author or terms is None:
@@ -289,17 +303,12 @@ class MessagesApi(ApiComponent):
         return found
 
 
-# What the local API does with threads: questions without a price, and what comes of them.
-
-# What the local API says about what is new, and about how the person is told.
-
-
 class NewsApi(RunningApiComponent):
-    """What happened while the person was away."""
+    """Routes for the user's notifications and the channels that deliver them."""
 
     @route("GET /v1/news")
     async def news(self, limit: int = 50) -> Json:
-        """Return the trades in which it is the person's turn, and notices, the latest first."""
+        """Return the trades that need the user's action and the notifications, both newest first."""
         node = self._node
         trades = await a_piece(node.desk.open_trades)
         awaits = await in_pieces(awaits_person(node, trade) for trade in trades)
@@ -317,19 +326,19 @@ class NewsApi(RunningApiComponent):
 
     @route("POST /v1/news/seen")
     async def see(self, shown: list[str] | None = None) -> Json:
-        """Note that the person has looked at the news; what came after those `shown` stays new."""
+        """Mark notifications as seen. If `shown` lists IDs, later notifications stay unseen."""
         await self._running.notices.see(shown)
         return {"seen_ms": self._running.notices.seen_ms}
 
     @route("GET /v1/notify")
     def ways(self) -> Json:
-        """Return by which ways the person is told, and what went wrong the last time."""
+        """Return the configured notification channels and the outcome of the last delivery."""
         is_right, detail = self._running.teller.check()
         return {"ways": self._running.teller.ways(), "ok": is_right, "detail": detail}
 
     @route("POST /v1/notify/test")
     async def test(self) -> Json:
-        """Tell a notice that says nothing, by every way; return what went wrong with each."""
+        """Send a test notification through every channel, and return each channel's error, if any."""
         text = _("This is how passby tells you what is new.")
         notice = Notice(notice_id("test"), "message", text, self._node.clock())
         outcome = await self._running.teller.tell([notice])
@@ -337,11 +346,11 @@ class NewsApi(RunningApiComponent):
 
 
 class ThreadsApi(ApiComponent):
-    """The person's conversations.
+    """Routes for the user's chat threads, each with one person about one listing.
 
     Args:
-        talking: says what a message looks like.
-        notices: of which those about words that are read need not be told; None for none.
+        talking: converts messages to JSON.
+        notices: if given, reading a thread marks its notifications in this store as seen.
     """
 
     def __init__(
@@ -354,10 +363,10 @@ class ThreadsApi(ApiComponent):
 
     @route("GET /v1/threads")
     def all(self, text: str | None = None, limit: int = 50) -> Json:
-        """Return the threads, unread first; with `text`, those that these name.
+        """Return the chat threads, unread first, optionally filtered by `text`.
 
-        A thread is named by words of its thing or of the other's name, or by the beginning of an
-        id: its own, the trade's or the offer's. Open trades can be found before anything was said.
+        `text` matches words in the name of the listing or the other person, or a prefix of the ID
+        of the thread, trade or listing. A search also finds open trades that have no messages yet.
         """
         threads = self._every()
         if text:
@@ -375,12 +384,12 @@ class ThreadsApi(ApiComponent):
         }
 
     def unread(self) -> int:
-        """Return how many messages the person has not seen; every page says so."""
+        """Return the total number of unread messages, which every page of the web UI displays."""
         return sum(map(self._unread, self._threads.all()))
 
     @route("GET /v1/threads/{id}")
     def one(self, id: str) -> Json:
-        """Return a thread with all that was said."""
+        """Return one chat thread with all its messages, oldest first."""
         thread = self._find(id)
         said = [self._talking.shown(held) for held in thread.messages]
         asked = {held.message.about for held in thread.messages} | {thread.trade}
@@ -390,7 +399,7 @@ class ThreadsApi(ApiComponent):
 
     @route("POST /v1/questions")
     async def ask(self, lot: str, text: str) -> Json:
-        """Ask whoever offers something, or asks for it; return the thread."""
+        """Send a question to the author of a listing, and return the chat thread."""
         node, entry = self._node, find_lot(self._node, lot).entry
         if entry.author in node.circle.own or entry.author == node.chains.author:
             raise RefusedError(
@@ -400,9 +409,10 @@ class ThreadsApi(ApiComponent):
 
     @route("POST /v1/threads/{id}/say")
     async def say(self, id: str, text: str) -> Json:
-        """Say something in a thread, and return it."""
+        """Send a message in a chat thread, and return the updated thread."""
         thread = self._find(id)
-        # What the other side has spoken of itself it holds for sure.
+        # Prefer a subject that the other party has referred to, because their node certainly has
+        # that entry.
         heard = [held.message.about for held in thread.messages if held.state == "in"]
         newest = thread.trade or next(reversed(heard), None)
         about = newest or self._node.own_offers.newest(thread.lot)
@@ -410,7 +420,7 @@ class ThreadsApi(ApiComponent):
 
     @route("POST /v1/threads/{id}/read")
     async def read(self, id: str) -> Json:
-        """Note that the person has seen a thread, and return it."""
+        """Mark a chat thread and its notifications as read, and return the thread."""
         thread = self._find(id)
         self._node.messenger.mark_read(held.message for held in thread.messages if held.unread)
         await self._node.messenger.save()
@@ -462,15 +472,16 @@ class ThreadsApi(ApiComponent):
         }
 
     def _unread(self, thread: Thread) -> int:
-        """Return how many messages are new, of somebody whom the person hears.
+        """Return the number of unread messages in a thread.
 
-        Who is blocked is heard only as far as an open trade needs it.
+        A thread with a blocked person counts as 0, unless an open trade with that person requires
+        contact.
         """
         blocking, other = self._node.blocking, thread.other
         return 0 if blocking.has(other) and not blocking.is_needed(other) else thread.unread
 
     def _asked(self, thread: Thread, trade: bytes) -> Json | None:
-        """Return the words that came with the proposal of a trade, as a message."""
+        """Return the text of a trade's proposal as a JSON message, or None if it has no text."""
         node, record = self._node, self._node.chains.reader.record(trade)
         if record is None or not self._threads.is_trade(trade):
             return None
