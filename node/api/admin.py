@@ -46,40 +46,40 @@ class PlacesApi(ApiComponent):
         Without `text`, returns all of the user's own named places.
         """
         if text is None:
-            found = self._places.held()
+            matches = self._places.held()
         else:
             # Looking up a place abroad can take a second, which must not block the event loop.
-            found = await trio.to_thread.run_sync(self._places.search, text, limit)
+            matches = await trio.to_thread.run_sync(self._places.search, text, limit)
         return {
             "places": [
                 {
-                    "name": one.name,
-                    "latitude": one.at[0],
-                    "longitude": one.at[1],
-                    "cell": one.cell,
-                    "note": one.note,
+                    "name": place.name,
+                    "latitude": place.at[0],
+                    "longitude": place.at[1],
+                    "cell": place.cell,
+                    "note": place.note,
                 }
-                for one in found
+                for place in matches
             ]
         }
 
     @route("POST /v1/places")
     async def add(self, name: str, place: str) -> Json:
         """Look up `place` and save it among the user's named places under `name`."""
-        return _shown(await trio.to_thread.run_sync(self._places.add, name, place))
+        return _landmark_json(await trio.to_thread.run_sync(self._places.add, name, place))
 
     @route("POST /v1/places/remove")
     def remove(self, name: str) -> Json:
         """Delete one of the user's named places and return it."""
-        return _shown(self._places.remove(name))
+        return _landmark_json(self._places.remove(name))
 
 
-def _shown(landmark: Landmark) -> Json:
-    shown: Json = msgspec.to_builtins(landmark)
-    return shown
+def _landmark_json(landmark: Landmark) -> Json:
+    fields: Json = msgspec.to_builtins(landmark)
+    return fields
 
 
-_Word = Annotated[str, Meta(max_length=40)]
+_ShortText = Annotated[str, Meta(max_length=40)]
 
 
 class OwnHomeApi(RunningApiComponent):
@@ -88,7 +88,7 @@ class OwnHomeApi(RunningApiComponent):
     def __init__(self, running: RunningNode) -> None:
         super().__init__(running)
         self._home = Home(running.home)
-        self._unwritten = UnwrittenWords(self._home.unwritten_path)
+        self._stored_phrase = UnwrittenWords(self._home.unwritten_path)
 
     @route("GET /v1/settings")
     def settings(self) -> Json:
@@ -102,28 +102,28 @@ class OwnHomeApi(RunningApiComponent):
         }
 
     @route("POST /v1/settings")
-    def change(self, key: _Word, value: Annotated[str, Meta(max_length=4000)]) -> Json:
+    def change(self, key: _ShortText, value: Annotated[str, Meta(max_length=4000)]) -> Json:
         """Change one setting, parsing `value` as user input. The value "none" unsets the setting.
 
         The settings in `config.AT_ONCE` (language, theme, phone access, notifications, pickup
         address, payment details and a few more) apply immediately. The others apply at the next
         start.
         """
-        typed = unicodedata.normalize("NFC", value.strip())
+        normalised = unicodedata.normalize("NFC", value.strip())
         if key == "cell":
-            typed = home_cell(OwnPlaces.of(self._home).find(typed).cell)
-        text = read_settings(self._home.config_path)
-        self._home.write_config(with_value(text, key, typed))
+            normalised = home_cell(OwnPlaces.of(self._home).find(normalised).cell)
+        config_text = read_settings(self._home.config_path)
+        self._home.write_config(with_value(config_text, key, normalised))
         self._running.heed_settings()
-        now = typed_value(getattr(self._running.settings, key))
-        return {"key": key, "value": now, "meaning": KEYS[key]}
+        new_value = typed_value(getattr(self._running.settings, key))
+        return {"key": key, "value": new_value, "meaning": KEYS[key]}
 
     @route("GET /v1/devices")
     def devices(self) -> Json:
         """Return this device and the user's other devices that appear in the local ledger."""
         reader, me = self._node.chains.reader, self._node.chains.author
         root = Certificate.parse(self._node.identity.certificate).root
-        known = {device.key: device for device in reader.devices(root)}
+        devices = {device.key: device for device in reader.devices(root)}
         frozen = reader.frozen()
         return {
             "devices": [
@@ -136,7 +136,7 @@ class OwnHomeApi(RunningApiComponent):
                     "frozen_from": frozen.get(key),
                 }
                 # Always include this device: the chain of a trip device does not reveal its owner.
-                for key, device in {me: known.get(me), **known}.items()
+                for key, device in {me: devices.get(me), **devices}.items()
             ]
         }
 
@@ -144,7 +144,7 @@ class OwnHomeApi(RunningApiComponent):
     def passes(self) -> Json:
         """Return the signed-in browser sessions and the web UI's local and LAN addresses."""
         return {
-            "passes": [shown_pass(each) for each in self._running.passes.all()],
+            "passes": [shown_pass(session) for session in self._running.passes.all()],
             "address": self._running.passes.address,
             "home_address": self._running.passes.home_address(),
             "home_link": self._running.passes.home_origin(),
@@ -161,9 +161,9 @@ class OwnHomeApi(RunningApiComponent):
 
         Returns the revoked session.
         """
-        held = self._running.passes.find(id)
+        session = self._running.passes.find(id)
         self._running.passes.take_back(id)
-        return shown_pass(held)
+        return shown_pass(session)
 
     @route("GET /v1/words")
     def words(self) -> Json:
@@ -172,18 +172,20 @@ class OwnHomeApi(RunningApiComponent):
         `asked` lists the positions of the two words that prove that the user has written the phrase
         down.
         """
-        is_kept = self._unwritten.are_kept
-        return {"kept": is_kept, "asked": list(self._unwritten.asked()) if is_kept else []}
+        is_stored = self._stored_phrase.are_kept
+        return {"kept": is_stored, "asked": list(self._stored_phrase.asked()) if is_stored else []}
 
     @route("POST /v1/words")
-    def show_words(self, written: Annotated[tuple[_Word, ...], Meta(max_length=2)] = ()) -> Json:
+    def show_words(
+        self, written: Annotated[tuple[_ShortText, ...], Meta(max_length=2)] = ()
+    ) -> Json:
         """Return the stored recovery phrase, or delete it once the user has written it down.
 
         To delete the phrase, pass as `written` the two words that `GET /v1/words` requests.
         """
         if not written:
-            return {"words": list(self._unwritten.read())}
-        self._unwritten.confirm(written)
+            return {"words": list(self._stored_phrase.read())}
+        self._stored_phrase.confirm(written)
         return {"words": []}
 
     @route("GET /v1/backup")
@@ -225,7 +227,7 @@ class LostDeviceApi(ApiComponent):
         self.on_listed_again: list[Callable[[Mapping[bytes, bytes]], Awaitable[None]]] = []
         """Callbacks that receive a mapping from old to new listing IDs during a takeover."""
         self._reading_only = reading_only
-        self._taking_over = trio.Lock()
+        self._takeover_lock = trio.Lock()
 
     @route("POST /v1/unlock")
     async def unlock(self, certificate: str) -> Json:
@@ -237,16 +239,22 @@ class LostDeviceApi(ApiComponent):
         """
         node = self._node
         try:
-            shown = Certificate.parse(bytes.fromhex(certificate))
+            presented = Certificate.parse(bytes.fromhex(certificate))
         except (ValueError, RemoteError):
             raise UsageError("This is no certificate.") from None
-        own = Certificate.parse(node.identity.certificate)
-        age_ms = abs(node.clock() - shown.at_ms)
-        if (shown.root, shown.device) != (own.root, own.device) or age_ms > WORDS_FRESH_S * 1000:
+        own_certificate = Certificate.parse(node.identity.certificate)
+        age_ms = abs(node.clock() - presented.at_ms)
+        if (presented.root, presented.device) != (
+            own_certificate.root,
+            own_certificate.device,
+        ) or age_ms > WORDS_FRESH_S * 1000:
             raise UsageError("This is no new certificate of this device.")
         await self._reading_only.end()
         head = node.chains.heads[node.chains.author]
-        return {"device": own.device.hex(), "head": {"seq": head.seq, "id": head.id.hex()}}
+        return {
+            "device": own_certificate.device.hex(),
+            "head": {"seq": head.seq, "id": head.id.hex()},
+        }
 
     @route("GET /v1/devices/{id}/left")
     def left(self, id: str) -> Json:
@@ -258,7 +266,7 @@ class LostDeviceApi(ApiComponent):
             "sealed": key in node.chains.sealed,
             "entries": node.chains.head_seq(key),
             "newest": any(replication.synced_peers.values()) and not replication.is_behind(key),
-            "lots": [self._lot(lot) for lot in self._left(key)],
+            "lots": [self._lot_json(lot) for lot in self._left(key)],
             "trades": [shown_trade(node, trade) for trade in node.agreed_anew.left(key)],
         }
 
@@ -269,7 +277,7 @@ class LostDeviceApi(ApiComponent):
         Idempotent: repeating the request creates no duplicate listings or proposals.
         """
         CALL.set("")  # no idempotency key needed: the ledger shows which are relisted
-        async with self._taking_over:
+        async with self._takeover_lock:
             return await self._take_over(id)
 
     async def _take_over(self, device: str) -> Json:
@@ -279,40 +287,42 @@ class LostDeviceApi(ApiComponent):
                 "This device may still sell what it has on offer.",
                 _("If it is lost: `passby device take-over {key}`", key=key.hex()[:12]),
             )
-        trades, left = node.agreed_anew.left(key), self._left(key)
-        promised = node.agreed_anew.promised(trades, key)
+        trades, orphaned_lots = node.agreed_anew.left(key), self._left(key)
+        reserved = node.agreed_anew.promised(trades, key)
         if self._offers_max:
             # Prefer listings that are reserved for a buyer, then the newest.
-            left.sort(key=lambda lot: (not lot.before & promised.keys(), -lot.record.entry.seq))
-            del left[max(self._offers_max - len(node.market.own(*Side)), 0) :]
-        listed = await list_again(node, left, promised)
-        for tell in self.on_listed_again:
-            await tell({old: record.entry.id for old, record in listed.items()})
-        for lot in left:
-            if (record := listed.get(lot.record.entry.id)) is None:
+            orphaned_lots.sort(
+                key=lambda lot: (not lot.before & reserved.keys(), -lot.record.entry.seq)
+            )
+            del orphaned_lots[max(self._offers_max - len(node.market.own(*Side)), 0) :]
+        relisted = await list_again(node, orphaned_lots, reserved)
+        for callback in self.on_listed_again:
+            await callback({old: record.entry.id for old, record in relisted.items()})
+        for lot in orphaned_lots:
+            if (record := relisted.get(lot.record.entry.id)) is None:
                 continue
             node.lowest_prices.follow(lot.record.entry.id, record.entry.id)
             if lot.is_paused:
                 until_ms = node.own_offers.paused().get(node.own_offers.first(record.entry.id), 0)
                 if not 0 < until_ms <= node.clock():
                     await node.own_offers.pause(record.entry.id, until_ms)
-        asked: dict[bytes, str | None] = {}
+        failure_reasons: dict[bytes, str | None] = {}
         for trade in trades:
             try:
-                is_asked = await node.agreed_anew.renew(trade, key, listed)
-                asked[trade.id] = None if is_asked else _why_not(trade)
+                is_renewed = await node.agreed_anew.renew(trade, key, relisted)
+                failure_reasons[trade.id] = None if is_renewed else _not_renewable_reason(trade)
             except LocalError as error:
-                asked[trade.id] = error.message
+                failure_reasons[trade.id] = error.message
         return {
             "device": key.hex(),
             "lots": [
-                {**self._lot(lot), "entry": listed[lot.record.entry.id].entry.id.hex()}
-                for lot in left
-                if lot.record.entry.id in listed
+                {**self._lot_json(lot), "entry": relisted[lot.record.entry.id].entry.id.hex()}
+                for lot in orphaned_lots
+                if lot.record.entry.id in relisted
             ],
             "trades": [
-                {"id": trade.hex(), "asked": why is None, "why": why}
-                for trade, why in asked.items()
+                {"id": trade.hex(), "asked": reason is None, "why": reason}
+                for trade, reason in failure_reasons.items()
             ],
         }
 
@@ -320,33 +330,33 @@ class LostDeviceApi(ApiComponent):
         node = self._node
         return left_behind(node.chains, key, node.circle.own, node.clock())
 
-    def _lot(self, lot: LeftLot) -> Json:
-        said = said_in(lot.record)
+    def _lot_json(self, lot: LeftLot) -> Json:
+        payload = said_in(lot.record)
         return {
             "id": self._node.own_offers.first(lot.record.entry.id).hex(),
-            "name": said.name if said else None,
+            "name": payload.name if payload else None,
             "side": "offer" if lot.is_offer else "request",
             "amount": lot.free if lot.is_offer else None,
-            "unit": said.unit.value if said else None,
+            "unit": payload.unit.value if payload else None,
             "paused": lot.is_paused,
         }
 
     def _other(self, text: str) -> bytes:
         others = self._node.circle.own - {self._node.chains.author}
-        found = [key for key in others if text and key.hex().startswith(text)]
-        if len(found) != 1:
+        matches = [key for key in others if text and key.hex().startswith(text)]
+        if len(matches) != 1:
             raise RefusedError(
                 _(
                     "{number} other devices of yours begin with {text}.",
-                    number=len(found) or _("No"),
+                    number=len(matches) or _("No"),
                     text=text[:12],
                 ),
                 "`passby device list` shows them.",
             )
-        return found[0]
+        return matches[0]
 
 
-def _why_not(trade: Trade) -> str:
+def _not_renewable_reason(trade: Trade) -> str:
     if trade.state is TradeState.PROPOSED:
         return _("It was not answered yet: they can ask again for the offer as it stands now.")
     return _("It has several lots, or its lot is over.")

@@ -93,8 +93,8 @@ class RunningNode:
         """Reload the settings and apply those that need no restart (see `config.AT_ONCE`)."""
         self.settings = self.config()
         self.spoken.become(self.settings.language)
-        for heed in self.on_settings:
-            heed(self.settings)
+        for callback in self.on_settings:
+            callback(self.settings)
 
     def config(self) -> Config:
         return Home(self.home).config()

@@ -50,7 +50,7 @@ OWN_DEVICE_TELLS_S: Final = 5
 """Seconds to wait for the entries written by a forwarded trade step to sync back to this device."""
 
 _F = TypeVar("_F", bound=Callable[..., Any])
-_BETWEEN_DEVICES: Final = ("/v1/lots/", "/v1/trades/")
+_FORWARDABLE_PREFIXES: Final = ("/v1/lots/", "/v1/trades/")
 """Path prefixes of the routes that the user's other devices may call on this device."""
 
 
@@ -60,19 +60,19 @@ def signed_by_lister(ability: _F) -> _F:
     If the listing belongs to another of the user's devices, the request is forwarded there.
     Otherwise, the method runs locally.
     """
-    question = signature(ability)
+    method_signature = signature(ability)
 
     @wraps(ability)
     async def answered(self: Any, id: str, *given: Any, **named: Any) -> Json:
         node: Participant = self._node
         entry = find_lot(node, id).entry
         if not node.orders.is_own(entry.author):
-            answer: Json = await ability(self, id, *given, **named)
-            return answer
+            response: Json = await ability(self, id, *given, **named)
+            return response
         path = route_of(answered)[1].replace("{id}", entry.id.hex())
-        said = question.bind(self, id, *given, **named)
-        said.apply_defaults()
-        body = {name: said.arguments[name] for name in list(said.arguments)[2:]}
+        bound = method_signature.bind(self, id, *given, **named)
+        bound.apply_defaults()
+        body = {name: bound.arguments[name] for name in list(bound.arguments)[2:]}
         return await _have_done(node, entry.author, entry.id, path, body)
 
     return cast("_F", answered)
@@ -105,11 +105,11 @@ async def taken_elsewhere(
         # Check the code now. If the other device is offline, its check would come after the goods
         # are gone.
         await node.desk.check_code(trade, signer, code or "")
-    with node.events.listen() as happened:
+    with node.events.listen() as events:
         await _have_done(node, signer, trade.id, f"/v1/trades/{trade.id.hex()}/{step}", body)
         # Wait for the entries that the other device wrote to arrive here.
         with trio.move_on_after(OWN_DEVICE_TELLS_S):
-            async for event in happened:
+            async for event in events:
                 if event.get("trade") == trade.id.hex():
                     break
     return True
@@ -124,7 +124,7 @@ async def _have_done(
         LocalError: the device rejected the request. With `Exit.DONE`, the device did not respond in
             time and will handle the request once it is online.
     """
-    said = await node.orders.ask(
+    result = await node.orders.ask(
         device,
         about,
         path,
@@ -132,7 +132,7 @@ async def _have_done(
         _("Please do this for me: {task}", task=path.rpartition("/")[2]),
         OWN_DEVICE_ANSWERS_S if node.messenger.is_here(device) else OWN_DEVICE_CALLED_S,
     )
-    if said is None:
+    if result is None:
         raise LocalError(
             _(
                 "Your other device, {name}, has to do this, and does it once it is awake.",
@@ -140,10 +140,10 @@ async def _have_done(
             ),
             exit_code=Exit.DONE,
         )
-    answer: Json = msgspec.json.decode(said.body)
-    if said.status >= 400:
-        raise refusal(said.status, answer)
-    return answer
+    response: Json = msgspec.json.decode(result.body)
+    if result.status >= 400:
+        raise refusal(result.status, response)
+    return response
 
 
 def local_requests(app: ASGIApp) -> Callable[[str, bytes], Awaitable[tuple[int, bytes]]]:
@@ -153,12 +153,12 @@ def local_requests(app: ASGIApp) -> Callable[[str, bytes], Awaitable[tuple[int, 
     Paths other than those of listings and trades get status 404.
     """
 
-    async def ask(path: str, body: bytes) -> tuple[int, bytes]:
-        if not path.startswith(_BETWEEN_DEVICES) or not path.isascii():
+    async def handle(path: str, body: bytes) -> tuple[int, bytes]:
+        if not path.startswith(_FORWARDABLE_PREFIXES) or not path.isascii():
             return 404, b"{}"
         return await answer_of(app, "POST", path, body=body)
 
-    return ask
+    return handle
 
 
 # In-process calls to the API, used for requests from the user's other devices and by simulations.
@@ -184,21 +184,21 @@ async def answer_of(
         language: the language of error messages, or "" for English.
         key: an idempotency key, or "" for none.
     """
-    status, answer = 500, bytearray()
-    is_asked = False
+    status, response_body = 500, bytearray()
+    is_body_sent = False
 
     async def receive() -> dict[str, Any]:
-        nonlocal is_asked
-        if is_asked:
+        nonlocal is_body_sent
+        if is_body_sent:
             return {"type": "http.disconnect"}
-        is_asked = True
+        is_body_sent = True
         return {"type": "http.request", "body": body, "more_body": False}
 
     async def send(message: Any) -> None:
         nonlocal status
         if message["type"] == "http.response.start":
             status = message["status"]
-        answer.extend(message.get("body", b""))
+        response_body.extend(message.get("body", b""))
 
     scope = {
         "type": "http",
@@ -214,7 +214,7 @@ async def answer_of(
         ],
     }
     await app(scope, receive, send)
-    return status, bytes(answer)
+    return status, bytes(response_body)
 
 
 class LocalApi:
@@ -225,8 +225,8 @@ class LocalApi:
 
     async def get(self, path: str, **query: object) -> Json:
         """Send a GET request and return the JSON response. Omits query parameters that are None."""
-        asked = {key: str(value) for key, value in query.items() if value is not None}
-        return await self._json("GET", path, urlencode(asked), b"")
+        params = {key: str(value) for key, value in query.items() if value is not None}
+        return await self._json("GET", path, urlencode(params), b"")
 
     async def post(
         self, path: str, body: Mapping[str, object] | None = None, *, key: str = ""
@@ -243,24 +243,24 @@ class LocalApi:
             LocalError: the node rejected the request. With `Exit.DONE`, the action is deferred, for
                 example until another of the user's devices is online.
         """
-        told = sha256(f"{path} {key}".encode("utf-8", "replace")).hexdigest() if key else ""
-        answer = await self._ask("POST", path, "", msgspec.json.encode(body or {}), told)
-        found: Json = msgspec.json.decode(answer)
-        return found
+        hashed_key = sha256(f"{path} {key}".encode("utf-8", "replace")).hexdigest() if key else ""
+        response = await self._ask("POST", path, "", msgspec.json.encode(body or {}), hashed_key)
+        result: Json = msgspec.json.decode(response)
+        return result
 
     async def _json(self, method: str, path: str, query: str, body: bytes) -> Json:
-        found: Json = msgspec.json.decode(await self._ask(method, path, query, body))
-        return found
+        result: Json = msgspec.json.decode(await self._ask(method, path, query, body))
+        return result
 
     async def _ask(self, method: str, path: str, query: str, body: bytes, key: str = "") -> bytes:
         if not path.isascii():
             raise LocalError(_("There is no such page here."), exit_code=Exit.USAGE)
-        status, answer = await answer_of(
+        status, response = await answer_of(
             self._app, method, path, query, body, current_language(), key
         )
         if status == 200:
-            return answer
-        raise refusal(status, msgspec.json.decode(answer))
+            return response
+        raise refusal(status, msgspec.json.decode(response))
 
 
 # Once both users have agreed to a trade, the buyer's node confirms and the sellers' nodes commit
@@ -273,7 +273,7 @@ NODES_AGREE_S: Final = 3
 This allows for one round trip in which both entries are written to disk.
 """
 
-_BY_NODES: Final = (EntryType.CONFIRM, EntryType.COMMIT)
+_AUTOMATIC_TYPES: Final = (EntryType.CONFIRM, EntryType.COMMIT)
 
 
 class NodesAgree:
@@ -281,9 +281,9 @@ class NodesAgree:
 
     def __init__(self, participant: Participant) -> None:
         self._node = participant
-        self._moved = trio.Event()
+        self._trade_changed = trio.Event()
         """Set, and then replaced by a new event, whenever any trade changes."""
-        participant.desk.on_trade(self._has_moved)
+        participant.desk.on_trade(self._on_trade_changed)
 
     async def agreed(self, trade: Trade) -> Trade:
         """Wait for connected nodes to confirm and commit `trade`, and return the updated trade.
@@ -291,25 +291,27 @@ class NodesAgree:
         Gives up `NODES_AGREE_S` after the latest `reserve` or `confirm` entry. A node that is
         offline, or is waiting for witnesses, writes its entry later.
         """
-        yes = [*trade.confirms, *(leg.reserve for leg in trade.legs if leg.reserve)]
-        waited_s = (self._node.clock() - max((one.at_ms for one in yes), default=0)) / 1000
+        agreements = [*trade.confirms, *(leg.reserve for leg in trade.legs if leg.reserve)]
+        waited_s = (
+            self._node.clock() - max((entry.at_ms for entry in agreements), default=0)
+        ) / 1000
         with trio.move_on_after(min(max(NODES_AGREE_S - waited_s, 0), NODES_AGREE_S)):
-            while self._is_agreeing(trade):
-                await self._moved.wait()
+            while self._has_pending_automatic_step(trade):
+                await self._trade_changed.wait()
                 trade = self._node.desk.trade(trade.id)
         return trade
 
-    def _is_agreeing(self, trade: Trade) -> bool:
+    def _has_pending_automatic_step(self, trade: Trade) -> bool:
         node = self._node
-        here = {node.peer_identities.of(peer) for peer in node.network.peers()}
+        connected_authors = {node.peer_identities.of(peer) for peer in node.network.peers()}
         return any(
             step.automatic
-            and step.type in _BY_NODES
+            and step.type in _AUTOMATIC_TYPES
             # None is a newly connected peer that has not proved its identity yet.
-            and (step.party == node.desk.me or not here.isdisjoint({step.party, None}))
+            and (step.party == node.desk.me or not connected_authors.isdisjoint({step.party, None}))
             for step in turns(trade, node.clock())
         )
 
-    def _has_moved(self, _trade: Trade) -> None:
-        self._moved.set()
-        self._moved = trio.Event()
+    def _on_trade_changed(self, _trade: Trade) -> None:
+        self._trade_changed.set()
+        self._trade_changed = trio.Event()

@@ -56,10 +56,10 @@ class LedgerApi(RunningApiComponent):
 
         `author` defaults to this device. Pass a sequence number as `before` to get older entries.
         """
-        key = self._node.chains.author if author is None else self._author(author)
+        key = self._node.chains.author if author is None else self._find_author(author)
         records = self._node.chains.reader.log(key, before, limit)
         return {
-            "entries": [self._shown(record) for record in records],
+            "entries": [self._entry_json(record) for record in records],
             "sealed_at": self._node.chains.sealed.get(key),
         }
 
@@ -67,7 +67,7 @@ class LedgerApi(RunningApiComponent):
     def entry(self, id: str) -> Json:
         """Return the entry whose ID starts with `id`, including its encoded bytes in hex."""
         record = find_entry(self._node.chains, id)
-        return {**self._shown(record), "raw": record.entry.raw.hex()}
+        return {**self._entry_json(record), "raw": record.entry.raw.hex()}
 
     @route("POST /v1/statements")
     async def state(self, statement: str) -> Json:
@@ -78,25 +78,25 @@ class LedgerApi(RunningApiComponent):
         directly, because any further entry in its chain would be ignored.
         """
         try:
-            stated = parse_statement(bytes.fromhex(statement))
+            parsed = parse_statement(bytes.fromhex(statement))
         except (ValueError, RemoteError) as error:
             raise UsageError(_("This is no root statement: {error}.", error=error)) from None
-        if isinstance(stated, Revocation) and stated.device == self._node.chains.author:
-            await self._node.replication.heals.publish(stated)
+        if isinstance(parsed, Revocation) and parsed.device == self._node.chains.author:
+            await self._node.replication.heals.publish(parsed)
             return {"entry": None, "seq": None}
-        if isinstance(stated, ForkResolution):
-            await self._node.replication.heals.publish(stated)
-        draft = Draft(EntryType.STATEMENT, payload=encode_payload(Stated(stated.raw)))
+        if isinstance(parsed, ForkResolution):
+            await self._node.replication.heals.publish(parsed)
+        draft = Draft(EntryType.STATEMENT, payload=encode_payload(Stated(parsed.raw)))
         (record,) = await self._node.say([draft])
         return {"entry": record.entry.id.hex(), "seq": record.entry.seq}
 
     @route("POST /v1/ledger/prune")
     async def prune(self, keep_days: int | None = None, *, dry_run: bool = False) -> Json:
         """Delete old entries of other people's chains. With `dry_run`, only report the effect."""
-        pruning = self._node.pruner
-        keep_ms = pruning.keep_ms if keep_days is None else keep_days * DAY_MS
-        done = await pruning.prune(checked_keep_ms(keep_ms), dry=dry_run)
-        return plain_freed(done.freed, self._node.names.of, dry=dry_run, is_all=done.is_all)
+        pruner = self._node.pruner
+        keep_ms = pruner.keep_ms if keep_days is None else keep_days * DAY_MS
+        result = await pruner.prune(checked_keep_ms(keep_ms), dry=dry_run)
+        return plain_freed(result.freed, self._node.names.of, dry=dry_run, is_all=result.is_all)
 
     @route("POST /v1/ledger/entries/{id}/erase")
     async def erase(self, id: str) -> Json:
@@ -115,16 +115,16 @@ class LedgerApi(RunningApiComponent):
                 "Without it you could never seal the device, should you lose it.",
             )
         trade = record.entry.id if body.type == EntryType.PROPOSE else next(iter(body.refs), None)
-        if any(trade == one.id for one in node.desk.open_trades()):
+        if any(trade == open_trade.id for open_trade in node.desk.open_trades()):
             raise RefusedError(
                 "This belongs to a trade of yours that is not over.",
                 "Finish or cancel the trade first: its terms are what both sides agreed to.",
             )
-        said = said_in(record)
+        payload = said_in(record)
         await node.chains.erase(record.entry.id)
-        if isinstance(said, Offer):
-            open_own = [lot.id for lot in node.market.own(Side.OFFER)]
-            await self._running.pictures.erase(said.pictures, open_own)
+        if isinstance(payload, Offer):
+            own_offer_ids = [lot.id for lot in node.market.own(Side.OFFER)]
+            await self._running.pictures.erase(payload.pictures, own_offer_ids)
         return {
             "id": record.entry.id.hex(),
             "erased": True,
@@ -135,13 +135,13 @@ class LedgerApi(RunningApiComponent):
     def exported(self, author: str | None = None) -> Response:
         """Stream the records of one chain, or of all chains, as NDJSON in chain order."""
         records = self.export(author)
-        lines = (msgspec.json.encode({"record": one.hex()}) + b"\n" async for one in records)
+        lines = (msgspec.json.encode({"record": record.hex()}) + b"\n" async for record in records)
         return StreamingResponse(lines, media_type="application/x-ndjson")
 
     def export(self, author: str | None) -> AsyncIterator[bytes]:
         """Return an iterator over the wire-encoded records of one chain, or of all if None."""
-        known = sorted(self._node.chains.heads)
-        return self._export(known if author is None else [self._author(author)])
+        authors = sorted(self._node.chains.heads)
+        return self._export(authors if author is None else [self._find_author(author)])
 
     async def _export(self, authors: Sequence[bytes]) -> AsyncIterator[bytes]:
         chains = self._node.chains
@@ -156,10 +156,10 @@ class LedgerApi(RunningApiComponent):
                 seq = records[-1].entry.seq + 1
                 await trio.lowlevel.checkpoint()
 
-    def _author(self, text: str) -> bytes:
+    def _find_author(self, text: str) -> bytes:
         return self._node.names.find(text, self._node.chains.heads)
 
-    def _shown(self, record: Record) -> Json:
+    def _entry_json(self, record: Record) -> Json:
         """Return the JSON representation of an entry, with its decoded payload if that is stored."""
         body = record.entry.body
         return {
@@ -174,7 +174,7 @@ class LedgerApi(RunningApiComponent):
             "refs": [ref.hex() for ref in body.refs],
             "stock": list(body.stock),
             "facts": plain(list(body.facts)),
-            "payload": plain(_payload(record)),
+            "payload": plain(_decode_payload(record)),
             "payload_state": self._payload_state(record),
         }
 
@@ -201,9 +201,9 @@ def find_entry(chains: Chains, text: str) -> Record:
 
 def find_lot(node: Participant, text: str) -> Record:
     """Return the newest version of a listing, given a hex prefix of the ID of any of its versions."""
-    found = find_entry(node.chains, text)
-    newest = node.chains.reader.record(node.own_offers.newest(found.entry.id))
-    return found if newest is None else newest
+    record = find_entry(node.chains, text)
+    newest = node.chains.reader.record(node.own_offers.newest(record.entry.id))
+    return record if newest is None else newest
 
 
 def type_name(entry: Entry) -> str:
@@ -214,7 +214,7 @@ def type_name(entry: Entry) -> str:
         return _("type {type}", type=entry.body.type)
 
 
-def _payload(record: Record) -> Any:
+def _decode_payload(record: Record) -> Any:
     if record.payload is None:
         return None
     try:
@@ -233,27 +233,27 @@ class RecountApi(ApiComponent):
         offer = find_lot(node, id).entry
         if offer.body.type != EntryType.OFFER:
             raise UsageError(_("Only of an offer something can be left."))
-        counted = await self._count(offer)
+        result = await self._recount(offer)
         stock = node.chains.reader.lot(offer.id)
         return {
             "id": node.own_offers.first(offer.id).hex(),
             "lines": [
                 {"kind": str(line.kind), "amount": line.amount, "at_ms": line.at_ms}
-                for line in counted.lines
+                for line in result.lines
             ],
-            "left": None if counted.fault else counted.left,
+            "left": None if result.fault else result.left,
             "stored": stock.remaining if stock else None,
-            "signatures": counted.signatures,
-            "fault": str(counted.fault) if counted.fault else None,
+            "signatures": result.signatures,
+            "fault": str(result.fault) if result.fault else None,
             "at_ms": node.clock(),
         }
 
-    async def _count(self, offer: Entry) -> LotCounted:
+    async def _recount(self, offer: Entry) -> LotCounted:
         chains = self._node.chains
-        count = LotCount(offer, chains.head_seq(offer.author))
+        counter = LotCount(offer, chains.head_seq(offer.author))
         try:
-            while count.read(chains.reader):
+            while counter.read(chains.reader):
                 await trio.lowlevel.checkpoint()  # a shop's chain can be long
         except DamagedError:
             return LotCounted((), 0, 0, CountFault.DAMAGED)
-        return count.end()
+        return counter.end()

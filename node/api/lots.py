@@ -60,7 +60,7 @@ from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX
 from passby.protocol.payloads import Offer, Request, Window
 from passby.protocol.picture import HASH_BYTES, SKETCH_BYTES, PictureSize
 
-_MAPS: Final = (8, 7, 6)
+_MAP_RESOLUTIONS: Final = (8, 7, 6)
 """H3 resolutions that the map supports, starting with the default.
 
 A cell takes about ten minutes to cross on foot at resolution 8, half an hour at 7, and an hour's
@@ -86,7 +86,7 @@ class LotsBody(msgspec.Struct, forbid_unknown_fields=True):
     dry_run: bool = False
 
 
-_Moment = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
+_Timestamp = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
 
 
 class LotsApi(ApiComponent):
@@ -108,10 +108,10 @@ class LotsApi(ApiComponent):
         on_look: Sequence[Callable[[str], None]] = (),
     ) -> None:
         super().__init__(participant)
-        self._on_look = on_look
+        self._on_search = on_look
         self.keep: Callable[[str, LotsBody], Awaitable[Json]] | None = None
         """Hook that syncs listings with the rows of a source file. Set by the imports feature."""
-        self._shown = shown
+        self._lots_json = shown
         self._radius_m = radius_m
         self._offers_max = offers_max
         self.beside_matches: dict[str, Callable[[int], list[Json]]] = {}
@@ -151,33 +151,33 @@ class LotsApi(ApiComponent):
             raise UsageError(_("At most {api_lots_max} lots at once.", api_lots_max=API_LOTS_MAX))
         self.check_count(len(lots))
         now_ms = self._node.clock()
-        opening: list[tuple[Draft, Json, ListingPrice | None]] = []
+        pending: list[tuple[Draft, Json, ListingPrice | None]] = []
 
-        def look(lot: dict[str, Any]) -> Json:
+        def prepare(lot: dict[str, Any]) -> Json:
             try:
-                listed = read_listed(lot, self._node.market.meanings.category)
-                draft, shown = self._draft(listed, now_ms)
+                listing = read_listed(lot, self._node.market.meanings.category)
+                draft, result = self._draft(listing, now_ms)
             except UsageError as error:
                 return {"error": {"message": error.message, "hint": error.hint}}
             if not lot.get("category"):
-                shown["category"] = listed.category
-            opening.append((draft, shown, listed.lowest))
-            return shown
+                result["category"] = listing.category
+            pending.append((draft, result, listing.lowest))
+            return result
 
         if len(lots) > 1:
             names = [lot.get("name") for lot in lots]
             await self._node.chains.read(lambda _: self._node.market.meanings.read_ahead(names))
-        results = await in_pieces(map(look, lots))
+        results = await in_pieces(map(prepare, lots))
         if is_dry:
             return {"results": results}
 
         def note(records: Sequence[Record]) -> NoteChanges:
-            steps = [ImportStep("", one.entry.id.hex(), one.entry.id) for one in records]
+            steps = [ImportStep("", record.entry.id.hex(), record.entry.id) for record in records]
             return NoteChanges(run=run, steps=steps if run else ())
 
-        drafts = [draft for draft, _, _ in opening]
+        drafts = [draft for draft, _, _ in pending]
         records = await self._node.say(drafts, note) if drafts else []
-        for record, (__, shown, lowest) in zip(records, opening, strict=True):
+        for record, (__, shown, lowest) in zip(records, pending, strict=True):
             shown.update(id=record.entry.id.hex(), seq=record.entry.seq)
             if lowest is not None:
                 self._node.lowest_prices.keep(record.entry.id, lowest.minor, lowest.per_amount)
@@ -189,45 +189,54 @@ class LotsApi(ApiComponent):
         Raises:
             RefusedError: they would exceed the maximum number of open listings.
         """
-        most, own = self._offers_max, len(self._node.market.own(*Side))
-        if most and more > 0 and own + more > most:
+        limit, open_count = self._offers_max, len(self._node.market.own(*Side))
+        if limit and more > 0 and open_count + more > limit:
             raise RefusedError(
-                _("You may have {most} things up at a time, and have {own}.", most=most, own=own),
+                _(
+                    "You may have {most} things up at a time, and have {own}.",
+                    most=limit,
+                    own=open_count,
+                ),
                 _("First take down what nobody needs any more."),
             )
 
-    def _draft(self, listed: Listing, now_ms: int) -> tuple[Draft, Json]:
+    def _draft(self, listing: Listing, now_ms: int) -> tuple[Draft, Json]:
         """Return the draft entry for a new listing, and JSON fields that describe its location.
 
         The fields are empty unless the location was coarsened for privacy.
         """
-        told: list[Coarsened] = []
+        coarsenings: list[Coarsened] = []
 
-        def cell(exact: int) -> int:
-            if (found := self._node.location_privacy.told(exact)) is None:
+        def published_cell(exact: int) -> int:
+            if (coarsened := self._node.location_privacy.told(exact)) is None:
                 return exact
-            told.append(found)
-            return found.cell
+            coarsenings.append(coarsened)
+            return coarsened.cell
 
-        draft = draft_of(listed, self._node.market.home, now_ms, cell)
-        shown: Json = {"cell": cell_text(told[0].cell), "place": told[0].reason} if told else {}
-        return draft, shown
+        draft = draft_of(listing, self._node.market.home, now_ms, published_cell)
+        fields: Json = (
+            {"cell": cell_text(coarsenings[0].cell), "place": coarsenings[0].reason}
+            if coarsenings
+            else {}
+        )
+        return draft, fields
 
     @route("GET /v1/cells")
     async def on_map(self, res: int | None = None, side: str | None = None) -> Json:
         """Return the number of other people's listings in each H3 cell around the user's location."""
-        shown = _MAPS[0] if res is None else res
-        if shown not in _MAPS:
+        resolution = _MAP_RESOLUTIONS[0] if res is None else res
+        if resolution not in _MAP_RESOLUTIONS:
             raise UsageError("A map has cells of resolution 8, 7 or 6.")
         sides = (
             tuple(Side) if side is None else (Side.REQUEST if side == "request" else Side.OFFER,)
         )
-        cells = await a_piece(lambda: self._node.market.on_map(shown, *sides))
+        cells = await a_piece(lambda: self._node.market.on_map(resolution, *sides))
         return {
             "home": cell_text(self._node.market.home),
-            "resolution": shown,
+            "resolution": resolution,
             "cells": [
-                {"cell": cell_text(one.cell), "lots": one.lots, "rough": one.rough} for one in cells
+                {"cell": cell_text(counts.cell), "lots": counts.lots, "rough": counts.rough}
+                for counts in cells
             ],
         }
 
@@ -236,15 +245,15 @@ class LotsApi(ApiComponent):
     async def close(self, id: str) -> Json:
         """Close one of the user's offers or requests, which takes it off the market."""
         record = find_lot(self._node, id)
-        said = await close(self._node.chains, record)
-        first = self._node.own_offers.first(record.entry.id)
-        was = said_in(record)
+        closing = await close(self._node.chains, record)
+        first_id = self._node.own_offers.first(record.entry.id)
+        payload = said_in(record)
         return {
-            "id": first.hex(),
+            "id": first_id.hex(),
             "closed": True,
-            "entry": said.entry.id.hex(),
-            "name": was.name if was else None,
-            "side": "offer" if isinstance(was, Offer) else "request",
+            "entry": closing.entry.id.hex(),
+            "name": payload.name if payload else None,
+            "side": "offer" if isinstance(payload, Offer) else "request",
         }
 
     @route("POST /v1/lots/{id}/edit")
@@ -254,50 +263,54 @@ class LotsApi(ApiComponent):
 
         The listing keeps its permanent ID, so other people see it as the same listing.
         """
-        return self._changed(await self._node.own_offers.change(self._id(id), changes))
+        return self._own_lot_json(
+            await self._node.own_offers.change(self._find_lot_id(id), changes)
+        )
 
     @route("POST /v1/lots/{id}/pause")
     @signed_by_lister
-    async def pause(self, id: str, until_ms: _Moment = 0, from_ms: _Moment = 0) -> Json:
+    async def pause(self, id: str, until_ms: _Timestamp = 0, from_ms: _Timestamp = 0) -> Json:
         """Pause one of the user's offers until `until_ms`, or until it is resumed if that is 0.
 
         A `from_ms` in the future schedules the start of the pause.
         """
-        return self._changed(await self._node.own_offers.pause(self._id(id), until_ms, from_ms))
+        return self._own_lot_json(
+            await self._node.own_offers.pause(self._find_lot_id(id), until_ms, from_ms)
+        )
 
     @route("POST /v1/lots/{id}/resume")
     @signed_by_lister
     async def resume(self, id: str) -> Json:
         """Make a paused offer available again."""
-        return self._changed(await self._node.own_offers.resume(self._id(id)))
+        return self._own_lot_json(await self._node.own_offers.resume(self._find_lot_id(id)))
 
     @route("POST /v1/lots/{id}/repeat")
     @signed_by_lister
     async def repeat(self, id: str, every_s: Annotated[int, Meta(ge=1, le=10**9)] | None) -> Json:
         """Republish one of the user's offers every `every_s` seconds. Null stops the repetition."""
-        repeats, lot_id = self._node.repeats, self._id(id)
-        return self._changed(
+        repeats, lot_id = self._node.repeats, self._find_lot_id(id)
+        return self._own_lot_json(
             repeats.stop(lot_id) if every_s is None else repeats.start(lot_id, every_s)
         )
 
-    def _changed(self, lot: bytes) -> Json:
+    def _own_lot_json(self, lot: bytes) -> Json:
         """Return the stock, pause and repeat status of one of the user's listings as JSON."""
-        own, reader = self._node.own_offers, self._node.chains.reader
-        first, newest = own.first(lot), own.newest(lot)
-        said, stock = said_in(reader.record(newest)), reader.lot(newest)
+        own_offers, reader = self._node.own_offers, self._node.chains.reader
+        first, newest = own_offers.first(lot), own_offers.newest(lot)
+        payload, stock = said_in(reader.record(newest)), reader.lot(newest)
         repeat = self._node.repeats.held().get(first)
-        ahead_ms, ends_ms = own.paused_ahead().get(first, (None, None))
+        pause_start_ms, pause_end_ms = own_offers.paused_ahead().get(first, (None, None))
         return {
             "id": first.hex(),
             "entry": newest.hex(),
-            "name": said.name if said else None,
-            "unit": said.unit.value if said else None,
+            "name": payload.name if payload else None,
+            "unit": payload.unit.value if payload else None,
             "remaining": stock.remaining if stock else None,
             "reserved": stock.reserved if stock else 0,
             "repeats_every_s": repeat.every_s if repeat else None,
-            "paused": first in own.paused(),
-            "paused_from_ms": None if first in own.paused() else ahead_ms,
-            "paused_until_ms": own.paused().get(first) or ends_ms or None,
+            "paused": first in own_offers.paused(),
+            "paused_from_ms": None if first in own_offers.paused() else pause_start_ms,
+            "paused_until_ms": own_offers.paused().get(first) or pause_end_ms or None,
         }
 
     @route("GET /v1/book")
@@ -325,42 +338,51 @@ class LotsApi(ApiComponent):
         `looks` marks the query as a search by the user, which features may learn from.
         """
         if looks and text:
-            for tell in self._on_look:
-                tell(text)
+            for callback in self._on_search:
+                callback(text)
         radius, market = self._radius_m if radius_m is None else radius_m, self._node.market
         filters: dict[str, Any] = {"category": category or None, "gtin": gtin or None, "own": own}
         if cell:
-            filters["cell"] = at = parse_cell(cell)
-            radius = distance_m(market.home, at) + round(2 * reach_of_cell_m(resolution_of(at)))
+            filters["cell"] = centre = parse_cell(cell)
+            radius = distance_m(market.home, centre) + round(
+                2 * reach_of_cell_m(resolution_of(centre))
+            )
         filters |= {"limit": skip + limit, "radius_m": radius, "within_m": radius_m}
-        kind = Side.REQUEST if side == "request" else Side.OFFER
+        book_side = Side.REQUEST if side == "request" else Side.OFFER
         if text or category:
             await market.know_names()
         if not text:
-            found = await a_piece(partial(market.near, kind, newest=newest, **filters))
+            matches = await a_piece(partial(market.near, book_side, newest=newest, **filters))
         else:
-            found = await market.search(kind, text, **filters)
-        lots = await in_pieces(self._shown.lot(lot) for lot, _distance_m in found[skip:])
-        shown: Json = {"lots": lots}
-        if own and kind is Side.OFFER:
+            matches = await market.search(book_side, text, **filters)
+        lots = await in_pieces(self._lots_json.lot(lot) for lot, _distance_m in matches[skip:])
+        response: Json = {"lots": lots}
+        if own and book_side is Side.OFFER:
             own_offers = self._node.own_offers
-            shown["paused"] = [self._changed(lot) for lot in own_offers.paused()]
-            shown["paused_ahead"] = [self._changed(lot) for lot in own_offers.paused_ahead()]
-        elif not lots and not skip and kind is Side.OFFER:
-            shown["resting"] = await a_piece(partial(resting_offers, self._node, text))
-        return shown
+            response["paused"] = [self._own_lot_json(lot) for lot in own_offers.paused()]
+            response["paused_ahead"] = [
+                self._own_lot_json(lot) for lot in own_offers.paused_ahead()
+            ]
+        elif not lots and not skip and book_side is Side.OFFER:
+            response["resting"] = await a_piece(partial(resting_offers, self._node, text))
+        return response
 
     @route("GET /v1/ended")
     def ended(self, limit: int = 20) -> Json:
         """Return the user's offers and requests that are no longer on the market, newest first."""
-        found = islice(ended(self._node.chains, self._node.clock()), limit)
-        return {"ended": [{"id": one.first.hex(), "why": one.why, "lot": one.lot} for one in found]}
+        ended_lots = islice(ended(self._node.chains, self._node.clock()), limit)
+        return {
+            "ended": [
+                {"id": listing.first.hex(), "why": listing.why, "lot": listing.lot}
+                for listing in ended_lots
+            ]
+        }
 
     @route("GET /v1/lots/{id}")
     def lot(self, id: str) -> Json:
         """Return the details of an open listing, or of an own offer that is paused or expired."""
-        lot_id = self._id(id)
-        return self._shown.lot(resting_lot(self._node, lot_id) or self._node.market.lot(lot_id))
+        lot_id = self._find_lot_id(id)
+        return self._lots_json.lot(resting_lot(self._node, lot_id) or self._node.market.lot(lot_id))
 
     @route("GET /v1/matches")
     async def matches(self, lot: str | None = None, limit: int = 20) -> Json:
@@ -370,38 +392,38 @@ class LotsApi(ApiComponent):
         possible in total.
         """
         market = self._node.market
-        lot_id = None if lot is None else self._id(lot)
-        rivals = await in_pieces(market.rivals(lot_id))
-        suggested = await a_piece(lambda: shared_out(rivals))
+        lot_id = None if lot is None else self._find_lot_id(lot)
+        competing = await in_pieces(market.rivals(lot_id))
+        suggested = await a_piece(lambda: shared_out(competing))
         best = best_matches(await in_pieces(market.each_matches(lot_id, limit)), limit)
-        shown = await in_pieces(map(self._shown.match, best))
+        matches_json = await in_pieces(map(self._lots_json.match, best))
         pairs = [(match.offer.id, match.request.id) for match in best]
         return {
             "matches": [
-                {**one, "suggested": suggested.get(pair, 0)}
-                for one, pair in zip(shown, pairs, strict=True)
+                {**match_json, "suggested": suggested.get(pair, 0)}
+                for match_json, pair in zip(matches_json, pairs, strict=True)
             ],
-            **({} if lot else {name: fit(limit) for name, fit in self.beside_matches.items()}),
+            **({} if lot else {name: hook(limit) for name, hook in self.beside_matches.items()}),
         }
 
     @route("GET /v1/swaps")
     async def swaps(self, limit: int = 20) -> Json:
         """Return the nearest possible swaps between the user's offers and other people's."""
-        found = await in_pieces(each_swaps(self._node.chains, self._node.market))
+        candidates = await in_pieces(each_swaps(self._node.chains, self._node.market))
         return {
             "swaps": await in_pieces(
                 {
-                    "own": self._shown.lot(swap.own),
-                    "other": self._shown.lot(swap.other),
+                    "own": self._lots_json.lot(swap.own),
+                    "other": self._lots_json.lot(swap.other),
                     "gives": swap.gives,
                     "gets": swap.gets,
                     "distance_m": swap.distance_m,
                 }
-                for swap in nearest_swaps(found, limit)
+                for swap in nearest_swaps(candidates, limit)
             )
         }
 
-    def _id(self, text: str) -> bytes:
+    def _find_lot_id(self, text: str) -> bytes:
         return find_lot(self._node, text).entry.id
 
 
@@ -425,14 +447,14 @@ class LotsJson(ApiComponent):
         """Return the JSON representation of a listing, including the details from its payload."""
         node, reader = self._node, self._node.chains.reader
         record = reader.record(lot.id)
-        said = said_in(record)
+        payload = said_in(record)
         stock = reader.lot(lot.id) if lot.side is Side.OFFER else None
-        if self._pictures is not None and isinstance(said, Offer):
-            self._pictures.note(said.pictures, lot.author, lot.until_ms)
-        thing = thing_named(record, said) if record else None
-        shown = UNSAID | lot_json(said or lot)
-        return shown | {
-            "id": (said.first if said and said.first else lot.id).hex(),
+        if self._pictures is not None and isinstance(payload, Offer):
+            self._pictures.note(payload.pictures, lot.author, lot.until_ms)
+        item_id = thing_named(record, payload) if record else None
+        fields = UNSAID | lot_json(payload or lot)
+        return fields | {
+            "id": (payload.first if payload and payload.first else lot.id).hex(),
             "entry": lot.id.hex(),
             "side": lot.side.name.lower(),
             "author": lot.author.hex(),
@@ -440,7 +462,7 @@ class LotsJson(ApiComponent):
             "own": lot.author == node.chains.author,
             "other_device": lot.author in node.circle.own - {node.chains.author},
             "amount": lot.remaining if lot.side is Side.REQUEST else None,
-            "listed": _listed(record),
+            "listed": _listed_amount(record),
             "remaining": lot.remaining,
             "reserved": stock.reserved if stock else 0,
             "minimum": lot.minimum,
@@ -450,11 +472,11 @@ class LotsJson(ApiComponent):
             "at_ms": lot.at_ms,
             "until_ms": lot.until_ms,
             "distance_m": distance_m(node.market.home, lot.cell),
-            "fits_yours": self.fitted(said.fits) if isinstance(said, Offer) else [],
-            "warning": self.warning(lot.id) if thing else None,
+            "fits_yours": self.fitted(payload.fits) if isinstance(payload, Offer) else [],
+            "warning": self.warning(lot.id) if item_id else None,
             "near": place_near(lot.cell),
-            "way": shown_way(said),
-            "thing": thing.hex() if thing else None,
+            "way": shown_way(payload),
+            "thing": item_id.hex() if item_id else None,
         }
 
     def match(self, match: Match) -> Json:
@@ -474,7 +496,7 @@ class LotsJson(ApiComponent):
         }
 
 
-def _listed(record: Record | None) -> int | None:
+def _listed_amount(record: Record | None) -> int | None:
     """Return the quantity stated in an offer's entry, or None for a request or a missing record."""
     return record.entry.body.stock[3] if record is not None and record.entry.body.stock else None
 
@@ -483,8 +505,8 @@ def shown_way(said: Offer | Request | None) -> Json | None:
     """Return the start town, destination and time window of a ride or transport listing, else None."""
     if said is None or said.carriage is None:
         return None
-    ends = {"from": place_near(said.cell), "to": place_near(said.carriage.to)}
-    return ends | {"window": shown_window(said.window)}
+    endpoints = {"from": place_near(said.cell), "to": place_near(said.carriage.to)}
+    return endpoints | {"window": shown_window(said.window)}
 
 
 def shown_window(window: Window | None) -> Json | None:
@@ -509,7 +531,7 @@ def resting_lot(node: Participant, lot_id: bytes) -> BookLot | None:
     return in_book(lot.id, lot.author, lot.at_ms, lot.until_ms, lot.remaining, lot.offer)
 
 
-_PICTURE: Final = re.compile(f"[0-9a-f]{{{2 * HASH_BYTES}}}(?:[0-9a-f]{{{2 * SKETCH_BYTES}}})?")
+_PICTURE_ID: Final = re.compile(f"[0-9a-f]{{{2 * HASH_BYTES}}}(?:[0-9a-f]{{{2 * SKETCH_BYTES}}})?")
 
 
 class PicturesApi(RunningApiComponent):
@@ -525,12 +547,12 @@ class PicturesApi(RunningApiComponent):
     @route("GET /v1/pictures/{id}")
     async def jpeg(self, id: str, size: str = "") -> Response:
         """Return a photo as JPEG, fetching it from peers if it is not stored locally."""
-        if not _PICTURE.fullmatch(id):
+        if not _PICTURE_ID.fullmatch(id):
             raise UsageError("This names no photo.")
-        wanted = PictureSize.SMALL if size == "small" else PictureSize.LARGE
-        found = await self._running.pictures.get(bytes.fromhex(id)[:HASH_BYTES], wanted)
-        if found is None:
+        picture_size = PictureSize.SMALL if size == "small" else PictureSize.LARGE
+        data = await self._running.pictures.get(bytes.fromhex(id)[:HASH_BYTES], picture_size)
+        if data is None:
             raise RefusedError(
                 "Nobody who can be reached now has this photo.", "It comes once its lister is here."
             )
-        return Response(found, media_type="image/jpeg")
+        return Response(data, media_type="image/jpeg")

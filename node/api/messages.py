@@ -87,8 +87,8 @@ class MessagesApi(ApiComponent):
             refunded_minor: the total that the user has refunded so far, in minor units.
             paid_minor: the sum that the user claims to have paid, in minor units.
         """
-        words = plain_text(text)
-        if not words:
+        cleaned = plain_text(text)
+        if not cleaned:
             raise UsageError("There is nothing to say.", 'passby say TRADE "I am at the gate"')
         node = self._node
         parties = parties_of(node.chains, trade_id)
@@ -97,15 +97,21 @@ class MessagesApi(ApiComponent):
         others = parties - node.circle.own or parties - {node.chains.author}
         if not others:
             raise RefusedError("Nobody else takes part in this trade.")
-        readers = {reader for party in others for reader in readers_for(node.chains, party)}
-        # A party who wrote from another of their devices gets the reply on that device too.
-        heard = {
-            held.message.author for held in node.messenger.about(trade_id) if held.state == "in"
+        recipients = {
+            recipient for party in others for recipient in readers_for(node.chains, party)
         }
-        readers |= {one for one in heard - node.circle.own if not node.chains.is_closed(one)}
-        said = MessageText(words, refunded_minor=refunded_minor, paid_minor=paid_minor)
-        for reader in sorted(readers):
-            node.messenger.say(reader, MessageKind.SAY, trade_id, said)
+        # A party who wrote from another of their devices gets the reply on that device too.
+        senders = {
+            stored.message.author
+            for stored in node.messenger.about(trade_id)
+            if stored.state == "in"
+        }
+        recipients |= {
+            device for device in senders - node.circle.own if not node.chains.is_closed(device)
+        }
+        body = MessageText(cleaned, refunded_minor=refunded_minor, paid_minor=paid_minor)
+        for recipient in sorted(recipients):
+            node.messenger.say(recipient, MessageKind.SAY, trade_id, body)
         await node.messenger.save()
 
     def about(self, subject: bytes) -> list[Json]:
@@ -113,13 +119,13 @@ class MessagesApi(ApiComponent):
 
         Omits control messages between the user's own devices.
         """
-        said = self._node.messenger.about(subject)
-        return [self.shown(held) for held in said if not is_between_devices(held.message)]
+        messages = self._node.messenger.about(subject)
+        return [self.shown(stored) for stored in messages if not is_between_devices(stored.message)]
 
     def shown(self, held: StoredMessage) -> Json:
         message, names = held.message, self._node.names
-        is_heard = held.state in {"in", "done"}
-        other = message.author if is_heard else message.to
+        is_incoming = held.state in {"in", "done"}
+        other = message.author if is_incoming else message.to
         return {
             "id": message.id.hex(),
             "kind": message.kind.name.lower(),
@@ -129,41 +135,49 @@ class MessagesApi(ApiComponent):
             "other": other.hex(),
             "other_name": names.of(other),
             "at_ms": message.at_ms,
-            "state": "in" if is_heard else held.state,
+            "state": "in" if is_incoming else held.state,
             **plain(msgspec.to_builtins(message.body, builtin_types=(bytes,))),
         }
 
     @route("GET /v1/quotes")
     def quotes(self) -> Json:
         """Return the received quotes that are still valid, and the bids on this device's offers."""
-        quoting = self._node.quotes
-        unanswered, refused = {bid.id for bid in quoting.unanswered()}, quoting.refused()
+        quote_service = self._node.quotes
+        unanswered, refused = (
+            {bid.id for bid in quote_service.unanswered()},
+            quote_service.refused(),
+        )
         return {
-            "quotes": [self._with_lot(StoredMessage(m, "in")) for m in quoting.open()],
+            "quotes": [
+                self._message_with_lot_json(StoredMessage(message, "in"))
+                for message in quote_service.open()
+            ],
             "bids": [
                 {
-                    **self._with_lot(StoredMessage(m, "in")),
-                    "answered": m.id not in unanswered,
-                    "refused": m.id in refused,
+                    **self._message_with_lot_json(StoredMessage(message, "in")),
+                    "answered": message.id not in unanswered,
+                    "refused": message.id in refused,
                 }
-                for m in quoting.bids()
+                for message in quote_service.bids()
             ],
         }
 
-    def _with_lot(self, held: StoredMessage) -> Json:
-        said = held.message.body
+    def _message_with_lot_json(self, stored: StoredMessage) -> Json:
+        body = stored.message.body
         record = self._node.chains.reader.record(
-            said.lot if isinstance(said, Quote) else held.message.about
+            body.lot if isinstance(body, Quote) else stored.message.about
         )
         offer = offer_of(record) if record is not None else None
-        low = self._node.lowest_prices.of(held.message.about) if isinstance(said, Bid) else None
-        if low is not None and isinstance(said, Bid) and said.total_minor is not None:
-            reaches = {"reaches_lowest": said.total_minor >= low.total_minor(said.amount)}
+        lowest = (
+            self._node.lowest_prices.of(stored.message.about) if isinstance(body, Bid) else None
+        )
+        if lowest is not None and isinstance(body, Bid) and body.total_minor is not None:
+            lowest_fields = {"reaches_lowest": body.total_minor >= lowest.total_minor(body.amount)}
         else:
-            reaches = {}
+            lowest_fields = {}
         return {
-            **self.shown(held),
-            **reaches,
+            **self.shown(stored),
+            **lowest_fields,
             "name": offer.name if offer else None,
             "unit": str(offer.unit) if offer else None,
         }
@@ -197,11 +211,13 @@ class MessagesApi(ApiComponent):
             if amount is None and isinstance(bid, Bid):
                 amount = bid.amount
             if isinstance(bid, Bid):
-                now = seen_of(lot.entry.id, offer_of(lot), bid.amount, bid.total_minor or 0)
-                check_seen(body.seen, [now], given=1)
-        elif isinstance(asked := said_in(about), Request):
-            pays = asked.price.total_minor(asked.amount, node.clock())
-            check_seen(body.seen, [seen_of(about.entry.id, asked, asked.amount, pays)], given=1)
+                current = seen_of(lot.entry.id, offer_of(lot), bid.amount, bid.total_minor or 0)
+                check_seen(body.seen, [current], given=1)
+        elif isinstance(request := said_in(about), Request):
+            budget_minor = request.price.total_minor(request.amount, node.clock())
+            check_seen(
+                body.seen, [seen_of(about.entry.id, request, request.amount, budget_minor)], given=1
+            )
         message = node.quotes.quote(
             about,
             lot,
@@ -214,7 +230,7 @@ class MessagesApi(ApiComponent):
             window=Window(body.window.from_ms, body.window.until_ms) if body.window else None,
         )
         await self._node.messenger.save()
-        return self._with_lot(StoredMessage(message, "waiting"))
+        return self._message_with_lot_json(StoredMessage(message, "waiting"))
 
     @route("POST /v1/bids")
     async def bid(self, body: BidBody) -> Json:
@@ -229,7 +245,7 @@ class MessagesApi(ApiComponent):
             lot, body.amount, body.total_minor, body.currency, body.text
         )
         await self._node.messenger.save()
-        return self._with_lot(StoredMessage(message, "waiting"))
+        return self._message_with_lot_json(StoredMessage(message, "waiting"))
 
     def _check_bid(self, lot: Record, body: BidBody) -> None:
         """Raise `ChangedError` if the offer's terms are no longer those that the user saw.
@@ -240,9 +256,11 @@ class MessagesApi(ApiComponent):
             return  # `lot` may not be a valid offer, which `quotes.bid` reports
         offer, stock = offer_of(lot), self._node.chains.reader.lot(lot.entry.id)
         amount = body.amount or share_of(offer, stock.remaining if stock else 0)
-        asked = offer.price.total_minor(amount, self._node.clock())
-        is_above = body.total_minor is not None and body.total_minor > asked
-        check_seen(body.seen, [seen_of(lot.entry.id, offer, amount, asked)], given=int(is_above))
+        asking_minor = offer.price.total_minor(amount, self._node.clock())
+        is_above = body.total_minor is not None and body.total_minor > asking_minor
+        check_seen(
+            body.seen, [seen_of(lot.entry.id, offer, amount, asking_minor)], given=int(is_above)
+        )
 
     @route("POST /v1/bids/{id}/refuse")
     async def refuse(self, id: str, text: str | None = None) -> Json:
@@ -251,14 +269,14 @@ class MessagesApi(ApiComponent):
         bid = next((bid for bid in node.quotes.bids() if bid.id.hex() == id), None)
         if bid is None:
             raise RefusedError("Nobody has offered you this price.", "`passby quotes` lists them.")
-        words = MessageText(plain_text(text or "") or _("No, thank you."))
-        said = [
-            node.messenger.say(reader, MessageKind.SAY, bid.about, words)
-            for reader in sorted(readers_for(node.chains, bid.author))
+        body = MessageText(plain_text(text or "") or _("No, thank you."))
+        sent = [
+            node.messenger.say(recipient, MessageKind.SAY, bid.about, body)
+            for recipient in sorted(readers_for(node.chains, bid.author))
         ]
         node.quotes.refuse(bid)
         await node.messenger.save()
-        return self.shown(StoredMessage(said[0], "waiting"))
+        return self.shown(StoredMessage(sent[0], "waiting"))
 
     def payments(self, trade: Trade) -> list[Json]:
         """Return the payment details that sellers have sent for our unpaid legs of `trade`.
@@ -270,11 +288,11 @@ class MessagesApi(ApiComponent):
         terms = terms_in(node.chains, trade)
         if trade.taker != node.chains.author or terms is None:
             return []
-        found: list[Json] = []
+        payments: list[Json] = []
         for message in node.messenger.heard(MessageKind.PAYMENT):
             if message.about != trade.id or not isinstance(message.body, Payment):
                 continue
-            said = message.body
+            details = message.body
             owed = [
                 lot
                 for lot, leg in zip(terms.lots, trade.legs, strict=False)
@@ -285,22 +303,22 @@ class MessagesApi(ApiComponent):
                 continue
             minor, currency = sum(lot.total_minor for lot in owed), currencies.pop()
             code = (
-                epc_code(said.name, said.iban, minor, f"passby {trade.id.hex()[:12]}")
-                if said.iban and currency == "EUR"
+                epc_code(details.name, details.iban, minor, f"passby {trade.id.hex()[:12]}")
+                if details.iban and currency == "EUR"
                 else None
             )
-            found.append(
+            payments.append(
                 {
                     "to": message.author.hex(),
-                    "name": said.name,
-                    "iban": said.iban,
-                    "text": said.text,
+                    "name": details.name,
+                    "iban": details.iban,
+                    "text": details.text,
                     "total_minor": minor,
                     "currency": currency,
                     "epc": code,
                 }
             )
-        return found
+        return payments
 
 
 class NewsApi(RunningApiComponent):
@@ -311,16 +329,18 @@ class NewsApi(RunningApiComponent):
         """Return the trades that need the user's action and the notifications, both newest first."""
         node = self._node
         trades = await a_piece(node.desk.open_trades)
-        awaits = await in_pieces(awaits_person(node, trade) for trade in trades)
-        turns = [trade for trade, awaited in zip(trades, awaits, strict=True) if awaited]
-        new = {notice.id for notice in self._running.notices.unseen()}
+        needs_action = await in_pieces(awaits_person(node, trade) for trade in trades)
+        actionable = [trade for trade, awaited in zip(trades, needs_action, strict=True) if awaited]
+        unseen_ids = {notice.id for notice in self._running.notices.unseen()}
         return {
-            "your_turn": await in_pieces(shown_trade(node, trade) for trade in reversed(turns)),
+            "your_turn": await in_pieces(
+                shown_trade(node, trade) for trade in reversed(actionable)
+            ),
             "notices": [
-                {**shown(notice), "new": notice.id in new}
+                {**shown(notice), "new": notice.id in unseen_ids}
                 for notice in self._running.notices.latest()[:limit]
             ],
-            "new": len(new),
+            "new": len(unseen_ids),
             "seen_ms": self._running.notices.seen_ms or None,
         }
 
@@ -333,8 +353,8 @@ class NewsApi(RunningApiComponent):
     @route("GET /v1/notify")
     def ways(self) -> Json:
         """Return the configured notification channels and the outcome of the last delivery."""
-        is_right, detail = self._running.teller.check()
-        return {"ways": self._running.teller.ways(), "ok": is_right, "detail": detail}
+        is_ok, detail = self._running.teller.check()
+        return {"ways": self._running.teller.ways(), "ok": is_ok, "detail": detail}
 
     @route("POST /v1/notify/test")
     async def test(self) -> Json:
@@ -342,7 +362,7 @@ class NewsApi(RunningApiComponent):
         text = _("This is how passby tells you what is new.")
         notice = Notice(notice_id("test"), "message", text, self._node.clock())
         outcome = await self._running.teller.tell([notice])
-        return {"told": [{"way": way, "fault": fault} for way, fault in outcome.items()]}
+        return {"told": [{"way": channel, "fault": error} for channel, error in outcome.items()]}
 
 
 class ThreadsApi(ApiComponent):
@@ -358,7 +378,7 @@ class ThreadsApi(ApiComponent):
     ) -> None:
         super().__init__(participant)
         self._notices = notices
-        self._talking = talking
+        self._messages_api = talking
         self._threads = Threads(participant.chains, participant.messenger, participant.market)
 
     @route("GET /v1/threads")
@@ -370,32 +390,38 @@ class ThreadsApi(ApiComponent):
         """
         threads = self._every()
         if text:
-            same = self._node.market.meanings.same
-            shown = [(thread, self._shown(thread)) for thread in threads]
-            threads = [thread for thread, one in shown if _is_meant(one, folded(text))] or [
-                thread for thread, one in shown if one["name"] and same(text, one["name"]) >= SURE
+            similarity = self._node.market.meanings.same
+            with_json = [(thread, self._thread_json(thread)) for thread in threads]
+            threads = [
+                thread for thread, fields in with_json if _matches_query(fields, folded(text))
+            ] or [
+                thread
+                for thread, fields in with_json
+                if fields["name"] and similarity(text, fields["name"]) >= SURE
             ]
         else:
             threads = [thread for thread in threads if thread.messages]
-        threads.sort(key=lambda thread: self._unread(thread) == 0)
+        threads.sort(key=lambda thread: self._unread_count(thread) == 0)
         return {
-            "threads": [self._shown(thread) for thread in threads[:limit]],
-            "unread": sum(map(self._unread, threads)),
+            "threads": [self._thread_json(thread) for thread in threads[:limit]],
+            "unread": sum(map(self._unread_count, threads)),
         }
 
     def unread(self) -> int:
         """Return the total number of unread messages, which every page of the web UI displays."""
-        return sum(map(self._unread, self._threads.all()))
+        return sum(map(self._unread_count, self._threads.all()))
 
     @route("GET /v1/threads/{id}")
     def one(self, id: str) -> Json:
         """Return one chat thread with all its messages, oldest first."""
         thread = self._find(id)
-        said = [self._talking.shown(held) for held in thread.messages]
-        asked = {held.message.about for held in thread.messages} | {thread.trade}
-        said += [words for trade in asked if trade and (words := self._asked(thread, trade))]
-        said.sort(key=lambda one: int(one["at_ms"]))
-        return {**self._shown(thread), "messages": said}
+        messages = [self._messages_api.shown(stored) for stored in thread.messages]
+        subjects = {stored.message.about for stored in thread.messages} | {thread.trade}
+        messages += [
+            proposal for trade in subjects if trade and (proposal := self._asked(thread, trade))
+        ]
+        messages.sort(key=lambda message: int(message["at_ms"]))
+        return {**self._thread_json(thread), "messages": messages}
 
     @route("POST /v1/questions")
     async def ask(self, lot: str, text: str) -> Json:
@@ -413,8 +439,10 @@ class ThreadsApi(ApiComponent):
         thread = self._find(id)
         # Prefer a subject that the other party has referred to, because their node certainly has
         # that entry.
-        heard = [held.message.about for held in thread.messages if held.state == "in"]
-        newest = thread.trade or next(reversed(heard), None)
+        received_subjects = [
+            stored.message.about for stored in thread.messages if stored.state == "in"
+        ]
+        newest = thread.trade or next(reversed(received_subjects), None)
         about = newest or self._node.own_offers.newest(thread.lot)
         return await self._say(thread.other, about, text)
 
@@ -422,19 +450,21 @@ class ThreadsApi(ApiComponent):
     async def read(self, id: str) -> Json:
         """Mark a chat thread and its notifications as read, and return the thread."""
         thread = self._find(id)
-        self._node.messenger.mark_read(held.message for held in thread.messages if held.unread)
+        self._node.messenger.mark_read(
+            stored.message for stored in thread.messages if stored.unread
+        )
         await self._node.messenger.save()
         if self._notices is not None:
             await self._notices.see_about(thread.other.hex(), thread.lot.hex())
         return self.one(thread.id)
 
     async def _say(self, other: bytes, about: bytes, text: str) -> Json:
-        words = plain_text(text)
-        if not words:
+        cleaned = plain_text(text)
+        if not cleaned:
             raise UsageError("There is nothing to say.", 'passby ask ladder "how wide is it?"')
         node = self._node
-        for reader in readers_for(node.chains, other):
-            node.messenger.say(reader, MessageKind.SAY, about, MessageText(words))
+        for recipient in readers_for(node.chains, other):
+            node.messenger.say(recipient, MessageKind.SAY, about, MessageText(cleaned))
         await node.messenger.save()
         return self.one(self._threads.about(about, other))
 
@@ -442,36 +472,44 @@ class ThreadsApi(ApiComponent):
         return self._threads.all(trade.id for trade in self._node.desk.open_trades())
 
     def _find(self, thread_id: str) -> Thread:
-        found = [one for one in self._every() if thread_id and one.id.startswith(thread_id.lower())]
-        if len(found) != 1:
+        matches = [
+            thread
+            for thread in self._every()
+            if thread_id and thread.id.startswith(thread_id.lower())
+        ]
+        if len(matches) != 1:
             raise RefusedError(
                 _("No single thread has an id that begins with {text}.", text=thread_id[:20]),
                 "`passby messages` lists them.",
             )
-        return found[0]
+        return matches[0]
 
-    def _shown(self, thread: Thread) -> Json:
+    def _thread_json(self, thread: Thread) -> Json:
         node = self._node
         record = node.chains.reader.record(thread.lot)
-        thing = self._threads.said_of(thread.lot)
-        last = self._talking.shown(thread.messages[-1]) if thread.messages else None
-        said = (one.message for one in thread.messages if one.message.kind is MessageKind.SAY)
+        payload = self._threads.said_of(thread.lot)
+        last = self._messages_api.shown(thread.messages[-1]) if thread.messages else None
+        chat = (
+            stored.message for stored in thread.messages if stored.message.kind is MessageKind.SAY
+        )
         return {
             "id": thread.id,
             "lot": thread.lot.hex(),
-            "name": None if thing is None else thing.name,
-            "category": "" if thing is None else thing.category,
-            "pictures": [one.hex() for one in thing.pictures] if isinstance(thing, Offer) else [],
+            "name": None if payload is None else payload.name,
+            "category": "" if payload is None else payload.category,
+            "pictures": [picture.hex() for picture in payload.pictures]
+            if isinstance(payload, Offer)
+            else [],
             "own": record is not None and record.entry.author in node.circle.own,
             "other": thread.other.hex(),
             "other_name": node.names.of(thread.other),
             "trade": None if thread.trade is None else thread.trade.hex(),
-            "unread": self._unread(thread),
+            "unread": self._unread_count(thread),
             "last": last,
-            "said_ms": max((message.at_ms for message in said), default=0),
+            "said_ms": max((message.at_ms for message in chat), default=0),
         }
 
-    def _unread(self, thread: Thread) -> int:
+    def _unread_count(self, thread: Thread) -> int:
         """Return the number of unread messages in a thread.
 
         A thread with a blocked person counts as 0, unless an open trade with that person requires
@@ -503,8 +541,8 @@ class ThreadsApi(ApiComponent):
         }
 
 
-def _is_meant(thread: Json, words: str) -> bool:
-    if any((thread[key] or "").startswith(words) for key in ("id", "trade", "lot")):
+def _matches_query(thread: Json, query: str) -> bool:
+    if any((thread[key] or "").startswith(query) for key in ("id", "trade", "lot")):
         return True
-    named = folded(f"{thread['name'] or ''} {thread['other_name'] or ''}")
-    return all(word in named for word in words.split())
+    names = folded(f"{thread['name'] or ''} {thread['other_name'] or ''}")
+    return all(word in names for word in query.split())
