@@ -1,4 +1,4 @@
-"""What the local API does about neighbours: who is connected, who is kept out, and how long."""
+"""API routes for connected peers, temporary bans and the user's block list."""
 
 from __future__ import annotations
 
@@ -23,18 +23,23 @@ from passby.protocol.keys import KEY_BYTES
 from passby.protocol.text_folding import folded
 
 REACH_ALL_S: Final = 8
-"""All of them together: a person waits for doctor."""
+"""Timeout in seconds for the whole reachability check, during which `passby doctor` waits."""
 
-# Known people whose nodes are lost: who, since when, and what helps.
 
 _NAMED_MAX = 3
-"""Names in one sentence; `passby peers` has all."""
+"""Maximum number of unreachable people named in the summary. `passby peers` lists them all."""
 _AWAY_MS = 24 * 3600 * 1000
-"""Who has been away for less may just sleep, which is no news while others are here."""
+"""Time for which a person must be unreachable to be reported while other peers are connected.
+
+A shorter absence may just mean that their computer is asleep.
+"""
 
 
 def missed_people(node: Participant) -> list[Json]:
-    """Return the people known here whose nodes were looked for in vain, the latest seen first."""
+    """Return the contacts whose nodes we have failed to reconnect to, most recently seen first.
+
+    Contacts are people whom the user vouches for, follows or trades with.
+    """
     found: list[Json] = []
     for one in node.reconnector.missed():
         author = bytes.fromhex(one.author)
@@ -51,7 +56,7 @@ def missed_people(node: Participant) -> list[Json]:
 
 
 def missed_words(node: Participant) -> str:
-    """Return who is missed for how long, and what helps; empty if nobody is."""
+    """Return a message that names unreachable contacts and gives advice, or "" if there are none."""
     is_alone, now_ms = not node.network.connected_since(), node.clock()
     people = [
         _("{name} for {span}", name=one["name"], span=show_span(now_ms - one["since_ms"]))
@@ -71,16 +76,16 @@ _PEER_ID: Final = re.compile(r"(12D3Koo|Qm)[1-9A-HJ-NP-Za-km-z]{39,50}", re.ASCI
 _LOOKS_LIKE_AN_ADDRESS: Final = re.compile(r"[0-9]{1,3}(\.[0-9]{1,3}){3}(/[0-9]*)?", re.ASCII)
 _BROADEST_V4: Final = 8
 _BROADEST_V6: Final = 16
-"""Bits of the widest subnet that is blocked as a whole: beyond that it is a slip of the finger."""
+"""Shortest IPv6 prefix, in bits, that can be blocked. A wider subnet is probably a typo."""
 _BEGINNING_MIN: Final = 4
-"""Digits by which somebody blocked can be named."""
+"""Minimum number of characters in an ID prefix that selects a block list entry."""
 
 
 _Who = Annotated[str, Meta(max_length=128)]
 
 
 class NeighboursApi(ApiComponent):
-    """Neighbours, bans and blocks."""
+    """Routes for connected peers, temporary bans and the user's block list."""
 
     def __init__(self, participant: Participant, people: PeopleApi) -> None:
         super().__init__(participant)
@@ -88,7 +93,7 @@ class NeighboursApi(ApiComponent):
 
     @route("GET /v1/peers")
     def peers(self) -> Json:
-        """Return who is connected, with how far sync is, who is missed, and who is banned."""
+        """Return the connected peers with their sync status, unreachable contacts, and bans."""
         node = self._node
         now_s, now_ms = trio.current_time(), node.clock()
         synced = node.replication.synced_peers
@@ -124,7 +129,7 @@ class NeighboursApi(ApiComponent):
 
     @route("POST /v1/bans/lift")
     def unban(self, whom: _Who) -> Json:
-        """End a ban of a peer or subnet."""
+        """Lift the ban on a subnet, or on a peer given by its peer ID or a unique prefix."""
         gate = self._node.network.gate
         subnet = read_subnet(whom)
         wanted = whom.strip() if subnet is None else str(subnet)
@@ -143,9 +148,10 @@ class NeighboursApi(ApiComponent):
         return {"whom": found}
 
     async def reach(self) -> tuple[bool, str, str]:
-        """Tell whether strangers can reach this node, in words how it is, and what would mend it.
+        """Check whether the node is reachable from the internet: `(ok, detail, repair hint)`.
 
-        Neighbours outside the house are asked to dial back; that takes seconds.
+        Asks peers outside the LAN to dial back, which takes several seconds. A node that is
+        reachable through a relay passes the check.
         """
         with trio.move_on_after(REACH_ALL_S):
             await self._node.reachability.ask()
@@ -167,21 +173,24 @@ class NeighboursApi(ApiComponent):
 
     @route("GET /v1/blocked")
     def blocked(self) -> Json:
-        """Return whom the person has blocked, in the order in which that was done."""
+        """Return the user's block list, in the order in which the entries were added."""
         return {"blocked": [_shown(block) for block in self._node.network.gate.blocked.all()]}
 
     @route("POST /v1/blocked")
     def change(self, who: _Who, *, device: bool = False, blocks: bool = True) -> Json:
-        """Block somebody, or no longer; the one `device` instead of the person."""
+        """Block `who`, or unblock them if `blocks` is false. See `block` for the parameters."""
         return self.block(who, device=device) if blocks else self.unblock(who)
 
     def block(self, who: str, *, device: bool) -> Json:
-        """Block somebody: nothing of theirs is taken any more. Tell what still ties to them.
+        """Block a person, device, peer or subnet, so that the node rejects their data.
+
+        The response reports any remaining ties: whether the user vouches for them, and whether they
+        host the user's mailbox.
 
         Args:
-            who: an author's key or name, a root, a peer id, an address, or a subnet as
+            who: a device key or name, a root key, a peer ID, an IP address, or a subnet such as
                 192.0.2.0/24.
-            device: block the one device, not the person with all of them.
+            device: block only the named device instead of all devices of its owner.
         """
         node = self._node
         kind, value = self._find(who, device=device)
@@ -201,10 +210,11 @@ class NeighboursApi(ApiComponent):
         }
 
     def unblock(self, who: str) -> Json:
-        """Let somebody in again.
+        """Remove an entry from the block list and return it.
 
         Args:
-            who: as for `block`, or what `blocked` calls it.
+            who: any value that `block` accepts, or the entry's name or value as listed by
+                `blocked`.
         """
         found = self._blocked_as(who.strip())
         if len(found) != 1:
@@ -223,7 +233,11 @@ class NeighboursApi(ApiComponent):
         return _shown(found[0])
 
     def _blocked_as(self, text: str) -> list[Block]:
-        """Return the blocks meant by `text`: what they show, how that begins, or whom it names."""
+        """Return the block list entries that match `text`.
+
+        Tries an exact name or value first, then a prefix of a value, then the forms that `block`
+        accepts.
+        """
         subnet = read_subnet(text)
         wanted = folded(text if subnet is None else str(subnet))
         held = self._node.network.gate.blocked.all()
@@ -282,7 +296,7 @@ class NeighboursApi(ApiComponent):
 
 
 def _reach(found: ReachResult, *, is_connected: bool) -> tuple[bool, str]:
-    """Return whether all is well, and what is found."""
+    """Return whether a reachability result passes the check, and a description of the result."""
     if not found.port:
         return True, _("others cannot connect to this node: it is set to listen nowhere")
     if found.reached:

@@ -1,4 +1,8 @@
-"""What the local API does about people: invite, join, vouch for, follow, and judge them."""
+"""API routes for invites, vouches, following and reputation.
+
+The module also builds the messages that explain whether the node is reachable through its router,
+because an invite works only if one of the two nodes can be dialled.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +40,7 @@ _NOTES: dict[InviteAnswer | None, str] = {
 
 
 def _counted(marks: Sequence[Mark]) -> list[Json]:
-    """Return how many marks there are of each kind, and how many of them were put right."""
+    """Count trade marks (such as late returns) by kind, including how many were resolved."""
     kinds = Counter(mark.kind for mark in marks)
     put_right = Counter(mark.kind for mark in marks if mark.is_put_right)
     return [
@@ -47,7 +51,7 @@ def _counted(marks: Sequence[Mark]) -> list[Json]:
 
 
 class PeopleApi(ApiComponent):
-    """Who is let in, and by whom."""
+    """Routes for inviting, joining, vouching for and following people, and for reputations."""
 
     def __init__(self, participant: Participant) -> None:
         super().__init__(participant)
@@ -55,7 +59,7 @@ class PeopleApi(ApiComponent):
 
     @route("POST /v1/join")
     async def join(self, address: str) -> Json:
-        """Connect to an address or an invite's addresses, and keep the connection."""
+        """Connect to the peer at a network address or in an invite link, and stay connected."""
         try:
             peer, answer = await self._node.joining.join(address, prove=True)
         except DialError as error:
@@ -63,7 +67,7 @@ class PeopleApi(ApiComponent):
                 raise
             await self._node.router_ports.answered()
             raise self._reach.failed(Invite.parse(address)) from error
-        # Whoever has joined somebody finds them connected, by name.
+        # Verify the peer's identity now, so that it is listed by name as soon as this returns.
         await self._node.peer_identities.prove(peer)
         return {
             "peer_id": peer,
@@ -73,13 +77,16 @@ class PeopleApi(ApiComponent):
 
     @route("GET /v1/invite")
     async def new_invite(self, *, open: bool = False) -> Json:
-        """Return what `invite` does, once it is known how others get in from outside."""
+        """Create an invite with `invite`, after waiting for port mapping and reachability results."""
         await self._node.router_ports.answered()
         await self._node.reachability.known()
         return self.invite(is_open=open)
 
     def invite(self, *, is_open: bool = False) -> Json:
-        """Return a link by which one neighbour joins; or any, of whom nothing is known then."""
+        """Create an invite link for one person, or with `is_open` a link that anyone can use.
+
+        Nobody is vouched for when they join through an open invite.
+        """
         node = self._node
         make = node.joining.open_invite if is_open else node.joining.invite
         made = make(node.location_privacy.topic, node.identity.name)
@@ -92,7 +99,11 @@ class PeopleApi(ApiComponent):
         }
 
     def stars(self, author: str) -> Json:
-        """Return of `reputation` what a list shows, for a whole key in hex: `stars`, `ratings`."""
+        """Return the average `stars` and the number of `ratings` for an author's full hex key.
+
+        This is the part of `reputation` that lists display. `stars` is None if the author is
+        unrated or frozen.
+        """
         key = bytes.fromhex(author)
         found = self._node.reputations.of(key)
         if found.stars_milli is None or self._node.chains.is_frozen(key):
@@ -101,11 +112,12 @@ class PeopleApi(ApiComponent):
 
     @route("POST /v1/vouches")
     async def vouch(self, author: str, *, stands: bool = True) -> Json:
-        """Vouch for an author, or take that back.
+        """Vouch for an author, or withdraw the vouch.
 
         Args:
-            author: a key, whole or shortened, or a name; a whole key may be a stranger's.
-            stands: whether the vouch is to stand.
+            author: a key, a key prefix or a name. An author unknown to this node needs the full
+                key.
+            stands: True to vouch, or False to withdraw the vouch.
         """
         key = self.author(author)
         if key == self._node.chains.author:
@@ -128,14 +140,14 @@ class PeopleApi(ApiComponent):
 
     @route("POST /v1/followed")
     def change(self, author: str, *, follows: bool = True) -> Json:
-        """Keep an author's chain from now on, or no longer."""
+        """Follow an author, or unfollow them if `follows` is false."""
         return self.follow(author) if follows else self.unfollow(author)
 
     def follow(self, text: str) -> Json:
-        """Keep an author's chain from now on, wherever it speaks.
+        """Follow an author, so that the node replicates their chain regardless of location.
 
         Args:
-            text: as for `vouch`; or the id of a lot, for whoever lists it.
+            text: the author's key, key prefix or name, or the ID of one of their listings.
         """
         author = self._author_or_lister(text)
         if author == self._node.chains.author:
@@ -145,7 +157,7 @@ class PeopleApi(ApiComponent):
         )
 
     def unfollow(self, text: str) -> Json:
-        """Follow an author no longer; what is held stays."""
+        """Stop following an author. Their entries that are already stored are not deleted."""
         author = self._author_or_lister(text)
         if not self._node.following.remove(author):
             raise RefusedError(
@@ -159,7 +171,7 @@ class PeopleApi(ApiComponent):
 
     @route("GET /v1/followed")
     def followed(self) -> Json:
-        """Return whom the person follows, in the order in which that began."""
+        """Return the authors that the user follows, in the order in which they were added."""
         chains = self._node.chains
         return {
             "followed": [
@@ -196,7 +208,10 @@ class PeopleApi(ApiComponent):
 
     @route("GET /v1/vouches")
     def vouches(self) -> Json:
-        """Return for whom this device vouches, for whom others do, and how much strangers hold."""
+        """Return the web of trust: authors vouched for by this device, and by other people.
+
+        Also returns the blocked authors and the storage that strangers' chains use.
+        """
         circle = self._node.circle
         mine = circle.vouched_for()
         others = sorted(set(circle.shares).difference(mine))
@@ -210,9 +225,9 @@ class PeopleApi(ApiComponent):
 
     @route("GET /v1/reputation")
     def reputation(self, author: str = "") -> Json:
-        """Return how far an author is trusted, and the trades that this rests on."""
+        """Return an author's trust score, with the trades, ratings and marks behind it."""
         node = self._node
-        # Pages name whole keys, and a search by name reads those of all authors.
+        # Skip the lookup by name, which reads every author's name, for the web UI's full keys.
         key = bytes.fromhex(author) if _WHOLE_KEY.fullmatch(author) else b""
         heads = node.chains.heads
         found = node.reputations.of(key if key in heads else node.names.find(author, heads))
@@ -276,11 +291,11 @@ class PeopleApi(ApiComponent):
         }
 
 
-# How others get in to this node, in words: what its router does for it, and what would help.
+# Messages that describe whether peers can reach this node through its router, and how to fix it.
 
 
 def router_json(node: Participant) -> Json:
-    """Return what the home's router does: its state, where it lets others in, and that in words."""
+    """Return the router's port mapping state, the forwarded addresses and a description."""
     ports, found = node.router_ports, node.reachability.found
     outside = [{"address": str(address), "port": port} for address, port in ports.outside()]
     text = router_words(ports)
@@ -299,7 +314,7 @@ def router_json(node: Participant) -> Json:
 
 
 def router_words(ports: OpenedPorts) -> str:
-    """Return what the home's router does for this node; "" if none is in between."""
+    """Describe the router's port mapping state, or return "" if no mapping is needed."""
     opened = ports.opened()
     match ports.state:
         case PortState.OPEN if opened is not None:
@@ -331,13 +346,13 @@ def router_words(ports: OpenedPorts) -> str:
 
 
 def keeps_out(ports: OpenedPorts) -> bool:
-    """Tell whether the router surely lets nobody in whom no other way leads here."""
+    """Return whether port mapping has failed and the router forwards no port to this node."""
     shut = (PortState.BEHIND, PortState.REFUSED, PortState.SILENT)
     return ports.state in shut and not ports.outside()
 
 
 def what_helps(node: Participant, port: int) -> str:
-    """Return what the person can do so that others reach this node."""
+    """Return advice on how the user can make this node reachable on TCP port `port`."""
     relay = _(
         "Or take an invite from a neighbour whom others can call: they then reach you through that"
         " neighbour’s node."
@@ -363,17 +378,14 @@ def what_helps(node: Participant, port: int) -> str:
     return f"{first} {relay}"
 
 
-# What is said when nobody outside can call a node, and when two homes cannot call each other.
-
-
 class OutOfReach:
-    """Knows whether this node can be called from outside, and what helps where it cannot."""
+    """Determines whether the node is reachable from the internet, and explains failed invites."""
 
     def __init__(self, participant: Participant) -> None:
         self._node = participant
 
     def can_be_called(self) -> bool | None:
-        """Tell whether people outside this home reach this node; None where nobody knows yet."""
+        """Return whether peers outside the LAN can dial this node, or None if that is unknown."""
         own = self._node.addresses()
         found = self._node.reachability.found
         if any("/p2p-circuit/" in text for text in own):
@@ -381,7 +393,8 @@ class OutOfReach:
         if found is not None and found.reached is not None:
             return found.reached
         ips = [ip for text in own if (ip := ip_in(text)) is not None]
-        # By IPv6 each machine has a public address, and most routers let nobody in there.
+        # A public IPv6 address proves nothing: every machine has one, and most routers block
+        # inbound connections to it.
         return True if any(ip.version == 4 and not is_at_home(ip) for ip in ips) else None
 
     def _what_helps(self) -> str:
@@ -389,7 +402,7 @@ class OutOfReach:
         return what_helps(self._node, found.port if found is not None and found.port else PORT)
 
     def note(self) -> str | None:
-        """Return what to know before giving an invite to somebody; None where it leads here."""
+        """Return a warning to show with a new invite if the node may be unreachable, else None."""
         is_called = self.can_be_called()
         if is_called or (is_called is None and not keeps_out(self._node.router_ports)):
             return None
@@ -405,9 +418,10 @@ class OutOfReach:
         return f"{first} {rest}"
 
     def failed(self, invite: Invite) -> LocalError:
-        """Return what is said when nobody answers at an invite's addresses.
+        """Return the error to show when none of an invite's addresses can be dialled.
 
-        Where this node can be called, it has a link by which the inviter comes here.
+        If this node is reachable, the hint contains a new invite with which the inviter can connect
+        here instead.
         """
         who = invite.name or _("your neighbour")
         if self.can_be_called():

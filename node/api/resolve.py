@@ -1,8 +1,9 @@
-"""Which one a person means: words, and what is to be done with it -> the things that fit.
+"""Resolves a name that the user typed, such as "the ladder", to listings, trades or people.
 
-Every command and every page that is about an offer, a trade or a person asks here. What the step
-can be done with comes first. Only if the words name nothing of that, all others are looked at, and
-the step itself then says why it cannot be.
+Every command and web page that acts on an offer, a trade or a person uses this module. The caller
+states a purpose, such as `accept` or `pause`, and candidates are searched in tiers. The first tier
+holds the objects for which the action is possible. Later tiers are searched only if nothing there
+matches, so that the action itself can explain why it is not possible.
 """
 
 from __future__ import annotations
@@ -48,26 +49,26 @@ from passby.protocol.payloads import Offer
 from passby.protocol.units import Unit
 
 WHICH_TRADES_MAX: Final = 100
-"""The newest trades, among which one is looked for that is over; open ones all count."""
+"""Number of recent trades searched when resolving a name, in addition to all open trades."""
 WHICH_WORDS_MAX: Final = 200
-"""Characters that say which one is meant: longer than any name that is typed."""
+"""Maximum length in characters of the text to resolve. Longer than any name that users type."""
 WHICH_BEGUN_MAX: Final = 12
-"""Words at the start of a sentence among which a name is looked for."""
+"""Maximum number of words at the start of a sentence that can form a name."""
 
 _Tiers = Sequence[Callable[[], Iterable[Candidate]]]
-"""Where to look, one after the other."""
+"""Sources of candidates, in the order in which they are searched."""
 _TURNS: Final = frozenset({"accept", "handover", "return", "putback"})
-"""Steps that are open when it is somebody's turn to type the command of that name."""
+"""Purposes that apply to a trade if its `your_turn` list has the command of the same name."""
 _MONEY: Final = frozenset({"pay", "paid", "refund"})
 _STEPS: Final = _TURNS | _MONEY | {"decline", "receive", "later", "cancel", "remind"}
-"""What is asked about only where it can be done now."""
+"""Trade steps for which the user is asked to choose only among trades that allow the step now."""
 _MEETING: Final = frozenset({"CONFIRMED", "NO_SHOW"})
 _PROMISED: Final = frozenset({"RESERVED", "CONFIRMED"})
 _GONE: Final = frozenset({"DECLINED", "LAPSED", "WITHDRAWN", "CANCELLED", "SETTLED", "RETURNED"})
 
 
 class ResolveApi(ApiComponent):
-    """Finds what a person means."""
+    """The route that resolves a typed name to a listing, trade, person or other object."""
 
     def __init__(
         self,
@@ -81,7 +82,7 @@ class ResolveApi(ApiComponent):
         self._nothing: dict[str, Callable[[], RefusedError]] = {
             name: partial(RefusedError, *why) for name, why in PURPOSES.items()
         }
-        # Features know of more than the core.
+        # Candidate tiers by purpose. Features add to this table.
         self.places: dict[str, _Tiers] = {
             "take": [self._others_offers, lambda: self._own(Side.OFFER)],
             "ask": [
@@ -110,25 +111,27 @@ class ResolveApi(ApiComponent):
         named: Callable[[], Iterable[tuple[str, str]]],
         nothing: Callable[[], RefusedError],
     ) -> None:
-        """Have something of a feature be found by its name.
+        """Register a purpose with which a feature's objects can be resolved by name.
 
         Args:
-            purpose: what it is called where it is asked for.
-            named: returns ids and names.
-            nothing: says that there is none.
+            purpose: the value of the `for` parameter that selects these objects.
+            named: returns the `(id, name)` pair of each object.
+            nothing: returns the error to raise if there are no such objects.
         """
         self._nothing[purpose] = nothing
         self.places[purpose] = [lambda: (Candidate(one, purpose, name) for one, name in named())]
 
     @route("GET /v1/which")
     async def which(self, for_: str = "look", words: str = "", name_max: int | None = None) -> Json:
-        """Return what the words may mean, and the question to ask if that is more than one.
+        """Return the candidates that match `words`, and a question if the match is uncertain.
 
         Args:
-            for_: what is to be done with it: a key of `PURPOSES`, or what a feature `knows`.
-            words: of its name or of the other person's; "it" or nothing if there is one only.
-            name_max: further words may stand behind the first so many, which the answer gives as
-                `rest`: "the ladder for 3 euro". None if all words are its name.
+            for_: the intended action: a key of `PURPOSES`, or a purpose registered with `knows`.
+            words: words from the name of the object or the other person. "it" or "" matches every
+                candidate for which the action is possible.
+            name_max: the maximum number of leading words that form the name, as in "the ladder for
+                3 euro". The words after the name are returned as `rest`. If None, all words belong
+                to the name.
         """
         if for_ not in self._nothing:
             raise UsageError(_("“{purpose}” is nothing that can be done.", purpose=for_[:20]))
@@ -143,9 +146,9 @@ class ResolveApi(ApiComponent):
         first, *others = self.places.get(for_) or self._of_trades(for_)
         can_be_done = 1 if for_ in self.places else _TRADES_NOW
         fitting = list(first())
-        if for_ == "ask" and not words:  # all that a question may name
+        if for_ == "ask" and not words:  # a question can be about any offer or request
             fitting += self._others_requests()
-        # Without a word it can only be what the step can be done with.
+        # Without search words, consider only the candidates for which the action is possible.
         for number, tier in enumerate((lambda: fitting, *(others if telling else ()))):
             there = list(tier())
             named = named_by(telling, there)
@@ -153,7 +156,8 @@ class ResolveApi(ApiComponent):
                 named = self._otherwise(telling, there) or named
             is_now = number < can_be_done
             if named.found and not is_now and for_ in _STEPS:
-                # Which of several it is not possible with is no question; the newest says why.
+                # The step is impossible for all matches, so do not ask the user to choose. The
+                # first match serves to explain why.
                 return {**_answer(BestNamed(named.found[:1], is_guess=False), words), "now": False}
             if named.found:
                 return {**_answer(named, words), "now": is_now}
@@ -164,12 +168,12 @@ class ResolveApi(ApiComponent):
         raise RefusedError(_("Nothing here is called “{text}”.", text=words[:40]), known(fitting))
 
     def names(self) -> tuple[list[str], list[str]]:
-        """Return the names of people who are known here, and of own offers."""
+        """Return the names of known people and the names of the user's own listings."""
         own = [one.name for one in self._own(*Side) if one.name]
         return [one.name for one in self._people() if one.name], own
 
     def subjects(self, threads: Iterable[Json]) -> list[Subject]:
-        """Return all that a sentence can be about."""
+        """Return the trades, bids, quotes, threads and listings that a sentence can refer to."""
         trades = (
             one | {"is_rated": one["fulfilled"] and self._is_rated(one)} for one in self._trades()
         )
@@ -186,11 +190,11 @@ class ResolveApi(ApiComponent):
         ]
 
     def _otherwise(self, words: Sequence[str], there: list[Candidate]) -> BestNamed | None:
-        """Return what is meant by “the first”, or by another word for the thing: ladder, Leiter."""
+        """Match by ordinal ("the first") or by synonym ("Leiter" for ladder), or return None."""
         if (one := placed(words, there)).found:
             return one
         same = self._node.market.meanings.same
-        # “Tom's sled” is Tom's, and a sled.
+        # In "Tom's sled", drop the owner's name and compare only "sled".
         asked = [
             (" ".join(w for w in words if not named_by([w], [_owner(one)]).found), one)
             for one in there
@@ -201,9 +205,10 @@ class ResolveApi(ApiComponent):
         return BestNamed(called, is_guess=best < SURE) if called else None
 
     def _name_end(self, purpose: str, typed: Sequence[str]) -> int:
-        """Return how many words name something for sure.
+        """Return the number of leading words in `typed` that form a name.
 
-        Where none does, it is “it”, or the first telling word, about which a person is asked.
+        Prefers the longest prefix that clearly names a candidate. Failing that, the name is a
+        leading pronoun such as "it", or ends at the first significant word.
         """
         ends = [at for at, word in enumerate(typed, 1) if telling_words(word)]
         for tier in self.places.get(purpose) or self._of_trades(purpose):
@@ -217,7 +222,10 @@ class ResolveApi(ApiComponent):
     # --- offers and requests -----------------------------------------------------------------
 
     def _own(self, *sides: Side, paused: bool | None = None) -> list[Candidate]:
-        """Return what this person offers and asks for, with any device."""
+        """Return the listings of all the user's devices as candidates, oldest first.
+
+        `paused` selects only paused or only active listings. None selects both.
+        """
         node = self._node
         books = {Side.OFFER: node.market.offers, Side.REQUEST: node.market.requests}
         lots = [lot for side in sides for me in node.circle.own for lot in books[side].by(me)]
@@ -230,7 +238,8 @@ class ResolveApi(ApiComponent):
         for lot in sorted(lots, key=lambda lot: (lot.at_ms, lot.id)):
             if paused is None or (node.own_offers.first(lot.id) in resting) is paused:
                 one = self._lot(lot)
-                # A changed offer has two lots while somebody asks for the old one. It is one offer.
+                # An edited offer has two versions while a proposal for the old one is open. List it
+                # only once.
                 found[one.id] = one if lot.remaining else found.get(one.id, one)
         return list(found.values())
 
@@ -245,13 +254,13 @@ class ResolveApi(ApiComponent):
         return self._others(Side.REQUEST)
 
     def _wanted(self) -> list[Candidate]:
-        """Return what can be answered with a price: others' requests, and own offers with bids."""
+        """Return the listings that the user can quote for: own offers with bids, and requests."""
         asked = {bid.about for bid in self._node.quotes.unanswered()}
         own = [one for one in self._own(Side.OFFER) if bytes.fromhex(one.id) in asked]
         return [*own, *self._others_requests()]
 
     async def _searched(self, text: str) -> list[Candidate]:
-        """Return what the search finds by brand, description or another word for it."""
+        """Return other people's offers found by a search of brands, descriptions and synonyms."""
         found = await self._node.market.search(
             Side.OFFER, text, own=False, radius_m=_ANYWHERE_M, limit=WHICH_SHOWN + 1
         )
@@ -281,7 +290,7 @@ class ResolveApi(ApiComponent):
         )
 
     def _resting_amount(self, lot: BookLot) -> int:
-        """Return how much was on offer before it was paused or promised."""
+        """Return the quantity that a pause withholds from an offer, or else the reserved quantity."""
         stock = self._node.chains.reader.lot(lot.id)
         return (put_by(self._node.chains, lot.author, stock) or stock.reserved) if stock else 0
 
@@ -315,7 +324,7 @@ class ResolveApi(ApiComponent):
         return [partial(map, shown, chosen) for chosen in (fitting, told, still, trades)]
 
     def _fits(self, purpose: str, trade: Json) -> bool:
-        """Tell whether a step can be taken in a trade now."""
+        """Return whether the action `purpose` is currently possible for a trade in JSON form."""
         commands = [turn["command"].split() for turn in trade["your_turn"]]
         is_party, state = trade["role"] != "observer", trade["state"]
         match purpose:
@@ -328,7 +337,7 @@ class ResolveApi(ApiComponent):
             case "accept" if self._is_asked_for_day(trade):
                 return True
             case "receive":
-                # Of goods that nobody has handed over yet, the amount has to be said.
+                # Skip commands with options: goods that are not handed over yet need `--amount`.
                 return any(line[1:2] == ["receive"] and len(line) == 3 for line in commands)
             case "remind":
                 return is_party and (
@@ -358,7 +367,7 @@ class ResolveApi(ApiComponent):
                 return purpose in _TURNS and any(line[1:2] == [purpose] for line in commands)
 
     def _is_asked_for_day(self, trade: Json) -> bool:
-        """Tell whether another party waits for a yes to another day."""
+        """Return whether another party has requested a new handover date that we have not accepted."""
         asked = trade["day_asked"]
         return trade["state"] in _MEETING and asked is not None and not asked["said"]
 
@@ -368,10 +377,10 @@ class ResolveApi(ApiComponent):
             one.author in self._node.circle.own for one in ratings_of(self._node.chains, found)
         )
 
-    # --- what stays at home, people and devices ------------------------------------------------
+    # --- people and devices ------------------------------------------------------------------
 
     def _people(self) -> list[Candidate]:
-        """Return the people of whom something is known here, each once."""
+        """Return one candidate for each other person whose name this node knows."""
         node = self._node
         known_here = dict.fromkeys((*node.chains.heads, *node.circle.vouched_for()))
         return [
@@ -394,23 +403,28 @@ class ResolveApi(ApiComponent):
 
 
 _RIDE: Final = "ride lift fahrt mitfahrt lift rit trajet viaje"
-"""What people call a seat in a car."""
+"""Extra search words, in several languages, that match a listing for seats in a car."""
 _ANYWHERE_M: Final = 20_000_000
 _TRADES_NOW: Final = 2
-"""How many tiers of trades a step can be taken with now: where others wait for it, and where its
-person has to name the trade."""
+"""Number of leading tiers of trades for which the requested step is possible now.
+
+These are the trades that `_fits` selects, and those that list the command in `your_turn`.
+"""
 _NEARLY: Final = 0.6
-"""How surely two names mean one thing for a person to be asked: a bike, a child's bicycle."""
+"""Minimum similarity of two product names for one to be suggested for the other.
+
+An example is "bike" and "child's bicycle".
+"""
 
 
 def _told(trade: Json) -> set[str]:
-    """Return for what a person can name a trade, by the commands that it shows them."""
+    """Return the purposes that correspond to the commands in a trade's `your_turn` list."""
     lines = [turn["command"].split() for turn in trade["your_turn"]]
     return {"paid" if "--money" in line else line[1] for line in lines}
 
 
 def _is_paid_for(purpose: str, trade: Json, commands: Sequence[Sequence[str]]) -> bool:
-    """Tell whether money is to be paid, has to be confirmed, or could be given back."""
+    """Return whether the money step `purpose` (`pay`, `paid` or `refund`) applies to a trade."""
     legs: list[dict[str, Any]] = trade["legs"]
     if purpose == "paid":
         return any("--money" in line for line in commands)
@@ -435,7 +449,7 @@ def _owner(one: Candidate) -> Candidate:
 
 
 def _trade(trade: Json) -> Candidate:
-    """Return a trade by what the reader gets; if nothing, by what they give."""
+    """Return a trade as a candidate, named after the goods that the user receives or gives."""
     takes = trade["role"] in {"taker", "observer"}
     legs: list[dict[str, Any]] = [leg for leg in trade["legs"] if leg["own"] is not takes]
     leg = (legs or trade["legs"])[0]
@@ -462,13 +476,13 @@ def _trade(trade: Json) -> Candidate:
 
 
 def _asking(trade: Json) -> Candidate:
-    """Return a trade that waits for a yes or no, with when it was asked for."""
+    """Return a proposed trade as a candidate whose detail includes the time of the proposal."""
     one = _trade(trade)
     return one._replace(detail=", ".join((one.detail, *one.further)), further=())
 
 
 def _times_of(lot: BookLot) -> tuple[str, ...]:
-    """Return the times of a lot, which may tell it from another that costs the same."""
+    """Return phrases for a listing's times, to distinguish it from another at the same price."""
     zone = local_zone()
     found = [_("listed {time}", time=show_moment(lot.at_ms, zone))]
     if lot.until_ms is not None:
@@ -479,7 +493,7 @@ def _times_of(lot: BookLot) -> tuple[str, ...]:
 
 
 def _deal(amount: int, unit: str | None, price: str) -> str:
-    """Return how much there is, and for how much; of one thing the price alone."""
+    """Format a quantity and a price, such as "3 for €2". A single piece shows only the price."""
     if unit is None or (amount == 1 and unit == Unit.PIECE and price):
         return price
     much = show_amount(TypedAmount(amount, Unit(unit)))
@@ -487,7 +501,7 @@ def _deal(amount: int, unit: str | None, price: str) -> str:
 
 
 def _answer(named: BestNamed, text: str) -> Json:
-    """Return the candidates, and what to ask if there are several, or none for sure."""
+    """Build the response of `GET /v1/which`, with a question unless there is one sure match."""
     found, is_sure = told_apart(named.found), len(named.found) == 1 and not named.is_guess
     shown = [one._asdict() for one in found[:API_LIST_MAX]]
     for one in shown:

@@ -1,4 +1,8 @@
-"""Which one is meant by “the ladder”, “bo” or “it”: words against names, and what to ask then."""
+"""Fuzzy matching of typed words, such as "the ladder", "bo" or "it", against candidate names.
+
+The module also words the "Which one?" question for an ambiguous match. `resolve` collects the
+candidates.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +16,9 @@ from passby.node.parsing.table_loader import lines_of, tables
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
 
-# What `GET /v1/which` is asked for, and what it answers where there is nothing for that.
-
 
 class Purpose(NamedTuple):
-    """What there may be nothing for, in words, and where to look."""
+    """The error message and hint for a purpose of `GET /v1/which` that has no candidates."""
 
     nothing: str
     hint: str
@@ -35,50 +37,58 @@ _UNSAID: Final = frozenset(
     | {"mein", "meine", "meinen", "dein", "deine", "deinen", "deins", "seine", "ihre", "uber"}
     | {"wegen", "vom", "von", "fur", "de", "het", "een", "mijn", "jouw", "over", "van", "voor"}
 )
-"""Words that say nothing about which one is meant."""
+"""Stop words in English, German and Dutch, which do not help to identify a candidate."""
 POINTING: Final = frozenset({"it", "this", "that", "them", "to", "for"})
-"""Words that stand for the only one there is."""
+"""Words such as "it" that stand in for a name when there is only one candidate."""
 _PLACES: Final = {
     **dict.fromkeys(("first", "earliest", "oldest", "erste", "ersten", "erster", "eerste"), 0),
     **dict.fromkeys(("second", "zweite", "zweiten", "zweiter", "tweede"), 1),
     **dict.fromkeys(("third", "dritte", "dritten", "dritter", "derde"), 2),
     **dict.fromkeys(("last", "latest", "newest", "letzte", "letzten", "letzter", "laatste"), -1),
 }
-"""Words for one of those who have asked, and which of them that is."""
+"""Ordinal words, each mapped to an index into the candidates sorted by proposal time."""
 _ALIKE: Final = 0.75
-"""How much of a word must be right for a typing error: two letters of four may be swapped."""
+"""Minimum `difflib` similarity for a word to count as a typo of another word.
+
+This allows two swapped letters in a four-letter word.
+"""
 _TYPO_MIN: Final = 4
-"""Characters of a word in which a typing error is looked for: shorter ones are all alike."""
+"""Minimum length of a word that is checked for typos. Shorter words match too many others."""
 _BESIDE, _PREFIX, _FORM, _WHOLE = 2, 3, 4, 5
-"""How well a word fits: it is the brand or the category, begins a word of the name, is another form
-of one, or is one. A typing error is 1."""
+"""Scores for how well a word matches a candidate, from weakest to strongest.
+
+The word is the brand or category, a prefix of a word in the name, an inflection of such a word, or
+an exact match. A typo scores 1.
+"""
 _ID_MIN: Final = 4
-"""Characters of an id that are taken for one: fewer may be a number in a name."""
+"""Minimum length of a word that is treated as an ID prefix. A shorter one may be a number."""
 
 
 def plain_words(text: str) -> list[str]:
-    """Return the words of a text without case, accents and what stands between them."""
+    """Split `text` into words, ignoring case, accents and punctuation."""
     return "".join(letter if letter.isalnum() else " " for letter in folded(text)).split()
 
 
 _CONTAINERS: Final = frozenset().union(*map(plain_words, CONTAINERS))
-"""Words for what goods are counted in, which their names leave out."""
+"""Words for containers, such as "jar", which the names of listings usually omit."""
 
 
 class Candidate(NamedTuple):
-    """Something that a command may be about.
+    """An object that a typed name may refer to, such as a listing, a trade or a person.
 
     Attributes:
-        id: what the other routes take.
-        kind: `offer`, `request`, `trade`, `quote`, `wish`, `ride`, `person`, `device`; `thing` in
-            the garage, `owned` for what somebody has.
-        name: what it is called.
-        who: the other person, empty where there is none.
-        detail: what tells it from another of the same name and person.
-        gives: `who` gets it from this person; otherwise it comes from them.
-        more: further words by which it may be known.
-        further: what else may tell it from another, the plainest first.
-        asked_ms: when it was asked for, Unix milliseconds; 0 where nobody asks.
+        id: the ID that other routes accept for this object.
+        kind: the type of object, such as `offer`, `request`, `trade`, `quote`, `wish`, `ride`,
+            `person` or `device`. `thing` is a product in the garage, and `owned` is an inventory
+            item.
+        name: the display name.
+        who: the name of the other person involved, or "" if there is none.
+        detail: text that distinguishes it from candidates with the same name and person.
+        gives: True if the user gives the goods to `who`, or False if they come from `who`.
+        more: additional search words, such as the brand and category.
+        further: more distinguishing details, in order of preference, used if `detail` is not
+            unique.
+        asked_ms: the time of a trade's proposal in Unix milliseconds, or 0 for other objects.
     """
 
     id: str
@@ -93,16 +103,16 @@ class Candidate(NamedTuple):
 
 
 def telling_words(text: str) -> list[str]:
-    """Return the words of a text that say which one is meant."""
+    """Return the normalised words of `text` without stop words such as "the" and "my"."""
     return [word for word in plain_words(text) if word not in _UNSAID]
 
 
 class BestNamed(NamedTuple):
-    """The candidates that some words name best.
+    """The candidates that best match the user's words.
 
     Attributes:
-        found: all of them where there is no word.
-        is_guess: a word is only nearly one of theirs, so that they must be asked about.
+        found: the best matches. If there were no words, all candidates match.
+        is_guess: a word matched only loosely, so the user must confirm the result.
     """
 
     found: list[Candidate]
@@ -110,14 +120,17 @@ class BestNamed(NamedTuple):
 
 
 def named_by(words: Sequence[str], among: Iterable[Candidate]) -> BestNamed:
-    """Return the candidates that the words name best."""
+    """Return the candidates that match all of `words` and have the highest score."""
     found = [(_likeness(words, one), one) for one in among]
     best = max((likeness for likeness, _ in found), default=0)
     return BestNamed([one for likeness, one in found if likeness == best > 0], best < 2 * _PREFIX)
 
 
 def placed(words: Sequence[str], among: Iterable[Candidate]) -> BestNamed:
-    """Return the one that “the first” means, or “bo's second”: in the order of the asking."""
+    """Select a candidate by an ordinal, as in "the first" or "bo's second", by proposal time.
+
+    The result is empty if `words` do not have exactly one ordinal, or no trade is at that position.
+    """
     places = [_PLACES[word] for word in words if word in _PLACES]
     named = named_by([word for word in words if word not in _PLACES], among)
     asked = sorted(named.found, key=lambda one: one.asked_ms)
@@ -127,7 +140,11 @@ def placed(words: Sequence[str], among: Iterable[Candidate]) -> BestNamed:
 
 
 def mentioned(text: str, among: Iterable[Candidate]) -> list[Candidate]:
-    """Return those of whose name, or else of whose person, most stands somewhere in a text."""
+    """Return the candidates with the most words of their name occurring anywhere in `text`.
+
+    Ties are broken by the name of the other person. Candidates that are not mentioned at all are
+    never returned.
+    """
     said = telling_words(text)
 
     def count(name: str) -> int:
@@ -143,23 +160,28 @@ def _are_one(word: str, other: str) -> bool:
 
 
 def is_surely_named(words: Sequence[str], among: Iterable[Candidate]) -> bool:
-    """Tell whether one is called so: several words whole, or one that begins its name."""
+    """Return whether `words` clearly name at least one candidate.
+
+    A single word may be a prefix of a word in the name. Several words must each match a whole word
+    or an inflection.
+    """
     least = _FORM if len(words) > 1 else _PREFIX
     return any(_likeness(words, one) >= 2 * least for one in among)
 
 
 def _likeness(words: Sequence[str], one: Candidate) -> int:
-    """Return how well the worst of the words fits; 0: one of them does not at all."""
+    """Score a candidate by the worst match among `words`, or return 0 if any word has no match."""
     name, more = plain_words(one.name), plain_words(one.more)
     called, worst = [*name, *plain_words(one.who)], _WHOLE
     for word in words:
         fit = _fit(word, called, more, one.id)
         if not fit and word in _CONTAINERS and not _CONTAINERS.issuperset(words):
-            fit = _PREFIX  # "the jam jars" are what is called jam
+            fit = _PREFIX  # "the jam jars" matches a listing called "jam"
         worst = min(worst, fit)
         if not worst:
             return 0
-    # Whoever says “sofa” means the sofa, and not the sofa cover; but also “sofa + honey”.
+    # Bonus for a complete name, so that "sofa" prefers "sofa" and the swap "sofa + honey" to "sofa
+    # cover".
     things = (plain_words(thing) for thing in one.name.split(" + "))
     return 2 * worst + bool(words and any(set(thing) <= set(words) for thing in things))
 
@@ -177,14 +199,14 @@ def _fit(word: str, name: Sequence[str], more: Sequence[str], identity: str) -> 
 
 
 def _are_forms(word: str, other: str) -> bool:
-    """Tell whether two words differ in a plural or a genitive: ladders, Bo's typed as “bos”."""
+    """Return whether two words differ only by a final "s" or "e", as plurals and genitives do."""
     return any(
         short + end == long for short, long in ((word, other), (other, word)) for end in "se"
     )
 
 
 def told_apart(found: Sequence[Candidate]) -> list[Candidate]:
-    """Return the candidates, with as much detail as tells those of one name and person apart."""
+    """Return the candidates, extending each `detail` until namesakes can be distinguished."""
     return [
         one._replace(detail=_detail(one, [each for each in found if _is_twin(each, one)]))
         for one in found
@@ -204,7 +226,7 @@ def _detail(one: Candidate, twins: Sequence[Candidate]) -> str:
 
 
 def _is_twin(one: Candidate, other: Candidate) -> bool:
-    """Tell whether two differ neither in name nor in person."""
+    """Return whether two different candidates have the same name and the same other person."""
     return one.id != other.id and (folded(one.name), one.who) == (
         folded(other.name),
         other.who,
@@ -212,7 +234,7 @@ def _is_twin(one: Candidate, other: Candidate) -> bool:
 
 
 def question(found: Sequence[Candidate], typed: str) -> str:
-    """Return the question which of several is meant, or whether the only one is."""
+    """Return a question that asks the user to choose a candidate, or to confirm the only one."""
     if len(found) == 1:
         return _("Did you mean {one}?", one=_said(found[0]))
     names, people = {folded(one.name) for one in found}, {one.who for one in found}
@@ -230,7 +252,7 @@ def question(found: Sequence[Candidate], typed: str) -> str:
 
 
 def known(found: Sequence[Candidate]) -> str:
-    """Return what there is, for whoever has named something else."""
+    """Return a sentence that lists the candidates, as a hint after a name matched nothing."""
     return _("There is {list}.", list=_row([_said(one) for one in found], _("and")))
 
 
@@ -242,7 +264,7 @@ def _said(one: Candidate) -> str:
 
 
 def _told(one: Candidate, found: Sequence[Candidate]) -> str:
-    """Return a thing, with its detail where another has the same name and person."""
+    """Describe a candidate, adding its detail if another has the same name and person."""
     is_like_another = any(_is_twin(one, other) for other in found)
     return f"{_said(one)} ({_one_line(one.detail)})" if is_like_another else _said(one)
 
@@ -253,12 +275,12 @@ def _person(one: Candidate) -> str:
 
 
 def _detailed(one: Candidate) -> str:
-    """Return a thing with what tells it from another of the same name and person."""
+    """Format a candidate's name, followed by its detail or else its ID prefix in brackets."""
     return f"“{_one_line(one.name)}” ({_one_line(one.detail) or one.id[:8]})"
 
 
 def _row(told: Sequence[str], joining: str) -> str:
-    """Return the first of them in a row, and how many more there are."""
+    """Join up to `WHICH_SHOWN` phrases into a list, ending in "N more" if any are left over."""
     shown = list(told[:WHICH_SHOWN])
     if len(told) > len(shown):
         shown.append(_("{number} more", number=len(told) - len(shown)))
@@ -266,5 +288,5 @@ def _row(told: Sequence[str], joining: str) -> str:
 
 
 def _one_line(text: str) -> str:
-    """Return a name of others as part of a sentence."""
+    """Collapse whitespace, so that a name chosen by someone else fits into a sentence."""
     return " ".join(text.split())
