@@ -26,7 +26,7 @@ REACH_ALL_S: Final = 8
 """Timeout in seconds for the whole reachability check, during which `passby doctor` waits."""
 
 
-_NAMED_MAX = 3
+_NAMES_SHOWN_MAX = 3
 """Maximum number of unreachable people named in the summary. `passby peers` lists them all."""
 _AWAY_MS = 24 * 3600 * 1000
 """Time for which a person must be unreachable to be reported while other peers are connected.
@@ -40,48 +40,48 @@ def missed_people(node: Participant) -> list[Json]:
 
     Contacts are people whom the user vouches for, follows or trades with.
     """
-    found: list[Json] = []
-    for one in node.reconnector.missed():
-        author = bytes.fromhex(one.author)
+    people: list[Json] = []
+    for missed in node.reconnector.missed():
+        author = bytes.fromhex(missed.author)
         if node.circle.is_near(author) or node.circle.is_bound_to(author):
-            found.append(
+            people.append(
                 {
-                    "peer_id": one.peer,
-                    "author": one.author,
-                    "name": node.names.of(author) or one.author[:8],
-                    "since_ms": one.seen_ms,
+                    "peer_id": missed.peer,
+                    "author": missed.author,
+                    "name": node.names.of(author) or missed.author[:8],
+                    "since_ms": missed.seen_ms,
                 }
             )
-    return found
+    return people
 
 
 def missed_words(node: Participant) -> str:
     """Return a message that names unreachable contacts and gives advice, or "" if there are none."""
     is_alone, now_ms = not node.network.connected_since(), node.clock()
     people = [
-        _("{name} for {span}", name=one["name"], span=show_span(now_ms - one["since_ms"]))
-        for one in missed_people(node)
-        if is_alone or now_ms - one["since_ms"] >= _AWAY_MS
+        _("{name} for {span}", name=person["name"], span=show_span(now_ms - person["since_ms"]))
+        for person in missed_people(node)
+        if is_alone or now_ms - person["since_ms"] >= _AWAY_MS
     ]
     if not people:
         return ""
     return _(
         "Away: {people}. Perhaps their computers are off: your node goes on looking. Who has moved"
         " comes back by a new invite, from either side: `passby invite`",
-        people=", ".join(people[:_NAMED_MAX]),
+        people=", ".join(people[:_NAMES_SHOWN_MAX]),
     )
 
 
 _PEER_ID: Final = re.compile(r"(12D3Koo|Qm)[1-9A-HJ-NP-Za-km-z]{39,50}", re.ASCII)
 _LOOKS_LIKE_AN_ADDRESS: Final = re.compile(r"[0-9]{1,3}(\.[0-9]{1,3}){3}(/[0-9]*)?", re.ASCII)
-_BROADEST_V4: Final = 8
-_BROADEST_V6: Final = 16
+_PREFIX_LEN_MIN_V4: Final = 8
+_PREFIX_LEN_MIN_V6: Final = 16
 """Shortest IPv6 prefix, in bits, that can be blocked. A wider subnet is probably a typo."""
-_BEGINNING_MIN: Final = 4
+_ID_PREFIX_MIN: Final = 4
 """Minimum number of characters in an ID prefix that selects a block list entry."""
 
 
-_Who = Annotated[str, Meta(max_length=128)]
+_Target = Annotated[str, Meta(max_length=128)]
 
 
 class NeighboursApi(ApiComponent):
@@ -97,20 +97,20 @@ class NeighboursApi(ApiComponent):
         node = self._node
         now_s, now_ms = trio.current_time(), node.clock()
         synced = node.replication.synced_peers
-        shown = []
-        for peer, found in sorted(node.network.peers().items()):
+        peers_json = []
+        for peer, connection in sorted(node.network.peers().items()):
             author = node.peer_identities.of(peer)
-            shown.append(
+            peers_json.append(
                 {
                     "peer_id": peer,
                     "author": None if author is None else author.hex(),
                     "name": None if author is None else node.names.of(author),
                     "anchor": peer in node.network.gate.anchors,
-                    "addresses": list(found.addresses),
-                    "direction": "out" if found.outbound else "in",
-                    "since_ms": now_ms - round((now_s - found.since_s) * 1000),
-                    "rtt_ms": found.rtt_ms,
-                    "score": found.score,
+                    "addresses": list(connection.addresses),
+                    "direction": "out" if connection.outbound else "in",
+                    "since_ms": now_ms - round((now_s - connection.since_s) * 1000),
+                    "rtt_ms": connection.rtt_ms,
+                    "score": connection.score,
                     "synced": synced.get(peer, False),
                     "chains_behind": node.replication.behind(peer),
                 }
@@ -125,27 +125,27 @@ class NeighboursApi(ApiComponent):
             }
             for ban in node.network.gate.bans.in_force(now_s)
         ]
-        return {"peers": shown, "missed": missed_people(node), "bans": bans}
+        return {"peers": peers_json, "missed": missed_people(node), "bans": bans}
 
     @route("POST /v1/bans/lift")
-    def unban(self, whom: _Who) -> Json:
+    def unban(self, whom: _Target) -> Json:
         """Lift the ban on a subnet, or on a peer given by its peer ID or a unique prefix."""
         gate = self._node.network.gate
         subnet = read_subnet(whom)
-        wanted = whom.strip() if subnet is None else str(subnet)
-        names = {ban.whom for ban in gate.bans.in_force(trio.current_time())}
-        close = [name for name in names if name == wanted] or [
-            name for name in names if len(wanted) >= len("12D3Koo") and name.startswith(wanted)
+        query = whom.strip() if subnet is None else str(subnet)
+        banned = {ban.whom for ban in gate.bans.in_force(trio.current_time())}
+        matches = [name for name in banned if name == query] or [
+            name for name in banned if len(query) >= len("12D3Koo") and name.startswith(query)
         ]
-        if len(close) > 1:
+        if len(matches) > 1:
             raise RefusedError(
-                _("{number} banned peers have an id that begins so.", number=len(close)),
+                _("{number} banned peers have an id that begins so.", number=len(matches)),
                 "Give more of it.",
             )
-        found = close[0] if close else wanted
-        if not gate.lift(found):
+        target = matches[0] if matches else query
+        if not gate.lift(target):
             raise RefusedError("Nobody of that name is banned.", "`passby peers` shows who is.")
-        return {"whom": found}
+        return {"whom": target}
 
     async def reach(self) -> tuple[bool, str, str]:
         """Check whether the node is reachable from the internet: `(ok, detail, repair hint)`.
@@ -155,29 +155,33 @@ class NeighboursApi(ApiComponent):
         """
         with trio.move_on_after(REACH_ALL_S):
             await self._node.reachability.ask()
-        found = self._node.reachability.found
+        result = self._node.reachability.found
         ok, detail = True, _("nobody has looked yet")
-        if found is not None:
-            ok, detail = _reach(found, is_connected=bool(self._node.network.connected_since()))
-        through = [text for text in self._node.network.addresses() if "/p2p-circuit/" in text]
+        if result is not None:
+            ok, detail = _describe_reachability(
+                result, is_connected=bool(self._node.network.connected_since())
+            )
+        relay_addresses = [
+            text for text in self._node.network.addresses() if "/p2p-circuit/" in text
+        ]
         ports = self._node.router_ports
-        if found is None or not found.reached:
-            if words := router_words(ports):
-                detail = f"{detail}; {words}"
+        if result is None or not result.reached:
+            if router_text := router_words(ports):
+                detail = f"{detail}; {router_text}"
             ok = ok and not keeps_out(ports)
-        if not ok and through:
+        if not ok and relay_addresses:
             ok, detail = True, _("{detail}; neighbours reach it through a relay", detail=detail)
-        return ok, detail, what_helps(self._node, found.port if found else 0)
+        return ok, detail, what_helps(self._node, result.port if result else 0)
 
     # --- blocking ----------------------------------------------------------------------
 
     @route("GET /v1/blocked")
     def blocked(self) -> Json:
         """Return the user's block list, in the order in which the entries were added."""
-        return {"blocked": [_shown(block) for block in self._node.network.gate.blocked.all()]}
+        return {"blocked": [_block_json(block) for block in self._node.network.gate.blocked.all()]}
 
     @route("POST /v1/blocked")
-    def change(self, who: _Who, *, device: bool = False, blocks: bool = True) -> Json:
+    def change(self, who: _Target, *, device: bool = False, blocks: bool = True) -> Json:
         """Block `who`, or unblock them if `blocks` is false. See `block` for the parameters."""
         return self.block(who, device=device) if blocks else self.unblock(who)
 
@@ -193,20 +197,26 @@ class NeighboursApi(ApiComponent):
             device: block only the named device instead of all devices of its owner.
         """
         node = self._node
-        kind, value = self._find(who, device=device)
+        kind, value = self._resolve_target(who, device=device)
         authors = [bytes.fromhex(value)] if kind == "author" else []
         if kind == "person":
-            authors = [one.key for one in node.chains.reader.devices(bytes.fromhex(value))]
-        name = next((found for author in authors if (found := node.names.of(author))), None)
+            authors = [
+                known_device.key
+                for known_device in node.chains.reader.devices(bytes.fromhex(value))
+            ]
+        name = next(
+            (author_name for author in authors if (author_name := node.names.of(author))), None
+        )
         block = Block(kind, value, node.clock(), name and name[:120])
         mailbox = node.mailbox_client.named_by(node.chains.author)
-        holder = None if mailbox is None else node.peer_identities.of(mailbox.peer)
+        mailbox_host = None if mailbox is None else node.peer_identities.of(mailbox.peer)
         changed = node.network.gate.blocked.add(block)
         return {
-            **_shown(block),
+            **_block_json(block),
             "changed": changed,
-            "vouched": [one.hex() for one in authors if one in node.circle.vouched_for()],
-            "holds_mail": mailbox is not None and (mailbox.peer == value or holder in authors),
+            "vouched": [author.hex() for author in authors if author in node.circle.vouched_for()],
+            "holds_mail": mailbox is not None
+            and (mailbox.peer == value or mailbox_host in authors),
         }
 
     def unblock(self, who: str) -> Json:
@@ -216,54 +226,56 @@ class NeighboursApi(ApiComponent):
             who: any value that `block` accepts, or the entry's name or value as listed by
                 `blocked`.
         """
-        found = self._blocked_as(who.strip())
-        if len(found) != 1:
+        matches = self._find_blocks(who.strip())
+        if len(matches) != 1:
             name = who.strip()[:20]
             raise RefusedError(
                 _(
                     "{number} of those you have blocked are called “{who}”.",
-                    number=len(found),
+                    number=len(matches),
                     who=name,
                 )
-                if found
+                if matches
                 else _("You have blocked nobody called “{who}”.", who=name),
                 "`passby block --list` shows whom you have blocked.",
             )
-        self._node.network.gate.blocked.remove(found[0])
-        return _shown(found[0])
+        self._node.network.gate.blocked.remove(matches[0])
+        return _block_json(matches[0])
 
-    def _blocked_as(self, text: str) -> list[Block]:
+    def _find_blocks(self, text: str) -> list[Block]:
         """Return the block list entries that match `text`.
 
         Tries an exact name or value first, then a prefix of a value, then the forms that `block`
         accepts.
         """
         subnet = read_subnet(text)
-        wanted = folded(text if subnet is None else str(subnet))
-        held = self._node.network.gate.blocked.all()
+        query = folded(text if subnet is None else str(subnet))
+        blocks = self._node.network.gate.blocked.all()
         exact = [
             block
-            for block in held
-            if wanted in [folded(name) for name in (block.value, block.name) if name]
+            for block in blocks
+            if query in [folded(name) for name in (block.value, block.name) if name]
         ]
         if exact:
             return exact
-        begun = [block for block in held if block.value.lower().startswith(wanted)]
-        if begun and len(wanted) >= _BEGINNING_MIN:
-            return begun
+        by_prefix = [block for block in blocks if block.value.lower().startswith(query)]
+        if by_prefix and len(query) >= _ID_PREFIX_MIN:
+            return by_prefix
         try:
-            meant = self._find(text, device=False)
+            target = self._resolve_target(text, device=False)
         except (RefusedError, UsageError):
             return []
-        return [block for block in held if (block.kind, block.value) == meant]
+        return [block for block in blocks if (block.kind, block.value) == target]
 
-    def _find(self, who: str, *, device: bool) -> tuple[BlockKind, str]:
+    def _resolve_target(self, who: str, *, device: bool) -> tuple[BlockKind, str]:
         text, node = who.strip(), self._node
         subnet, address = read_subnet(text), read_ip(text)
         if address is not None:
             subnet = read_subnet(f"{address}/{address.max_prefixlen}")
         if subnet is not None:
-            if subnet.prefixlen < (_BROADEST_V4 if subnet.version == 4 else _BROADEST_V6):
+            if subnet.prefixlen < (
+                _PREFIX_LEN_MIN_V4 if subnet.version == 4 else _PREFIX_LEN_MIN_V6
+            ):
                 raise UsageError(
                     _("{subnet} is far too many addresses.", subnet=subnet),
                     _(
@@ -276,7 +288,7 @@ class NeighboursApi(ApiComponent):
             if text == node.network.peer_id:
                 raise UsageError("That is this node itself.")
             return "peer", text
-        if len(text) == 2 * KEY_BYTES and (root := _hex(text)) is not None:
+        if len(text) == 2 * KEY_BYTES and (root := _parse_hex(text)) is not None:
             if node.chains.reader.person_of(node.chains.author) == root:
                 raise UsageError("That is you.", "`passby device seal` ends a lost device.")
             if node.chains.reader.devices(root):
@@ -295,25 +307,25 @@ class NeighboursApi(ApiComponent):
         return "person", person.hex()
 
 
-def _reach(found: ReachResult, *, is_connected: bool) -> tuple[bool, str]:
+def _describe_reachability(result: ReachResult, *, is_connected: bool) -> tuple[bool, str]:
     """Return whether a reachability result passes the check, and a description of the result."""
-    if not found.port:
+    if not result.port:
         return True, _("others cannot connect to this node: it is set to listen nowhere")
-    if found.reached:
+    if result.reached:
         return True, _(
             "strangers reach this node at {address}, port {port}",
-            address=found.address,
-            port=found.port,
+            address=result.address,
+            port=result.port,
         )
-    if found.reached is False:
+    if result.reached is False:
         return False, (
             _(
                 "strangers see this node at {address}, but cannot reach port {port} there",
-                address=found.address,
-                port=found.port,
+                address=result.address,
+                port=result.port,
             )
         )
-    if found.from_home:
+    if result.from_home:
         return (
             True,
             _(
@@ -326,14 +338,14 @@ def _reach(found: ReachResult, *, is_connected: bool) -> tuple[bool, str]:
     return True, _("unknown: no neighbour could try; connect to one outside your own network")
 
 
-def _hex(text: str) -> bytes | None:
+def _parse_hex(text: str) -> bytes | None:
     try:
         return bytes.fromhex(text)
     except ValueError:
         return None
 
 
-def _shown(block: Block) -> Json:
+def _block_json(block: Block) -> Json:
     return {
         "kind": block.kind,
         "value": block.value,

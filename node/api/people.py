@@ -29,8 +29,8 @@ from passby.protocol.keys import KEY_BYTES, is_point
 from passby.protocol.limits import SEQ_MAX
 from passby.protocol.trade_turns import Mark, MarkKind
 
-_WHOLE_KEY = re.compile("[0-9a-f]{64}")
-_NOTES: dict[InviteAnswer | None, str] = {
+_FULL_KEY = re.compile("[0-9a-f]{64}")
+_JOIN_NOTES: dict[InviteAnswer | None, str] = {
     InviteAnswer.WELCOME: "You trust each other now, and all can read that you know each other.",
     InviteAnswer.OVER: "The invite is too old: ask for a new one.",
     InviteAnswer.SPENT: "Somebody else has used this invite: ask for one of your own.",
@@ -39,7 +39,7 @@ _NOTES: dict[InviteAnswer | None, str] = {
 }
 
 
-def _counted(marks: Sequence[Mark]) -> list[Json]:
+def _count_marks(marks: Sequence[Mark]) -> list[Json]:
     """Count trade marks (such as late returns) by kind, including how many were resolved."""
     kinds = Counter(mark.kind for mark in marks)
     put_right = Counter(mark.kind for mark in marks if mark.is_put_right)
@@ -55,7 +55,7 @@ class PeopleApi(ApiComponent):
 
     def __init__(self, participant: Participant) -> None:
         super().__init__(participant)
-        self._reach = OutOfReach(participant)
+        self._reachability_advice = OutOfReach(participant)
 
     @route("POST /v1/join")
     async def join(self, address: str) -> Json:
@@ -66,13 +66,13 @@ class PeopleApi(ApiComponent):
             if not Invite.is_link(address):
                 raise
             await self._node.router_ports.answered()
-            raise self._reach.failed(Invite.parse(address)) from error
+            raise self._reachability_advice.failed(Invite.parse(address)) from error
         # Verify the peer's identity now, so that it is listed by name as soon as this returns.
         await self._node.peer_identities.prove(peer)
         return {
             "peer_id": peer,
             "vouched": answer is InviteAnswer.WELCOME,
-            "note": _(_NOTES[answer]),
+            "note": _(_JOIN_NOTES[answer]),
         }
 
     @route("GET /v1/invite")
@@ -88,14 +88,14 @@ class PeopleApi(ApiComponent):
         Nobody is vouched for when they join through an open invite.
         """
         node = self._node
-        make = node.joining.open_invite if is_open else node.joining.invite
-        made = make(node.location_privacy.topic, node.identity.name)
+        create = node.joining.open_invite if is_open else node.joining.invite
+        invite = create(node.location_privacy.topic, node.identity.name)
         return {
-            "link": made.link(),
-            "addresses": list(made.addresses),
-            "cell": made.cell,
-            "name": made.name,
-            "note": self._reach.note(),
+            "link": invite.link(),
+            "addresses": list(invite.addresses),
+            "cell": invite.cell,
+            "name": invite.name,
+            "note": self._reachability_advice.note(),
         }
 
     def stars(self, author: str) -> Json:
@@ -105,10 +105,10 @@ class PeopleApi(ApiComponent):
         unrated or frozen.
         """
         key = bytes.fromhex(author)
-        found = self._node.reputations.of(key)
-        if found.stars_milli is None or self._node.chains.is_frozen(key):
+        reputation = self._node.reputations.of(key)
+        if reputation.stars_milli is None or self._node.chains.is_frozen(key):
             return {"stars": None, "ratings": 0}
-        return {"stars": found.stars_milli / 1000, "ratings": len(found.ratings)}
+        return {"stars": reputation.stars_milli / 1000, "ratings": len(reputation.ratings)}
 
     @route("POST /v1/vouches")
     async def vouch(self, author: str, *, stands: bool = True) -> Json:
@@ -123,10 +123,10 @@ class PeopleApi(ApiComponent):
         if key == self._node.chains.author:
             raise UsageError("Nobody says that of themselves.")
         await self._node.circle.vouch(key, stands=stands)
-        return {**self._shown(key), "stands": stands}
+        return {**self._vouch_json(key), "stands": stands}
 
     def author(self, text: str) -> bytes:
-        known = (*self._node.chains.heads, *self._node.following.authors())
+        known_authors = (*self._node.chains.heads, *self._node.following.authors())
         if len(text.strip()) == 2 * KEY_BYTES:
             try:
                 key = bytes.fromhex(text.strip())
@@ -136,7 +136,7 @@ class PeopleApi(ApiComponent):
                 if not is_point(key):
                     raise UsageError("This is nobody's key.", "`passby id` shows one's own.")
                 return key
-        return self._node.names.find(text, (*known, *self._node.circle.vouched_for()))
+        return self._node.names.find(text, (*known_authors, *self._node.circle.vouched_for()))
 
     @route("POST /v1/followed")
     def change(self, author: str, *, follows: bool = True) -> Json:
@@ -152,7 +152,7 @@ class PeopleApi(ApiComponent):
         author = self._author_or_lister(text)
         if author == self._node.chains.author:
             raise UsageError("Your own chain is always kept.")
-        return self._tell_of_following(
+        return self._report_follow_change(
             author, fresh=self._node.following.add(author, self._node.clock()), stands=True
         )
 
@@ -167,7 +167,7 @@ class PeopleApi(ApiComponent):
                 ),
                 "`passby follow --list` shows who is.",
             )
-        return self._tell_of_following(author, fresh=True, stands=False)
+        return self._report_follow_change(author, fresh=True, stands=False)
 
     @route("GET /v1/followed")
     def followed(self) -> Json:
@@ -176,17 +176,17 @@ class PeopleApi(ApiComponent):
         return {
             "followed": [
                 {
-                    "author": one.author,
-                    "name": self._node.names.of(one.key),
-                    "since_ms": one.since_ms,
-                    "entries": chains.head_seq(one.key),
-                    "behind": self._node.replication.is_behind(one.key),
+                    "author": followed.author,
+                    "name": self._node.names.of(followed.key),
+                    "since_ms": followed.since_ms,
+                    "entries": chains.head_seq(followed.key),
+                    "behind": self._node.replication.is_behind(followed.key),
                 }
-                for one in self._node.following.all()
+                for followed in self._node.following.all()
             ]
         }
 
-    def _tell_of_following(self, author: bytes, *, fresh: bool, stands: bool) -> Json:
+    def _report_follow_change(self, author: bytes, *, fresh: bool, stands: bool) -> Json:
         if fresh:
             self._node.events.tell(
                 {"kind": "follow" if stands else "unfollow", "author": author.hex()}
@@ -213,13 +213,15 @@ class PeopleApi(ApiComponent):
         Also returns the blocked authors and the storage that strangers' chains use.
         """
         circle = self._node.circle
-        mine = circle.vouched_for()
-        others = sorted(set(circle.shares).difference(mine))
+        vouched = circle.vouched_for()
+        others = sorted(set(circle.shares).difference(vouched))
         strangers, size = self._node.quotas.crowd
         return {
-            "given": [self._shown(author) for author in mine],
-            "by_others": [self._shown(author) for author in others[:API_LIST_MAX]],
-            "blocked": sorted(one.hex() for one in self._node.blocking.authors)[:API_LIST_MAX],
+            "given": [self._vouch_json(author) for author in vouched],
+            "by_others": [self._vouch_json(author) for author in others[:API_LIST_MAX]],
+            "blocked": sorted(author.hex() for author in self._node.blocking.authors)[
+                :API_LIST_MAX
+            ],
             "strangers": {"authors": strangers, "bytes": size},
         }
 
@@ -228,61 +230,63 @@ class PeopleApi(ApiComponent):
         """Return an author's trust score, with the trades, ratings and marks behind it."""
         node = self._node
         # Skip the lookup by name, which reads every author's name, for the web UI's full keys.
-        key = bytes.fromhex(author) if _WHOLE_KEY.fullmatch(author) else b""
+        key = bytes.fromhex(author) if _FULL_KEY.fullmatch(author) else b""
         heads = node.chains.heads
-        found = node.reputations.of(key if key in heads else node.names.find(author, heads))
+        reputation = node.reputations.of(key if key in heads else node.names.find(author, heads))
         return {
-            "author": found.author.hex(),
-            "name": node.names.of(found.author),
-            "trust": found.trust / WHOLE,
-            "steps": found.steps,
-            "through": [self._named(one) for one in found.through],
-            "counterparties": len(found.partners),
-            "trades": sum(partner.trades for partner in found.partners),
-            "since_ms": min((partner.first_ms for partner in found.partners), default=None),
+            "author": reputation.author.hex(),
+            "name": node.names.of(reputation.author),
+            "trust": reputation.trust / WHOLE,
+            "steps": reputation.steps,
+            "through": [self._author_json(author_key) for author_key in reputation.through],
+            "counterparties": len(reputation.partners),
+            "trades": sum(partner.trades for partner in reputation.partners),
+            "since_ms": min((partner.first_ms for partner in reputation.partners), default=None),
             "partners": [
                 {
-                    **self._named(partner.author),
+                    **self._author_json(partner.author),
                     "you": partner.author in node.circle.own,
                     "trades": partner.trades,
                     "first_ms": partner.first_ms,
                     "last_ms": partner.last_ms,
                     "trust": partner.trust / WHOLE,
                 }
-                for partner in found.partners[:API_LIST_MAX]
+                for partner in reputation.partners[:API_LIST_MAX]
             ],
-            "stars": None if found.stars_milli is None else found.stars_milli / 1000,
+            "stars": None if reputation.stars_milli is None else reputation.stars_milli / 1000,
             "ratings": [
                 {
-                    **self._named(rated.rater),
-                    "you": rated.rater in node.circle.own,
-                    "trade": rated.trade.hex(),
-                    "stars": rated.stars,
-                    "trust": rated.trust / WHOLE,
+                    **self._author_json(rating.rater),
+                    "you": rating.rater in node.circle.own,
+                    "trade": rating.trade.hex(),
+                    "stars": rating.stars,
+                    "trust": rating.trust / WHOLE,
                 }
-                for rated in found.ratings[:API_LIST_MAX]
+                for rating in reputation.ratings[:API_LIST_MAX]
             ],
             "given": [
                 {
-                    "category": one.kind,
-                    "trades": one.trades,
-                    "stars": None if one.stars_milli is None else one.stars_milli / 1000,
+                    "category": given.kind,
+                    "trades": given.trades,
+                    "stars": None if given.stars_milli is None else given.stars_milli / 1000,
                 }
-                for one in node.reputations.given_by(found.author, node.market.meanings.category_of)
+                for given in node.reputations.given_by(
+                    reputation.author, node.market.meanings.category_of
+                )
             ],
             "called_off": [
-                {"trade": one.trade.hex(), "before_ms": one.before_ms}
-                for one in node.reputations.called_off_by(found.author)[-API_LIST_MAX:]
+                {"trade": call_off.trade.hex(), "before_ms": call_off.before_ms}
+                for call_off in node.reputations.called_off_by(reputation.author)[-API_LIST_MAX:]
             ],
-            "marks": _counted(node.reputations.marks_beside(found.author)),
-            "frozen": node.chains.is_frozen(found.author),
-            "blocked": node.blocking.has(found.author),
+            "marks": _count_marks(node.reputations.marks_beside(reputation.author)),
+            "frozen": node.chains.is_frozen(reputation.author),
+            "blocked": node.blocking.has(reputation.author),
         }
 
-    def _named(self, author: bytes) -> Json:
+    def _author_json(self, author: bytes) -> Json:
         return {"author": author.hex(), "name": self._node.names.of(author)}
 
-    def _shown(self, author: bytes) -> Json:
+    def _vouch_json(self, author: bytes) -> Json:
         share = self._node.quotas.share(author)
         return {
             "author": author.hex(),
@@ -296,17 +300,19 @@ class PeopleApi(ApiComponent):
 
 def router_json(node: Participant) -> Json:
     """Return the router's port mapping state, the forwarded addresses and a description."""
-    ports, found = node.router_ports, node.reachability.found
+    ports, result = node.router_ports, node.reachability.found
     outside = [{"address": str(address), "port": port} for address, port in ports.outside()]
     text = router_words(ports)
-    told = {address for address, _port in ports.outside()}
-    if found is not None and found.reached and found.address not in told:
+    mapped_addresses = {address for address, _port in ports.outside()}
+    if result is not None and result.reached and result.address not in mapped_addresses:
         text = _(
             "others reach your node at {address}, port {port}; nothing has to be opened",
-            address=found.address,
-            port=found.port,
+            address=result.address,
+            port=result.port,
         )
-    elif keeps_out(ports) and any("/p2p-circuit/" in one for one in node.network.addresses()):
+    elif keeps_out(ports) and any(
+        "/p2p-circuit/" in address for address in node.network.addresses()
+    ):
         text = _("{said}; others reach your node through a neighbour’s", said=text)
     elif keeps_out(ports):
         text = _("{said}; `passby doctor` says what helps", said=text)
@@ -315,67 +321,69 @@ def router_json(node: Participant) -> Json:
 
 def router_words(ports: OpenedPorts) -> str:
     """Describe the router's port mapping state, or return "" if no mapping is needed."""
-    opened = ports.opened()
+    mapping = ports.opened()
     match ports.state:
-        case PortState.OPEN if opened is not None:
+        case PortState.OPEN if mapping is not None:
             return _(
                 "your router lets others in at {address}, port {port}: your node asked it by {way}",
-                address=opened.outer,
-                port=opened.outer_port,
-                way=opened.way,
+                address=mapping.outer,
+                port=mapping.outer_port,
+                way=mapping.way,
             )
-        case PortState.BEHIND if opened is not None:
+        case PortState.BEHIND if mapping is not None:
             return _(
                 "your router would let others in, but is behind another one itself, at {address}",
-                address=opened.outer,
+                address=mapping.outer,
             )
         case PortState.REFUSED:
-            said = _("your router was asked to let others in, and refuses")
+            text = _("your router was asked to let others in, and refuses")
         case PortState.SILENT:
-            said = _("your router lets nobody in, and cannot be asked to")
+            text = _("your router lets nobody in, and cannot be asked to")
         case PortState.LEFT:
-            said = _("your router is not asked to let others in: you have set it so")
+            text = _("your router is not asked to let others in: you have set it so")
         case PortState.ASKING:
             return _("your router is being asked to let others in")
         case _:
             return ""
-    by_v6 = ports.opened(6)
-    if by_v6 is None:
-        return said
-    return _("{said}; by IPv6 it lets them in at {address}", said=said, address=by_v6.outer)
+    mapping_v6 = ports.opened(6)
+    if mapping_v6 is None:
+        return text
+    return _("{said}; by IPv6 it lets them in at {address}", said=text, address=mapping_v6.outer)
 
 
 def keeps_out(ports: OpenedPorts) -> bool:
     """Return whether port mapping has failed and the router forwards no port to this node."""
-    shut = (PortState.BEHIND, PortState.REFUSED, PortState.SILENT)
-    return ports.state in shut and not ports.outside()
+    failed_states = (PortState.BEHIND, PortState.REFUSED, PortState.SILENT)
+    return ports.state in failed_states and not ports.outside()
 
 
 def what_helps(node: Participant, port: int) -> str:
     """Return advice on how the user can make this node reachable on TCP port `port`."""
-    relay = _(
+    relay_advice = _(
         "Or take an invite from a neighbour whom others can call: they then reach you through that"
         " neighbour’s node."
     )
     ports = node.router_ports
     if ports.state is PortState.LEFT:
-        return _("Let your node ask the router: `passby config set ports ask`.") + " " + relay
+        return (
+            _("Let your node ask the router: `passby config set ports ask`.") + " " + relay_advice
+        )
     if ports.state is PortState.BEHIND:
-        first = _(
+        advice = _(
             "If the other router is yours, forward TCP port {port} there to this one. If it is the"
             " provider's, ask the provider for an IPv4 address of your own, or for IPv6.",
             port=port,
         )
-        return f"{first} {relay}"
+        return f"{advice} {relay_advice}"
     ips = [ip for text in node.network.addresses() if (ip := ip_in(text)) is not None]
-    own = next((ip for ip in ips if ip.version == 4 and not ip.is_loopback), None)
-    first = _(
+    lan_ip = next((ip for ip in ips if ip.version == 4 and not ip.is_loopback), None)
+    advice = _(
         "In the router's settings, allow programs to open ports (UPnP or PCP), or forward TCP port"
         " {port} to {machine}.",
         port=port,
-        machine=own or _("this machine"),
+        machine=lan_ip or _("this machine"),
     )
-    return f"{first} {relay}"
+    return f"{advice} {relay_advice}"
 
 
 class OutOfReach:
@@ -386,36 +394,36 @@ class OutOfReach:
 
     def can_be_called(self) -> bool | None:
         """Return whether peers outside the LAN can dial this node, or None if that is unknown."""
-        own = self._node.addresses()
-        found = self._node.reachability.found
-        if any("/p2p-circuit/" in text for text in own):
+        addresses = self._node.addresses()
+        result = self._node.reachability.found
+        if any("/p2p-circuit/" in text for text in addresses):
             return True
-        if found is not None and found.reached is not None:
-            return found.reached
-        ips = [ip for text in own if (ip := ip_in(text)) is not None]
+        if result is not None and result.reached is not None:
+            return result.reached
+        ips = [ip for text in addresses if (ip := ip_in(text)) is not None]
         # A public IPv6 address proves nothing: every machine has one, and most routers block
         # inbound connections to it.
         return True if any(ip.version == 4 and not is_at_home(ip) for ip in ips) else None
 
-    def _what_helps(self) -> str:
-        found = self._node.reachability.found
-        return what_helps(self._node, found.port if found is not None and found.port else PORT)
+    def _advice(self) -> str:
+        result = self._node.reachability.found
+        return what_helps(self._node, result.port if result is not None and result.port else PORT)
 
     def note(self) -> str | None:
         """Return a warning to show with a new invite if the node may be unreachable, else None."""
-        is_called = self.can_be_called()
-        if is_called or (is_called is None and not keeps_out(self._node.router_ports)):
+        is_reachable = self.can_be_called()
+        if is_reachable or (is_reachable is None and not keeps_out(self._node.router_ports)):
             return None
-        first = (
+        warning = (
             _("It may be that nobody outside your home can call your node.")
-            if is_called is None
+            if is_reachable is None
             else _("Nobody outside your home can call your node yet.")
         )
-        rest = _(
+        advice = _(
             "If your neighbour’s can be called, they get a link to send back to you. {helps}",
-            helps=self._what_helps(),
+            helps=self._advice(),
         )
-        return f"{first} {rest}"
+        return f"{warning} {advice}"
 
     def failed(self, invite: Invite) -> LocalError:
         """Return the error to show when none of an invite's addresses can be dialled.
@@ -423,28 +431,28 @@ class OutOfReach:
         If this node is reachable, the hint contains a new invite with which the inviter can connect
         here instead.
         """
-        who = invite.name or _("your neighbour")
+        inviter = invite.name or _("your neighbour")
         if self.can_be_called():
             node = self._node
-            back = node.joining.invite(node.location_privacy.topic, node.identity.name)
+            return_invite = node.joining.invite(node.location_privacy.topic, node.identity.name)
             return LocalError(
-                _("{who} does not answer. Their computer may be off.", who=who),
+                _("{who} does not answer. Their computer may be off.", who=inviter),
                 _(
                     "If it is on, send this to {who}, and {who} joins you: {link}",
-                    who=who,
-                    link=back.link(),
+                    who=inviter,
+                    link=return_invite.link(),
                 ),
             )
         if any("/p2p-circuit/" in address for address in invite.addresses):
             return LocalError(
-                _("{who} does not answer. Their computer may be off.", who=who),
+                _("{who} does not answer. Their computer may be off.", who=inviter),
                 "Try again when it is on. If it is, ask for a new invite.",
             )
         return LocalError(
             _(
                 "{who} does not answer. If their node is up, then neither of your homes can be"
                 " called from outside: both routers let nobody in.",
-                who=who,
+                who=inviter,
             ),
-            self._what_helps(),
+            self._advice(),
         )

@@ -30,7 +30,7 @@ PURPOSES: Final = {
 }
 
 
-_UNSAID: Final = frozenset(
+_STOP_WORDS: Final = frozenset(
     {"a", "an", "and", "by", "for", "from", "i", "it", "my", "of", "one", "ones", "s", "that"}
     | {"the", "their", "them", "this", "to", "with", "your", "about", "her", "hers", "his", "our"}
     | {"theirs", "yours", "regarding", "der", "das", "den", "dem", "die", "ein", "eine", "einen"}
@@ -40,27 +40,27 @@ _UNSAID: Final = frozenset(
 """Stop words in English, German and Dutch, which do not help to identify a candidate."""
 POINTING: Final = frozenset({"it", "this", "that", "them", "to", "for"})
 """Words such as "it" that stand in for a name when there is only one candidate."""
-_PLACES: Final = {
+_ORDINALS: Final = {
     **dict.fromkeys(("first", "earliest", "oldest", "erste", "ersten", "erster", "eerste"), 0),
     **dict.fromkeys(("second", "zweite", "zweiten", "zweiter", "tweede"), 1),
     **dict.fromkeys(("third", "dritte", "dritten", "dritter", "derde"), 2),
     **dict.fromkeys(("last", "latest", "newest", "letzte", "letzten", "letzter", "laatste"), -1),
 }
 """Ordinal words, each mapped to an index into the candidates sorted by proposal time."""
-_ALIKE: Final = 0.75
+_TYPO_SIMILARITY_MIN: Final = 0.75
 """Minimum `difflib` similarity for a word to count as a typo of another word.
 
 This allows two swapped letters in a four-letter word.
 """
-_TYPO_MIN: Final = 4
+_TYPO_LENGTH_MIN: Final = 4
 """Minimum length of a word that is checked for typos. Shorter words match too many others."""
-_BESIDE, _PREFIX, _FORM, _WHOLE = 2, 3, 4, 5
+_KEYWORD, _PREFIX, _INFLECTION, _EXACT = 2, 3, 4, 5
 """Scores for how well a word matches a candidate, from weakest to strongest.
 
 The word is the brand or category, a prefix of a word in the name, an inflection of such a word, or
 an exact match. A typo scores 1.
 """
-_ID_MIN: Final = 4
+_ID_PREFIX_MIN: Final = 4
 """Minimum length of a word that is treated as an ID prefix. A shorter one may be a number."""
 
 
@@ -104,7 +104,7 @@ class Candidate(NamedTuple):
 
 def telling_words(text: str) -> list[str]:
     """Return the normalised words of `text` without stop words such as "the" and "my"."""
-    return [word for word in plain_words(text) if word not in _UNSAID]
+    return [word for word in plain_words(text) if word not in _STOP_WORDS]
 
 
 class BestNamed(NamedTuple):
@@ -121,9 +121,11 @@ class BestNamed(NamedTuple):
 
 def named_by(words: Sequence[str], among: Iterable[Candidate]) -> BestNamed:
     """Return the candidates that match all of `words` and have the highest score."""
-    found = [(_likeness(words, one), one) for one in among]
-    best = max((likeness for likeness, _ in found), default=0)
-    return BestNamed([one for likeness, one in found if likeness == best > 0], best < 2 * _PREFIX)
+    scored = [(_match_score(words, candidate), candidate) for candidate in among]
+    best = max((score for score, _ in scored), default=0)
+    return BestNamed(
+        [candidate for score, candidate in scored if score == best > 0], best < 2 * _PREFIX
+    )
 
 
 def placed(words: Sequence[str], among: Iterable[Candidate]) -> BestNamed:
@@ -131,12 +133,12 @@ def placed(words: Sequence[str], among: Iterable[Candidate]) -> BestNamed:
 
     The result is empty if `words` do not have exactly one ordinal, or no trade is at that position.
     """
-    places = [_PLACES[word] for word in words if word in _PLACES]
-    named = named_by([word for word in words if word not in _PLACES], among)
-    asked = sorted(named.found, key=lambda one: one.asked_ms)
-    if len(places) != 1 or not asked or not asked[0].asked_ms or places[0] >= len(asked):
+    indexes = [_ORDINALS[word] for word in words if word in _ORDINALS]
+    match = named_by([word for word in words if word not in _ORDINALS], among)
+    by_time = sorted(match.found, key=lambda candidate: candidate.asked_ms)
+    if len(indexes) != 1 or not by_time or not by_time[0].asked_ms or indexes[0] >= len(by_time):
         return BestNamed([], is_guess=False)
-    return named._replace(found=[asked[places[0]]])
+    return match._replace(found=[by_time[indexes[0]]])
 
 
 def mentioned(text: str, among: Iterable[Candidate]) -> list[Candidate]:
@@ -145,18 +147,21 @@ def mentioned(text: str, among: Iterable[Candidate]) -> list[Candidate]:
     Ties are broken by the name of the other person. Candidates that are not mentioned at all are
     never returned.
     """
-    said = telling_words(text)
+    text_words = telling_words(text)
 
     def count(name: str) -> int:
-        return sum(any(_are_one(word, each) for word in said) for each in telling_words(name))
+        return sum(
+            any(_is_same_word(word, name_word) for word in text_words)
+            for name_word in telling_words(name)
+        )
 
-    found = [((count(one.name), count(one.who)), one) for one in among]
-    best = max((much for much, _ in found), default=(0, 0))
-    return [one for much, one in found if much == best > (0, 0)]
+    scored = [((count(candidate.name), count(candidate.who)), candidate) for candidate in among]
+    best = max((score for score, _ in scored), default=(0, 0))
+    return [candidate for score, candidate in scored if score == best > (0, 0)]
 
 
-def _are_one(word: str, other: str) -> bool:
-    return word == other or _are_forms(word, other)
+def _is_same_word(word: str, other: str) -> bool:
+    return word == other or _are_inflections(word, other)
 
 
 def is_surely_named(words: Sequence[str], among: Iterable[Candidate]) -> bool:
@@ -165,40 +170,45 @@ def is_surely_named(words: Sequence[str], among: Iterable[Candidate]) -> bool:
     A single word may be a prefix of a word in the name. Several words must each match a whole word
     or an inflection.
     """
-    least = _FORM if len(words) > 1 else _PREFIX
-    return any(_likeness(words, one) >= 2 * least for one in among)
+    min_score = _INFLECTION if len(words) > 1 else _PREFIX
+    return any(_match_score(words, candidate) >= 2 * min_score for candidate in among)
 
 
-def _likeness(words: Sequence[str], one: Candidate) -> int:
+def _match_score(words: Sequence[str], candidate: Candidate) -> int:
     """Score a candidate by the worst match among `words`, or return 0 if any word has no match."""
-    name, more = plain_words(one.name), plain_words(one.more)
-    called, worst = [*name, *plain_words(one.who)], _WHOLE
+    name_words, extra_words = plain_words(candidate.name), plain_words(candidate.more)
+    all_words, worst = [*name_words, *plain_words(candidate.who)], _EXACT
     for word in words:
-        fit = _fit(word, called, more, one.id)
-        if not fit and word in _CONTAINERS and not _CONTAINERS.issuperset(words):
-            fit = _PREFIX  # "the jam jars" matches a listing called "jam"
-        worst = min(worst, fit)
+        score = _word_score(word, all_words, extra_words, candidate.id)
+        if not score and word in _CONTAINERS and not _CONTAINERS.issuperset(words):
+            score = _PREFIX  # "the jam jars" matches a listing called "jam"
+        worst = min(worst, score)
         if not worst:
             return 0
     # Bonus for a complete name, so that "sofa" prefers "sofa" and the swap "sofa + honey" to "sofa
     # cover".
-    things = (plain_words(thing) for thing in one.name.split(" + "))
-    return 2 * worst + bool(words and any(set(thing) <= set(words) for thing in things))
+    lot_names = (plain_words(lot_name) for lot_name in candidate.name.split(" + "))
+    return 2 * worst + bool(words and any(set(lot_words) <= set(words) for lot_words in lot_names))
 
 
-def _fit(word: str, name: Sequence[str], more: Sequence[str], identity: str) -> int:
-    if word in name or (len(word) >= _ID_MIN and identity.startswith(word)):
-        return _WHOLE
-    if any(_are_forms(word, each) for each in name):
-        return _FORM
-    if len(word) > 1 and any(each.startswith(word) for each in name):
+def _word_score(
+    word: str, name_words: Sequence[str], extra_words: Sequence[str], candidate_id: str
+) -> int:
+    if word in name_words or (len(word) >= _ID_PREFIX_MIN and candidate_id.startswith(word)):
+        return _EXACT
+    if any(_are_inflections(word, name_word) for name_word in name_words):
+        return _INFLECTION
+    if len(word) > 1 and any(name_word.startswith(word) for name_word in name_words):
         return _PREFIX
-    if word in more:
-        return _BESIDE
-    return int(len(word) >= _TYPO_MIN and bool(get_close_matches(word, name, 1, _ALIKE)))
+    if word in extra_words:
+        return _KEYWORD
+    return int(
+        len(word) >= _TYPO_LENGTH_MIN
+        and bool(get_close_matches(word, name_words, 1, _TYPO_SIMILARITY_MIN))
+    )
 
 
-def _are_forms(word: str, other: str) -> bool:
+def _are_inflections(word: str, other: str) -> bool:
     """Return whether two words differ only by a final "s" or "e", as plurals and genitives do."""
     return any(
         short + end == long for short, long in ((word, other), (other, word)) for end in "se"
@@ -208,26 +218,33 @@ def _are_forms(word: str, other: str) -> bool:
 def told_apart(found: Sequence[Candidate]) -> list[Candidate]:
     """Return the candidates, extending each `detail` until namesakes can be distinguished."""
     return [
-        one._replace(detail=_detail(one, [each for each in found if _is_twin(each, one)]))
-        for one in found
+        candidate._replace(
+            detail=_unique_detail(
+                candidate, [other for other in found if _is_namesake(other, candidate)]
+            )
+        )
+        for candidate in found
     ]
 
 
-def _detail(one: Candidate, twins: Sequence[Candidate]) -> str:
-    told, alike = [one.detail], [each for each in twins if each.detail == one.detail]
-    for at, further in enumerate(one.further):
-        still = [each for each in alike if each.further[at : at + 1] == (further,)]
-        if len(still) < len(alike):
-            told.append(further)
-        alike = still
-    if alike:
-        told.append(one.id[:8])
-    return ", ".join(filter(None, told))
+def _unique_detail(candidate: Candidate, twins: Sequence[Candidate]) -> str:
+    details, ambiguous = (
+        [candidate.detail],
+        [twin for twin in twins if twin.detail == candidate.detail],
+    )
+    for index, further in enumerate(candidate.further):
+        remaining = [twin for twin in ambiguous if twin.further[index : index + 1] == (further,)]
+        if len(remaining) < len(ambiguous):
+            details.append(further)
+        ambiguous = remaining
+    if ambiguous:
+        details.append(candidate.id[:8])
+    return ", ".join(filter(None, details))
 
 
-def _is_twin(one: Candidate, other: Candidate) -> bool:
+def _is_namesake(candidate: Candidate, other: Candidate) -> bool:
     """Return whether two different candidates have the same name and the same other person."""
-    return one.id != other.id and (folded(one.name), one.who) == (
+    return candidate.id != other.id and (folded(candidate.name), candidate.who) == (
         folded(other.name),
         other.who,
     )
@@ -236,55 +253,76 @@ def _is_twin(one: Candidate, other: Candidate) -> bool:
 def question(found: Sequence[Candidate], typed: str) -> str:
     """Return a question that asks the user to choose a candidate, or to confirm the only one."""
     if len(found) == 1:
-        return _("Did you mean {one}?", one=_said(found[0]))
-    names, people = {folded(one.name) for one in found}, {one.who for one in found}
+        return _("Did you mean {one}?", one=_describe(found[0]))
+    names, people = (
+        {folded(candidate.name) for candidate in found},
+        {candidate.who for candidate in found},
+    )
     if len(names) > 1:
-        told = [_told(one, found) for one in found]
-        return _("Which one? {choice}?", choice=_row(told, _("or")))
-    telling = " ".join(word for word in typed.split() if telling_words(word))
-    what = _one_line(telling or found[0].name)
+        phrases = [_describe_among(candidate, found) for candidate in found]
+        return _("Which one? {choice}?", choice=_join_phrases(phrases, _("or")))
+    query = " ".join(word for word in typed.split() if telling_words(word))
+    subject = _one_line(query or found[0].name)
     if len(people) == 1:
-        told = [_detailed(one) for one in found]
+        phrases = [_describe_by_detail(candidate) for candidate in found]
     else:
-        told = [_person(one) if len(people) == len(found) else _told(one, found) for one in found]
-    choice = _row(told, _("or"))
-    return _("Which {what}? {choice}?", what=what, choice=choice[0].upper() + choice[1:])
+        phrases = [
+            _describe_by_person(candidate)
+            if len(people) == len(found)
+            else _describe_among(candidate, found)
+            for candidate in found
+        ]
+    choice = _join_phrases(phrases, _("or"))
+    return _("Which {what}? {choice}?", what=subject, choice=choice[0].upper() + choice[1:])
 
 
 def known(found: Sequence[Candidate]) -> str:
     """Return a sentence that lists the candidates, as a hint after a name matched nothing."""
-    return _("There is {list}.", list=_row([_said(one) for one in found], _("and")))
+    return _(
+        "There is {list}.",
+        list=_join_phrases([_describe(candidate) for candidate in found], _("and")),
+    )
 
 
-def _said(one: Candidate) -> str:
-    told = {"name": _one_line(one.name), "who": _one_line(one.who)}
-    if not one.who:
-        return _("“{name}”", **told)
-    return _("“{name}” for {who}", **told) if one.gives else _("“{name}” from {who}", **told)
+def _describe(candidate: Candidate) -> str:
+    fields = {"name": _one_line(candidate.name), "who": _one_line(candidate.who)}
+    if not candidate.who:
+        return _("“{name}”", **fields)
+    return (
+        _("“{name}” for {who}", **fields) if candidate.gives else _("“{name}” from {who}", **fields)
+    )
 
 
-def _told(one: Candidate, found: Sequence[Candidate]) -> str:
+def _describe_among(candidate: Candidate, candidates: Sequence[Candidate]) -> str:
     """Describe a candidate, adding its detail if another has the same name and person."""
-    is_like_another = any(_is_twin(one, other) for other in found)
-    return f"{_said(one)} ({_one_line(one.detail)})" if is_like_another else _said(one)
+    has_namesake = any(_is_namesake(candidate, other) for other in candidates)
+    return (
+        f"{_describe(candidate)} ({_one_line(candidate.detail)})"
+        if has_namesake
+        else _describe(candidate)
+    )
 
 
-def _person(one: Candidate) -> str:
-    who = _one_line(one.who)
-    return _("the one for {who}", who=who) if one.gives else _("the one from {who}", who=who)
+def _describe_by_person(candidate: Candidate) -> str:
+    person = _one_line(candidate.who)
+    return (
+        _("the one for {who}", who=person)
+        if candidate.gives
+        else _("the one from {who}", who=person)
+    )
 
 
-def _detailed(one: Candidate) -> str:
+def _describe_by_detail(candidate: Candidate) -> str:
     """Format a candidate's name, followed by its detail or else its ID prefix in brackets."""
-    return f"“{_one_line(one.name)}” ({_one_line(one.detail) or one.id[:8]})"
+    return f"“{_one_line(candidate.name)}” ({_one_line(candidate.detail) or candidate.id[:8]})"
 
 
-def _row(told: Sequence[str], joining: str) -> str:
+def _join_phrases(phrases: Sequence[str], conjunction: str) -> str:
     """Join up to `WHICH_SHOWN` phrases into a list, ending in "N more" if any are left over."""
-    shown = list(told[:WHICH_SHOWN])
-    if len(told) > len(shown):
-        shown.append(_("{number} more", number=len(told) - len(shown)))
-    return shown[0] if len(shown) == 1 else f"{', '.join(shown[:-1])}, {joining} {shown[-1]}"
+    shown = list(phrases[:WHICH_SHOWN])
+    if len(phrases) > len(shown):
+        shown.append(_("{number} more", number=len(phrases) - len(shown)))
+    return shown[0] if len(shown) == 1 else f"{', '.join(shown[:-1])}, {conjunction} {shown[-1]}"
 
 
 def _one_line(text: str) -> str:
