@@ -1,7 +1,8 @@
-"""The routes of the local API: each follows from a method with a `route`, as `feature.py` says.
+"""Builds the routes of the local API from methods decorated with `feature.route`.
 
-What a request asks for stands in its path, in its query, of which all may be left out, or in a JSON
-body. docs/API.md describes it.
+A method's parameters are read from the request's path, query string or JSON body, and are validated
+against their type annotations. Every query parameter is optional. The routes are documented in
+docs/reference/api/.
 """
 
 from __future__ import annotations
@@ -27,25 +28,27 @@ from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 API_BODY_MAX: Final = 4 * 1024 * 1024
-"""One request to the local API: five hundred lots with all their text."""
+"""Maximum size in bytes of a request body. Fits 500 listings with all their text."""
 ANSWERS_KEPT_MAX: Final = 64
-"""Answers that are given again to whoever lost them: a command asks again at once, and a part of an
-import has an answer of 80 kB."""
-CALL_KEY_MAX: Final = 64
-"""Characters of the key by which a request is known again: 256 bits in hexadecimal."""
+"""Maximum number of responses cached for retries with the same idempotency key.
 
-# Answers that were given, so that a request whose answer got lost can be sent again.
-# A program names each changing request with a key of its own (`Idempotency-Key`). The same key
-# again gets the same answer, and nothing is done twice. Answers are held in memory. That a
-# request has written entries is noted with these entries (`storage.chains.CALL`), and outlives
-# the node.
+A small cache is enough because commands retry immediately, and one batch of an import has a
+response of 80 kB.
+"""
+CALL_KEY_MAX: Final = 64
+"""Maximum length of an idempotency key in characters, which fits 256 bits in hex."""
+
+# A client sends a unique `Idempotency-Key` with each mutating request, so that it can retry if the
+# response is lost. A retry with the same key gets the same response and has no further effect.
+# Responses are cached only in memory, but the key of a request that wrote entries is stored with
+# those entries (`storage.chains.CALL`) and survives a restart.
 
 T = TypeVar("T")
 KEY_HEADER: Final = "idempotency-key"
 
 
 class _KeptAnswer:
-    """An answer, or that it is being made."""
+    """A cached response, or a placeholder while its request is still being handled."""
 
     def __init__(self) -> None:
         self.made = trio.Event()
@@ -53,10 +56,10 @@ class _KeptAnswer:
 
 
 class IdempotencyCache:
-    """Answers each key once, and then with the same.
+    """Handles each idempotency key once, and replays the cached response for retries.
 
     Args:
-        has_called: tells whether a request with this key has written entries.
+        has_called: returns whether a request with the given key has written ledger entries.
     """
 
     def __init__(self, has_called: Callable[[str], bool]) -> None:
@@ -64,7 +67,15 @@ class IdempotencyCache:
         self._given: dict[str, _KeptAnswer] = {}
 
     async def once(self, key: str, respond: Callable[[], Awaitable[T]]) -> T:
-        """Return the answer that `key` has got, or is about to get; else what `respond` returns."""
+        """Return the response for `key`, calling `respond` only if the key is new.
+
+        If a request with the same key is in progress, waits for its response.
+
+        Raises:
+            UsageError: the key is too long.
+            LocalError: with `Exit.DONE`, the request wrote entries earlier but its response is no
+                longer cached.
+        """
         if len(key) > CALL_KEY_MAX:
             raise UsageError(
                 _("A key may have {call_key_max} characters.", call_key_max=CALL_KEY_MAX)
@@ -87,7 +98,7 @@ class IdempotencyCache:
         finally:
             CALL.reset(token)
             if given.answer is None:
-                del self._given[key]  # broken off: whoever waits does it anew
+                del self._given[key]  # interrupted, so a waiting retry runs the request again
             given.made.set()
             self._forget_oldest()
         return answer
@@ -101,13 +112,14 @@ class IdempotencyCache:
 HttpAnswer = Json | Response | Awaitable[Json | Response]
 Handler = Callable[[Request], HttpAnswer]
 Route = tuple[str, str, Handler]
-"""A method, a path, and what answers there."""
+"""An HTTP method, a path and the handler for them."""
 
 
 class ApiComponent:
-    """A part of the core of which something can be asked, as of a feature.
+    """Base class for a group of core API routes, the counterpart of a `NodeFeature`.
 
-    What cannot be done, each refuses by a `LocalError`, whose text says why and what to do next.
+    Methods report failure by raising a `LocalError` that gives the reason and a hint on what to do
+    next.
     """
 
     def __init__(self, participant: Participant) -> None:
@@ -116,7 +128,7 @@ class ApiComponent:
 
 @dataclass(frozen=True, slots=True)
 class BodyHandler(Generic[T]):
-    """Reads a request's JSON body as `kind`, and has `answer` answer it."""
+    """A route handler that decodes the JSON body as the type `kind` and passes it to `answer`."""
 
     kind: type[T]
     answer: Callable[[T, Request], HttpAnswer]
@@ -127,15 +139,15 @@ class BodyHandler(Generic[T]):
 
 
 def language_in(headers: Mapping[str, str], usual: str = "") -> str:
-    """Return the first language that a request asks for (RFC 9110, section 12.5.4)."""
+    """Return the first language in `Accept-Language`, or `usual` (RFC 9110, section 12.5.4)."""
     return headers.get("accept-language", usual).split(",")[0].split(";")[0].strip()
 
 
 async def whole_body(parts: AsyncIterable[bytes], most: int) -> bytes:
-    """Return a body that comes in parts."""
+    """Read a streamed request body. Raises `UsageError` if it is longer than `most` bytes."""
     data = bytearray()
     async for part in parts:
-        # Read to the end, or the sender would find a broken pipe instead of the reason.
+        # Drain an oversized body, or the client would get a broken pipe instead of the error.
         if len(data) <= most:
             data += part
     if len(data) > most:
@@ -161,18 +173,21 @@ def _readable() -> Iterator[None]:
 
 
 def _record_in(fields: dict[str, Any]) -> str:
-    """Return which parameter is the whole of what is said, as a record; "" for none."""
+    """Return the name of the only parameter if it is a `Struct` for the whole body, else ""."""
     (name, kind), *more = fields.items() or (("", None),)
     return name if not more and isclass(kind) and issubclass(kind, msgspec.Struct) else ""
 
 
 def checked(ability: Callable[..., Any], *ids: str, **said: Any) -> dict[str, Any]:
-    """Return what is asked of an ability within the node, held to the same kinds and bounds.
+    """Validate the arguments of a direct call to a route method, as if they came over HTTP.
 
     Args:
-        ability: a method with a route.
-        ids: what stands in its path.
-        said: what stands in the body of a request.
+        ability: a method decorated with `route`.
+        ids: the values of the path parameters, in order.
+        said: the fields of the request body.
+
+    Returns:
+        The keyword arguments for the method, converted to their annotated types.
     """
     kinds = question_of(ability)
     in_path = dict(zip(kinds, ids, strict=False))
@@ -192,10 +207,11 @@ def _whole(name: str, text: str) -> int:
 
 
 def routes(find: Callable[[type[Any]], Any]) -> list[Route]:
-    """Return every route, /things/account before /things/{id}.
+    """Return all core and feature routes, sorted so that /things/account precedes /things/{id}.
 
     Args:
-        find: returns the part or the feature of a class, once a question for it is there.
+        find: returns the instance of a component or feature class. It is called only when a request
+            arrives.
     """
     # The components import this module, so their list cannot be imported at the top.
     core = import_module("passby.node.api.service").CORE_COMPONENTS
@@ -209,13 +225,15 @@ def routes(find: Callable[[type[Any]], Any]) -> list[Route]:
 
 
 def _queried(request: Request, name: str, kind: Any, usual: Any) -> Any:
-    """Return what the query says of `name`; for an ability that takes it, the body as it comes.
+    """Return the query parameter `name` converted to `kind`, or `usual` if it is absent.
 
-    Nothing means what is usual where that is something, and so does 0 where that is a number.
+    Unless `usual` is None, it also replaces an empty value or the integer 0. `limit` is capped at
+    `API_LIST_MAX`. A parameter of type `AsyncIterable[bytes]` gets the streamed request body
+    instead.
     """
     if kind == AsyncIterable[bytes]:
         return request.stream()
-    name = name.rstrip("_")  # which parts it from a word of Python
+    name = name.rstrip("_")  # `for_` stands for the Python keyword `for`
     text = request.query_params.get(name)
     if not text and (text is None or usual is not None):
         return usual
@@ -233,7 +251,7 @@ def _queried(request: Request, name: str, kind: Any, usual: Any) -> Any:
 def _handler(
     find: Callable[[type[Any]], Any], part: type[Any], name: str, ability: Callable[..., Any]
 ) -> Handler:
-    """Return what reads a question for an ability, from the path and the body or the query."""
+    """Build a handler that calls a route method with arguments from the path, query and body."""
     method, path = route_of(ability)
     asked = question_of(ability)
     usual = {each: one.default for each, one in signature(ability).parameters.items()}
@@ -264,7 +282,7 @@ def _handler(
             (each, kind) if usual[each] is Parameter.empty else (each, kind, usual[each])
             for each, kind in fields.items()
         ],
-        forbid_unknown_fields=bool(fields),  # where nothing is asked, nothing is wrong
+        forbid_unknown_fields=bool(fields),  # a route without body parameters ignores all fields
     )
 
     def answer(given: Any, request: Request) -> HttpAnswer:

@@ -1,7 +1,7 @@
-"""What was seen, from what the API answers: who shows a lot or a trade keeps this for the yes.
+"""Builds the `seen` snapshot of the terms that a user was shown, from API responses.
 
-Programs, pages and the terminal send it back as `seen`. `node.trade.seen` says what each field
-means, and compares.
+The CLI, the web UI and other programs send the snapshot back when the user agrees, so that the node
+can refuse if the terms have changed. `node.trade.terms_check` defines the fields and compares them.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ _OF_A_LOT: Final = ("name", "text", "unit", "window", "lent_s", "cell", "carry_t
 
 
 def seen_in_lot(lot: Json, amount: int, at_ms: int) -> list[Json]:
-    """Return what was seen of so much of an offer.
+    """Return the `seen` snapshot for a quantity of an offer that was shown to the user.
 
     Args:
-        lot: as the API answers it.
-        amount: how much of it was shown.
-        at_ms: the time whose price was shown, Unix milliseconds.
+        lot: the offer as the API returns it.
+        amount: the quantity that was shown.
+        at_ms: the time for which the price was shown, in Unix milliseconds.
     """
-    # The command line starts without msgspec.
+    # Imported here so that the CLI can start without loading msgspec.
     from passby.protocol.limits import AMOUNT_MAX
     from passby.protocol.price import price_from
 
@@ -37,17 +37,17 @@ def seen_in_lot(lot: Json, amount: int, at_ms: int) -> list[Json]:
 
 
 def seen_in_trade(trade: Json, step: str = "accept") -> list[Json]:
-    """Return what was seen of a trade by who is about to take a step in it.
+    """Return the `seen` snapshot of a trade for a user who is about to take a step in it.
 
     Args:
-        trade: as the API answers it.
-        step: its name, as in the path of the API.
+        trade: the trade as the API returns it.
+        step: the name of the step, as in the route's path.
     """
     if step == "later":
         me = {leg["lister"] for leg in trade["legs"] if leg["own"]} or {trade["taker"]}
         asked = [one["until_ms"] for one in trade["asked_later"] if one["party"] not in me]
         return [{"until_ms": asked[-1] if asked else None}]
-    # Once one has said yes, the nodes agree by themselves, within a second.
+    # The nodes confirm a reserved trade automatically within a second, so that is not a change.
     state = {"state": "CONFIRMED" if trade["state"] == "RESERVED" else trade["state"]}
     if step == "cancel":
         return [state for _ in trade["legs"]]

@@ -1,10 +1,11 @@
-"""A trade as the JSON that the local API answers with.
+"""Converts a trade to the JSON representation that the local API returns.
 
-Everything is read from the fold of the trade and from whose turn it is (`protocol.turns`). Those
-turns say what the protocol allows; what people are told of them is less, and is decided in one
-place: `_next_steps` leaves out what nobody has to know, and marks what a node does by itself and
-what nobody waits for. `your_turn`, `waiting_for` and `awaits_person` only choose among the rest.
-The sentences are in `trade_words`.
+The fields derive from the trade's computed state and from the steps that the protocol allows next
+(`protocol.trade_turns`). Users see only some of those steps, and `_next_steps` alone decides which.
+It drops irrelevant steps, and flags those that are automatic or that nobody is waiting for.
+`your_turn`, `waiting_for` and `awaits_person` only filter its result.
+
+The descriptions for display come from `trade_text`.
 """
 
 from __future__ import annotations
@@ -37,20 +38,20 @@ from passby.protocol.trade_parties import CallOff, Custody, brought_to, custody_
 from passby.protocol.trade_turns import Step
 
 TRADES_AT_ONCE: Final = 64
-"""Trades that are looked at before others get their turn: each takes a tenth of a millisecond."""
+"""Number of trades to process before yielding to the event loop. Each takes about 0.1 ms."""
 
 _WAYS_OUT: Final = frozenset({EntryType.CANCEL, EntryType.RELEASE, EntryType.ADJUST})
-"""Steps that are open to a party and that nobody waits for."""
+"""Entry types of optional steps, such as cancelling, for which no other party is waiting."""
 
 
 class _NextStep(NamedTuple):
-    """A step that a party may take now.
+    """A step that a party may take now, with flags that determine how it is presented.
 
     Attributes:
-        step: who may take it, and by when; a return, by when the loan is due.
-        is_by_node: the party's node takes it by itself.
-        is_unclaimed: it confirms goods of which nobody says yet that they changed hands.
-        is_awaited: others wait for it.
+        step: the party, entry type and deadline. The deadline of a return is the loan's due time.
+        is_by_node: the party's node takes the step automatically.
+        is_unclaimed: the step is a receipt for goods that have no handover or receipt yet.
+        is_awaited: other parties are waiting for the step.
     """
 
     step: Step
@@ -60,17 +61,17 @@ class _NextStep(NamedTuple):
 
 
 def _next_steps(node: Participant, trade: Trade) -> list[_NextStep]:
-    """Return what the parties may do next, as far as it is worth telling."""
+    """Return the steps that the parties may take next, except those irrelevant to users."""
     found = []
     for turn in node.desk.steps(trade):
         if node.desk.is_gift(trade, turn) or node.desk.is_smaller_gift(trade, turn):
-            continue  # the lister's node says by itself that nothing is owed
+            continue  # the seller's node writes a gift's receipt automatically
         leg = trade.legs[turn.number - 1]
         due_ms = node.another_day.back_by_ms(trade, leg) if turn.back else None
         if turn.back and due_ms is None and trade.taker in (turn.party, leg.lister):
-            continue  # who has what they wanted need not hear that it could go back
+            continue  # do not suggest returning goods that were not lent
         step = turn._replace(by_ms=due_ms) if turn.back else turn
-        # In a swap, the taker has agreed to its own part by proposing it, and gives it last.
+        # In a swap, the buyer agreed to their own part by proposing, and reserves it last.
         is_agreed = step.type == EntryType.RESERVE and step.party == trade.taker
         if is_agreed and any(not leg.reserves for leg in trade.legs if leg.lister != trade.taker):
             continue
@@ -95,9 +96,9 @@ def _is_unclaimed(trade: Trade, step: Step) -> bool:
 
 
 def awaits_person(node: Participant, trade: Trade) -> bool:
-    """Tell whether others wait for something that only the person at this node can do.
+    """Return whether other parties are waiting for a manual step by this device's user.
 
-    A loan that is out is not counted: it is with the person for as long as was agreed.
+    Returning a loan does not count, because the user may keep the item for the agreed period.
     """
     return any(
         step.party == node.chains.author and is_awaited and not is_by_node and not step.back
@@ -106,7 +107,7 @@ def awaits_person(node: Participant, trade: Trade) -> bool:
 
 
 async def own_trades(node: Participant) -> AsyncIterator[Trade]:
-    """Yield every trade in which a device of the person takes part, the newest first."""
+    """Yield every trade in which any of the user's devices is a party, newest first."""
     for at, trade_id in enumerate(node.chains.reader.trades(0)):
         if at % TRADES_AT_ONCE == 0:
             await trio.lowlevel.checkpoint()
@@ -115,7 +116,7 @@ async def own_trades(node: Participant) -> AsyncIterator[Trade]:
 
 
 def own_debts(node: Participant, trade: Trade) -> list[Debt]:
-    """Return what the person at this node owes in a trade, and is owed."""
+    """Return the debts in `trade` that the user owes to others or that others owe to the user."""
     own = node.circle.own
     is_put_off = (
         trade.state is TradeState.NO_SHOW
@@ -132,7 +133,7 @@ def own_debts(node: Participant, trade: Trade) -> list[Debt]:
 
 
 def shown_debt(node: Participant, debt: Debt) -> Json:
-    """Return one of `own_debts`; its `author` is on the other side."""
+    """Return a debt from `own_debts` as JSON. The `author` field is the other party."""
     is_mine = debt.creditor in node.circle.own
     other = debt.debtor if is_mine else debt.creditor
     return {
@@ -148,7 +149,10 @@ def shown_debt(node: Participant, debt: Debt) -> Json:
 
 
 def shown_trade(node: Participant, trade: Trade, *, entries: bool = False) -> Json:
-    """Return a trade as `node` sees it, with its entries in order if asked."""
+    """Return the JSON representation of a trade from the point of view of `node`.
+
+    With `entries`, the result includes the trade's ledger entries in chronological order.
+    """
     shown = _TradeJson(node, trade)
     return shown.whole() | ({"entries": shown.entries()} if entries else {})
 
@@ -164,7 +168,8 @@ class _TradeJson:
         parties = trade.parties()
         others = [] if node.chains.author in parties else sorted(parties & node.circle.own)
         self._other = others[0] if others else None
-        """The person's other device that takes part, where this one does not."""
+        """Key of the user's other device that is a party, or None if there is none or this one is.
+        """
         self._party = self._other or node.chains.author
         self._kept = kept_money(trade, refunds_of(node.messenger, trade))
         self._agreed_ms = node.another_day.agreed_until_ms(trade)
@@ -172,7 +177,7 @@ class _TradeJson:
 
     def whole(self) -> Json:
         node, trade = self._node, self._trade
-        # A lost device takes no step any more; any other does what its person types here.
+        # A revoked or frozen device takes no more steps. Any other device takes forwarded ones.
         me = self._chains.author if self._chains.is_closed(self._party) else self._party
         request = node.fulfilled_requests.request_of(trade.id)
         steps = _next_steps(node, trade)
@@ -242,7 +247,10 @@ class _TradeJson:
         }
 
     def _day_asked(self) -> Json | None:
-        """Return the other day that somebody asks for; `said`: this person has said the same."""
+        """Return the pending request for a new date as JSON, or None if there is none.
+
+        `said` is true if the user has asked for, or agreed to, the same date.
+        """
         days = self._node.another_day
         asked = None if self._role() == "observer" else days.open_ask(self._trade)
         if asked is None:
@@ -256,14 +264,14 @@ class _TradeJson:
         }
 
     def _called_off_before_ms(self, mark: CallOff) -> int:
-        """Return how long before the day that all had agreed on somebody stepped back."""
+        """Return how many milliseconds before the agreed handover deadline a party cancelled."""
         record = self._chains.reader.record(mark.entry)
         if self._agreed_ms is None or record is None:
             return mark.before_ms
         return self._agreed_ms - record.entry.at_ms
 
     def _is_to_take(self, step: Step, me: bytes) -> bool:
-        """Tell whether a step is for `me`, or one that it takes in the place of a lost device."""
+        """Return whether `me` takes `step`, either as its party or on behalf of a lost device."""
         if step.type in (EntryType.RECEIPT, EntryType.ADJUST):
             return step.party in (me, receipts_for(self._chains, self._trade.parties()))
         return step.party == me
@@ -322,16 +330,23 @@ class _TradeJson:
         }
 
     def _now_minor(self, leg: Leg, priced: LotTerms | None) -> int | None:
-        """Return what as much costs now, to whoever has changed it and has yet to say yes."""
+        """Return the current price of a leg whose offer we have edited since the proposal.
+
+        Returns None for a swap, and once the leg is reserved or the trade is no longer merely
+        proposed.
+        """
         is_swap = any(each.lister == self._trade.taker for each in self._trade.legs)
         if self._trade.state is not TradeState.PROPOSED or leg.reserve or is_swap or not priced:
             return None
-        with suppress(RefusedError):  # what it says is not held here
+        with suppress(RefusedError):  # the offer's payload is not stored here
             return self._node.yes_for_less.now_minor(priced)
         return None
 
     def _witnesses(self) -> Json | None:
-        """Return who vouches for what was set aside for this device, where it asks for that."""
+        """Return which witnesses have cosigned the reservation for this device's purchase.
+
+        Returns None unless this device is the buyer in a reserved trade and requires a quorum.
+        """
         if self._trade.taker != self._chains.author or self._trade.state is not TradeState.RESERVED:
             return None
         try:
@@ -358,7 +373,10 @@ class _TradeJson:
         }
 
     def _own_step(self, each: _NextStep) -> Json:
-        """Return a step that the reader may take; a yes that would be refused is none."""
+        """Return one of the user's steps as JSON, including the command that takes it.
+
+        An acceptance that would be refused is replaced by an alternative step.
+        """
         shown = {**self._step(each.step), "awaited": each.is_awaited, "why_not": None}
         if each.step.type == EntryType.RESERVE and (refusal := self._refusal()) is not None:
             return shown | refusal
@@ -367,7 +385,7 @@ class _TradeJson:
         return shown | {"command": less[1] if less else command}
 
     def _refusal(self) -> Json | None:
-        """Return what may be said to a proposal instead of a yes, and why; None for a plain yes."""
+        """Return why accepting would fail and what to do instead, or None if it would succeed."""
         yes, trade = self._node.desk.yes, self._trade.id.hex()[:8]
         if (refusal := yes.refusal(self._trade)) is None:
             return None
@@ -375,7 +393,7 @@ class _TradeJson:
         if any(offers.first(leg.lot) in offers.paused() for leg in self._trade.legs):
             why_not = _("You have paused this. To say yes, offer it again first.")
         if yes.refusal(self._trade, if_freed=True) is None:
-            # It is promised to others, or its taker has something that is not fetched yet.
+            # The stock is reserved for others, or the buyer has goods that are not collected yet.
             words, command = "to put it in line", f"passby accept {trade} --queue"
         elif yes.refusal(self._trade, if_vouched=True) is None:
             words = "to say that you know them, or no"
@@ -385,7 +403,7 @@ class _TradeJson:
         return {"words": words, "command": command, "why_not": why_not}
 
     def _custody(self, custody: Custody) -> Json:
-        """Return who has the goods in hand, and by which signed entry."""
+        """Return the current holder of a leg's goods, and the entry that proves it, as JSON."""
         key, leg = self._trade.party(custody.holder), self._trade.legs[custody.number - 1]
         is_on_offer = custody.holder == leg.number and self._node.back_on_offer.is_to_be_had(leg)
         return {

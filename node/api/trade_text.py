@@ -1,8 +1,9 @@
-"""What a person reads of a trade: what may be done next, where the goods are, what was done.
+"""Human-readable descriptions of a trade: its next steps, its history and who has the goods.
 
-Sentences name the one they are about first ("Anna hands over"), or leave that to the reader's
-program ("to hand over to Bo"). A party is known by its number in the trade: 0 is the taker, others
-are the listers of the lots in their order, of whom some may carry what others give.
+A description either starts with the party's name ("Anna hands over"), or leaves it to the client to
+add the name ("to hand over to Bo"). Parties are identified by their number in the trade. 0 is the
+buyer, and the sellers follow in the order of their legs. Some of those sellers may be carriers who
+transport the goods of others.
 """
 
 from __future__ import annotations
@@ -28,17 +29,17 @@ from passby.protocol.trade_parties import Custody, brought_to, says_call_off
 from passby.protocol.trade_turns import Mark, MarkKind, Step
 from passby.protocol.units import Unit
 
-# What did not go as agreed in a trade, in words, and what the person at this node may do about
-# it.
-# The marks themselves are in `protocol.marks`. Nobody is blamed by one.
+# Number of hex digits of an ID in a suggested command.
 
 _ID_SHOWN: Final = 8
 
 
 def shown_marks(node: Participant, trade: Trade, me: bytes) -> list[Json]:
-    """Return the marks of a trade until now, each with what may be typed about it here.
+    """Return a trade's marks as JSON, each with a description and a command to resolve it.
 
-    `me` is the device of this node's person that takes part; any other may type its steps, too.
+    A mark records a deviation from the agreement, such as a late return, without blaming anyone
+    (see `protocol.trade_turns`). `me` is the user's device that is a party to the trade. The
+    commands also work on the user's other devices.
     """
     return [
         {
@@ -60,7 +61,7 @@ def shown_marks(node: Participant, trade: Trade, me: bytes) -> list[Json]:
 
 
 def late_loans(node: Participant, trades: list[Trade]) -> list[Json]:
-    """Return the loans that are not back by their time, as `GET /v1/status` lists them."""
+    """Return the overdue loans among `trades`, as listed in `GET /v1/status`."""
     return [
         {"trade": trade.id.hex(), "words": mark["words"], "command": mark["command"]}
         for trade in trades
@@ -70,14 +71,17 @@ def late_loans(node: Participant, trades: list[Trade]) -> list[Json]:
 
 
 def answer_to_less(node: Participant, trade: Trade, step: Step) -> tuple[str, str] | None:
-    """Return what a giver does, and types, where another amount came than it handed over."""
+    """Return the description and command of the seller's step in a dispute over the quantity.
+
+    Returns None if `step` is not the seller's receipt for a disputed leg.
+    """
     if step.type != EntryType.RECEIPT:
         return None
     leg = trade.legs[step.number - 1]
     if not leg.disputed or step.party != leg.lister:
         return None
     if _is_owed(node, trade, step.number):
-        # One receipt says both, so nobody has to agree by itself.
+        # The receipt for the money also accepts the quantity, so no separate step is needed.
         return _("to say how much money came for it"), _accepting(node, trade, step.number)
     words = _("to agree that it came" if leg.handover is None else "to agree that less came")
     return words, _accepting(node, trade, step.number)
@@ -89,7 +93,10 @@ def _is_owed(node: Participant, trade: Trade, number: int) -> bool:
 
 
 def _accepting(node: Participant, trade: Trade, number: int) -> str:
-    """Return what settles that less came: once money has come, or none is owed, a plain yes."""
+    """Return the command with which a seller settles a short delivery in leg `number`.
+
+    This is the money receipt while payment is outstanding, and otherwise `passby accept`.
+    """
     identity = trade.id.hex()[:_ID_SHOWN]
     if _is_owed(node, trade, number):
         return f"passby receive {identity} --money"
@@ -131,7 +138,7 @@ def _name(node: Participant, trade: Trade, number: int) -> str:
 
 def _amount(node: Participant, trade: Trade, number: int, much: int) -> str:
     leg = trade.legs[number - 1]
-    # What is carried is counted as whoever gives it counts it, not as room.
+    # Use the unit of the carried goods, not the unit of the carrier's capacity.
     while brought := brought_to(trade, leg):
         leg = brought[0]
     priced = priced_in(terms_in(node.chains, trade), leg)
@@ -139,7 +146,7 @@ def _amount(node: Participant, trade: Trade, number: int, much: int) -> str:
 
 
 def _command(node: Participant, trade: Trade, mark: Mark, me: bytes) -> str | None:
-    """Return what the person here may type to put a mark right; None where it is for others."""
+    """Return the command with which `me` can resolve a mark, or None if there is none."""
     identity = trade.id.hex()[:_ID_SHOWN]
     match mark.kind:
         case MarkKind.LATE if trade.legs[mark.number - 1].lister == me:
@@ -155,7 +162,7 @@ def _command(node: Participant, trade: Trade, mark: Mark, me: bytes) -> str | No
 
 
 def _meeting_again(node: Participant, trade: Trade, me: bytes) -> str | None:
-    """Return how to offer again what nobody fetched, or to ask for it again."""
+    """After a no-show, return the command to extend the offer or to propose again, if any."""
     chains, now_ms = node.chains, node.clock()
     for leg in trade.legs:
         lot = node.own_offers.newest(leg.lot)
@@ -172,13 +179,13 @@ def _meeting_again(node: Participant, trade: Trade, me: bytes) -> str | None:
 
 
 def named_day(at_ms: int, zone: tzinfo) -> str:
-    """Return "Sunday 27 December at 11:00", without the hour where the whole day counts.
+    """Format a time as "Sunday 27 December at 11:00". Omits 23:59, which means the whole day.
 
-    It is never "tomorrow": a message is read on another day, too.
+    Never uses relative words such as "tomorrow", because a message may be read on another day.
     """
     try:
         at = from_ms(at_ms, zone)
-    except UsageError:  # beyond all calendars
+    except UsageError:  # the timestamp is out of range
         return _("later")
     date = _("{day} {month}", day=at.day, month=_(f"{at:%B}"))
     day = _("{weekday} {date}", weekday=_(f"{at:%A}"), date=date)
@@ -187,7 +194,7 @@ def named_day(at_ms: int, zone: tzinfo) -> str:
 
 
 def another_day_words(until_ms: int, zone: tzinfo, *, is_yes: bool, is_loan: bool) -> str:
-    """Return what asks for another day to meet, or to bring back a loan; or says yes to it."""
+    """Return a chat message that proposes a new handover or return date, or agrees to one."""
     day = named_day(until_ms, zone)
     if is_yes:
         return _("Yes, {day} suits me.", day=day)
@@ -197,7 +204,7 @@ def another_day_words(until_ms: int, zone: tzinfo, *, is_yes: bool, is_loan: boo
 
 
 class _StepWords(NamedTuple):
-    """What a step is, and what its party types for it; nothing where its node takes it."""
+    """A trade step's description and its CLI command, which is empty for automatic steps."""
 
     to_do: str
     command: str = ""
@@ -225,12 +232,12 @@ _DONE: Final[dict[int, str]] = {
 
 
 class TradeWords:
-    """Says one trade in words.
+    """Describes the steps, entries and custody of one trade in the user's language.
 
     Args:
-        trade: the trade as it stands.
-        terms: what was agreed, where that can be read.
-        names: what its parties are called.
+        trade: the trade in its current state.
+        terms: the terms of the proposal, or None if they cannot be read.
+        names: the source of the parties' display names.
     """
 
     def __init__(self, trade: Trade, terms: Terms | None, names: Names) -> None:
@@ -239,9 +246,9 @@ class TradeWords:
         self._names = names
 
     def to_do(self, step: Step) -> str:
-        """Return what a step is, and with whom; who takes it is left out.
+        """Describe a step without naming the party who takes it, such as "to hand over to Bo".
 
-        Of a return, `by_ms` is when a loan is due; None where the goods are not lent.
+        For a return, `step.by_ms` must be the loan's due time, or None if the goods are not lent.
         """
         trade = self._trade
         if step.type not in (EntryType.HANDOVER, EntryType.RECEIPT):
@@ -262,16 +269,17 @@ class TradeWords:
             return _("to say that it arrived") + (
                 _(" from {giver}", giver=giver) if len(givers) > 1 else ""
             )
-        # The goods may come by way of others; who takes them pays all, but for its own.
+        # The buyer pays every seller and carrier. Only the buyer's own goods in a swap are paid for
+        # by their receiver.
         payer = receiver if leg.lister == trade.taker else self._party(TAKER)
         return _("to say that {payer}'s money has come", payer=payer)
 
     def command(self, step: Step, *, is_unclaimed: bool) -> str:
-        """Return what a step's party types to take it.
+        """Return the `passby` command line that takes `step`.
 
         Args:
-            step: one that its node does not take by itself.
-            is_unclaimed: it confirms goods of which nobody says yet that they changed hands.
+            step: a step that the node does not take automatically.
+            is_unclaimed: the step is a receipt for goods that have no handover or receipt yet.
         """
         command = "return {id} --code WORDS" if step.back else _STEPS[step.type].command
         if step.type == EntryType.RECEIPT:
@@ -283,7 +291,10 @@ class TradeWords:
         return "passby " + command.format(id=self._trade.id.hex()[:_ID_SHOWN])
 
     def custody(self, custody: Custody, *, is_on_offer: bool) -> str:
-        """Return who has the goods, and as what; `is_on_offer` if their giver offers them again."""
+        """Describe who has a leg's goods and in which role, such as "with Bo, who carries it".
+
+        `is_on_offer` adds that the seller is offering the goods again.
+        """
         trade, leg = self._trade, self._trade.legs[custody.number - 1]
         if custody.holder == TAKER or (leg.lister == trade.taker and custody.holder == leg.to):
             part = _("who takes it")
@@ -300,7 +311,7 @@ class TradeWords:
         )
 
     def done(self, entry: Entry) -> str:
-        """Return what an entry of the trade says, beginning with who says it."""
+        """Describe a trade entry, starting with its author's name, such as "Anna hands over"."""
         return f"{self._names.shown(entry.author)} {self._done(entry)}"
 
     def _done(self, entry: Entry) -> str:
@@ -316,7 +327,7 @@ class TradeWords:
         return _(_DONE.get(kind) or "says something about this trade")
 
     def _received(self, receipt: Entry) -> str:
-        """Return what a receipt says, with how much where that is not what was agreed."""
+        """Describe a receipt, including the amount if it differs from the agreed amount."""
         is_goods = receipt.body.facts[0] == Receipted.GOODS
         what = _("the goods" if is_goods else "the money")
         leg = self._leg_of(receipt)
@@ -343,9 +354,10 @@ class TradeWords:
         )
 
     def goods(self, leg: Leg) -> tuple[int, Unit | None]:
-        """Return how much was agreed to come with a leg, and its unit; None if there are several.
+        """Return the agreed quantity of goods that a leg delivers, and their unit.
 
-        What is carried is counted as whoever gives it counts it, not as room.
+        A carrier's leg counts the carried goods, not the carrier's capacity. The unit is None if it
+        is unknown or the goods have different units.
         """
         found = self._carried_in(leg)
         units = {priced.unit for each in found if (priced := priced_in(self._terms, each))}
@@ -361,7 +373,7 @@ class TradeWords:
         return None
 
     def _carried_in(self, leg: Leg) -> list[Leg]:
-        """Return whose goods come with a leg: its own, or those that its lister carries."""
+        """Return the legs whose goods `leg` delivers: those that it carries, or else itself."""
         brought = brought_to(self._trade, leg)
         return [each for up in brought for each in self._carried_in(up)] if brought else [leg]
 
@@ -371,6 +383,6 @@ class TradeWords:
 
 
 def amount_in(entry: Entry | None) -> int | None:
-    """Return how much a handover or a receipt says there was."""
+    """Return the amount stated in a handover or receipt entry, or None if there is none."""
     fact = entry.body.facts[1] if entry is not None else None
     return fact if isinstance(fact, int) else None
