@@ -47,7 +47,7 @@ T = TypeVar("T")
 KEY_HEADER: Final = "idempotency-key"
 
 
-class _KeptAnswer:
+class _CachedResponse:
     """A cached response, or a placeholder while its request is still being handled."""
 
     def __init__(self) -> None:
@@ -64,7 +64,7 @@ class IdempotencyCache:
 
     def __init__(self, has_called: Callable[[str], bool]) -> None:
         self._has_called = has_called
-        self._given: dict[str, _KeptAnswer] = {}
+        self._responses: dict[str, _CachedResponse] = {}
 
     async def once(self, key: str, respond: Callable[[], Awaitable[T]]) -> T:
         """Return the response for `key`, calling `respond` only if the key is new.
@@ -80,33 +80,33 @@ class IdempotencyCache:
             raise UsageError(
                 _("A key may have {call_key_max} characters.", call_key_max=CALL_KEY_MAX)
             )
-        while (given := self._given.get(key)) is not None:
-            await given.made.wait()
-            if given.answer is not None:
-                found: T = given.answer
-                return found
+        while (cached := self._responses.get(key)) is not None:
+            await cached.made.wait()
+            if cached.answer is not None:
+                response: T = cached.answer
+                return response
         if self._has_called(key):
             raise LocalError(
                 "This was done already, and only the answer was lost.",
                 "Nothing was done twice. `passby status` and `passby book --own` show how it is.",
                 Exit.DONE,
             )
-        given = self._given[key] = _KeptAnswer()
+        cached = self._responses[key] = _CachedResponse()
         token = CALL.set(key)
         try:
-            given.answer = answer = await respond()
+            cached.answer = result = await respond()
         finally:
             CALL.reset(token)
-            if given.answer is None:
-                del self._given[key]  # interrupted, so a waiting retry runs the request again
-            given.made.set()
-            self._forget_oldest()
-        return answer
+            if cached.answer is None:
+                del self._responses[key]  # interrupted, so a waiting retry runs the request again
+            cached.made.set()
+            self._evict_oldest()
+        return result
 
-    def _forget_oldest(self) -> None:
-        made = [key for key, given in self._given.items() if given.made.is_set()]
-        for key in made[: max(len(self._given) - ANSWERS_KEPT_MAX, 0)]:
-            del self._given[key]
+    def _evict_oldest(self) -> None:
+        finished = [key for key, cached in self._responses.items() if cached.made.is_set()]
+        for key in finished[: max(len(self._responses) - ANSWERS_KEPT_MAX, 0)]:
+            del self._responses[key]
 
 
 HttpAnswer = Json | Response | Awaitable[Json | Response]
@@ -134,8 +134,8 @@ class BodyHandler(Generic[T]):
     answer: Callable[[T, Request], HttpAnswer]
 
     async def __call__(self, request: Request) -> Json | Response:
-        found = self.answer(await _body(request, self.kind), request)
-        return await found if isinstance(found, Awaitable) else found
+        result = self.answer(await _decode_body(request, self.kind), request)
+        return await result if isinstance(result, Awaitable) else result
 
 
 def language_in(headers: Mapping[str, str], usual: str = "") -> str:
@@ -146,10 +146,10 @@ def language_in(headers: Mapping[str, str], usual: str = "") -> str:
 async def whole_body(parts: AsyncIterable[bytes], most: int) -> bytes:
     """Read a streamed request body. Raises `UsageError` if it is longer than `most` bytes."""
     data = bytearray()
-    async for part in parts:
+    async for chunk in parts:
         # Drain an oversized body, or the client would get a broken pipe instead of the error.
         if len(data) <= most:
-            data += part
+            data += chunk
     if len(data) > most:
         raise UsageError(
             _("A request may have {api_body_max} bytes.", api_body_max=most),
@@ -158,24 +158,28 @@ async def whole_body(parts: AsyncIterable[bytes], most: int) -> bytes:
     return bytes(data)
 
 
-async def _body(request: Request, kind: type[T]) -> T:
+async def _decode_body(request: Request, body_type: type[T]) -> T:
     data = await whole_body(request.stream(), API_BODY_MAX)
-    with _readable():
-        return msgspec.json.decode(data or b"{}", type=kind)
+    with _decode_errors_as_usage():
+        return msgspec.json.decode(data or b"{}", type=body_type)
 
 
 @contextmanager
-def _readable() -> Iterator[None]:
+def _decode_errors_as_usage() -> Iterator[None]:
     try:
         yield
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise UsageError(_("The request cannot be read: {error}.", error=error)) from None
 
 
-def _record_in(fields: dict[str, Any]) -> str:
+def _struct_parameter(fields: dict[str, Any]) -> str:
     """Return the name of the only parameter if it is a `Struct` for the whole body, else ""."""
-    (name, kind), *more = fields.items() or (("", None),)
-    return name if not more and isclass(kind) and issubclass(kind, msgspec.Struct) else ""
+    (name, field_type), *other_fields = fields.items() or (("", None),)
+    return (
+        name
+        if not other_fields and isclass(field_type) and issubclass(field_type, msgspec.Struct)
+        else ""
+    )
 
 
 def checked(ability: Callable[..., Any], *ids: str, **said: Any) -> dict[str, Any]:
@@ -189,16 +193,20 @@ def checked(ability: Callable[..., Any], *ids: str, **said: Any) -> dict[str, An
     Returns:
         The keyword arguments for the method, converted to their annotated types.
     """
-    kinds = question_of(ability)
-    in_path = dict(zip(kinds, ids, strict=False))
-    record = _record_in({name: kind for name, kind in kinds.items() if name not in in_path})
-    with _readable():
-        if record:
-            return in_path | {record: msgspec.convert(said, kinds[record])}
-        return in_path | {name: msgspec.convert(one, kinds[name]) for name, one in said.items()}
+    param_types = question_of(ability)
+    path_args = dict(zip(param_types, ids, strict=False))
+    body_param = _struct_parameter(
+        {name: param_type for name, param_type in param_types.items() if name not in path_args}
+    )
+    with _decode_errors_as_usage():
+        if body_param:
+            return path_args | {body_param: msgspec.convert(said, param_types[body_param])}
+        return path_args | {
+            name: msgspec.convert(value, param_types[name]) for name, value in said.items()
+        }
 
 
-def _whole(name: str, text: str) -> int:
+def _parse_int(name: str, text: str) -> int:
     if not text.isascii() or not text.isdigit() or len(text) > 16:
         raise UsageError(
             _("The {name} is a whole number, not “{text}”.", name=name, text=text[:20])
@@ -215,78 +223,102 @@ def routes(find: Callable[[type[Any]], Any]) -> list[Route]:
     """
     # The components import this module, so their list cannot be imported at the top.
     core = import_module("passby.node.api.service").CORE_COMPONENTS
-    found = [
-        (*route_of(ability), _handler(find, kind, name, ability))
-        for kind in (*core, *features())
-        for name, ability in getmembers(kind, isfunction)
-        if hasattr(ability, "route")
+    all_routes = [
+        (*route_of(method), _make_handler(find, component, name, method))
+        for component in (*core, *features())
+        for name, method in getmembers(component, isfunction)
+        if hasattr(method, "route")
     ]
-    return sorted(found, key=lambda route: route[1])
+    return sorted(all_routes, key=lambda route: route[1])
 
 
-def _queried(request: Request, name: str, kind: Any, usual: Any) -> Any:
+def _query_value(request: Request, name: str, param_type: Any, default: Any) -> Any:
     """Return the query parameter `name` converted to `kind`, or `usual` if it is absent.
 
     Unless `usual` is None, it also replaces an empty value or the integer 0. `limit` is capped at
     `API_LIST_MAX`. A parameter of type `AsyncIterable[bytes]` gets the streamed request body
     instead.
     """
-    if kind == AsyncIterable[bytes]:
+    if param_type == AsyncIterable[bytes]:
         return request.stream()
     name = name.rstrip("_")  # `for_` stands for the Python keyword `for`
     text = request.query_params.get(name)
-    if not text and (text is None or usual is not None):
-        return usual
-    kinds = {kind, *get_args(kind)}
-    if not {int, bool} & kinds:
+    if not text and (text is None or default is not None):
+        return default
+    types = {param_type, *get_args(param_type)}
+    if not {int, bool} & types:
         return text
-    if bool in kinds:
+    if bool in types:
         return text == "1"
-    found = _whole(name, text) if text else None
-    if not found and usual is not None:
-        return usual
-    return min(found, API_LIST_MAX) if found and name == "limit" else found
+    number = _parse_int(name, text) if text else None
+    if not number and default is not None:
+        return default
+    return min(number, API_LIST_MAX) if number and name == "limit" else number
 
 
-def _handler(
-    find: Callable[[type[Any]], Any], part: type[Any], name: str, ability: Callable[..., Any]
+def _make_handler(
+    find: Callable[[type[Any]], Any], component: type[Any], name: str, function: Callable[..., Any]
 ) -> Handler:
     """Build a handler that calls a route method with arguments from the path, query and body."""
-    method, path = route_of(ability)
-    asked = question_of(ability)
-    usual = {each: one.default for each, one in signature(ability).parameters.items()}
-    said = {each: kind for each, kind in asked.items() if f"{{{each}}}" not in path}
+    method, path = route_of(function)
+    param_types = question_of(function)
+    defaults = {
+        param: parameter.default for param, parameter in signature(function).parameters.items()
+    }
+    non_path_types = {
+        param: param_type for param, param_type in param_types.items() if f"{{{param}}}" not in path
+    }
 
-    def ask(found: dict[str, Any], request: Request) -> HttpAnswer:
-        in_path = {each: request.path_params[each] for each in asked.keys() - said.keys()}
-        answer: HttpAnswer = getattr(find(part), name)(**in_path, **found)
+    def call(arguments: dict[str, Any], request: Request) -> HttpAnswer:
+        path_args = {
+            param: request.path_params[param]
+            for param in param_types.keys() - non_path_types.keys()
+        }
+        answer: HttpAnswer = getattr(find(component), name)(**path_args, **arguments)
         return answer
 
-    def in_query(names: Iterable[str], request: Request) -> dict[str, Any]:
-        return {each: _queried(request, each, said[each], usual[each]) for each in names}
+    def query_args(names: Iterable[str], request: Request) -> dict[str, Any]:
+        return {
+            param: _query_value(request, param, non_path_types[param], defaults[param])
+            for param in names
+        }
 
-    if method == "GET" or AsyncIterable[bytes] in said.values():
-        wanted = [each for each, kind in said.items() if kind != AsyncIterable[bytes]]
-        assert Parameter.empty not in [usual[each] for each in wanted], f"{path}: all has a default"
-        return lambda request: ask(in_query(said, request), request)
-    counts = beside_body(ability)
-    fields = {each: kind for each, kind in said.items() if each not in counts}
-    if record := _record_in(fields):
-        return BodyHandler(
-            fields[record],
-            lambda given, request: ask({record: given} | in_query(counts, request), request),
+    if method == "GET" or AsyncIterable[bytes] in non_path_types.values():
+        query_params = [
+            param
+            for param, param_type in non_path_types.items()
+            if param_type != AsyncIterable[bytes]
+        ]
+        assert Parameter.empty not in [defaults[param] for param in query_params], (
+            f"{path}: all has a default"
         )
-    body = msgspec.defstruct(
-        ability.__qualname__,
+        return lambda request: call(query_args(non_path_types, request), request)
+    int_query_params = beside_body(function)
+    fields = {
+        param: param_type
+        for param, param_type in non_path_types.items()
+        if param not in int_query_params
+    }
+    if body_param := _struct_parameter(fields):
+        return BodyHandler(
+            fields[body_param],
+            lambda decoded, request: call(
+                {body_param: decoded} | query_args(int_query_params, request), request
+            ),
+        )
+    body_type = msgspec.defstruct(
+        function.__qualname__,
         [
-            (each, kind) if usual[each] is Parameter.empty else (each, kind, usual[each])
-            for each, kind in fields.items()
+            (param, param_type)
+            if defaults[param] is Parameter.empty
+            else (param, param_type, defaults[param])
+            for param, param_type in fields.items()
         ],
         forbid_unknown_fields=bool(fields),  # a route without body parameters ignores all fields
     )
 
-    def answer(given: Any, request: Request) -> HttpAnswer:
-        found = {each: getattr(given, each) for each in fields}
-        return ask(found | in_query(counts, request), request)
+    def answer(decoded: Any, request: Request) -> HttpAnswer:
+        arguments = {param: getattr(decoded, param) for param in fields}
+        return call(arguments | query_args(int_query_params, request), request)
 
-    return BodyHandler(body, answer)
+    return BodyHandler(body_type, answer)

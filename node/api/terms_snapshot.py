@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from passby.node.parsing.json_value import Json
 
-_OF_A_LOT: Final = ("name", "text", "unit", "window", "lent_s", "cell", "carry_to")
+_LOT_FIELDS: Final = ("name", "text", "unit", "window", "lent_s", "cell", "carry_to")
 
 
 def seen_in_lot(lot: Json, amount: int, at_ms: int) -> list[Json]:
@@ -33,7 +33,7 @@ def seen_in_lot(lot: Json, amount: int, at_ms: int) -> list[Json]:
         "total_minor": min(price_from(price).total_minor(amount, at_ms), AMOUNT_MAX),
         "currency": price["currency"],
     }
-    return [{**{name: lot[name] for name in _OF_A_LOT}, **seen}]
+    return [{**{name: lot[name] for name in _LOT_FIELDS}, **seen}]
 
 
 def seen_in_trade(trade: Json, step: str = "accept") -> list[Json]:
@@ -44,9 +44,13 @@ def seen_in_trade(trade: Json, step: str = "accept") -> list[Json]:
         step: the name of the step, as in the route's path.
     """
     if step == "later":
-        me = {leg["lister"] for leg in trade["legs"] if leg["own"]} or {trade["taker"]}
-        asked = [one["until_ms"] for one in trade["asked_later"] if one["party"] not in me]
-        return [{"until_ms": asked[-1] if asked else None}]
+        own_keys = {leg["lister"] for leg in trade["legs"] if leg["own"]} or {trade["taker"]}
+        requested_times = [
+            request["until_ms"]
+            for request in trade["asked_later"]
+            if request["party"] not in own_keys
+        ]
+        return [{"until_ms": requested_times[-1] if requested_times else None}]
     # The nodes confirm a reserved trade automatically within a second, so that is not a change.
     state = {"state": "CONFIRMED" if trade["state"] == "RESERVED" else trade["state"]}
     if step == "cancel":
@@ -55,11 +59,11 @@ def seen_in_trade(trade: Json, step: str = "accept") -> list[Json]:
 
 
 def _seen_in_leg(leg: Json) -> Json:
-    came: list[Any] = [leg["received_amount"], leg["handed_amount"], leg["amount"]]
+    amounts: list[Any] = [leg["received_amount"], leg["handed_amount"], leg["amount"]]
     seen = {
         "lot": leg["first"],
         "name": leg["name"],
-        "amount": next(amount for amount in came if amount is not None),
+        "amount": next(amount for amount in amounts if amount is not None),
         "unit": leg["unit"],
         "total_minor": leg["total_minor"],
         "currency": leg["currency"],

@@ -40,7 +40,7 @@ from passby.protocol.trade_turns import Step
 TRADES_AT_ONCE: Final = 64
 """Number of trades to process before yielding to the event loop. Each takes about 0.1 ms."""
 
-_WAYS_OUT: Final = frozenset({EntryType.CANCEL, EntryType.RELEASE, EntryType.ADJUST})
+_OPTIONAL_TYPES: Final = frozenset({EntryType.CANCEL, EntryType.RELEASE, EntryType.ADJUST})
 """Entry types of optional steps, such as cancelling, for which no other party is waiting."""
 
 
@@ -62,7 +62,7 @@ class _NextStep(NamedTuple):
 
 def _next_steps(node: Participant, trade: Trade) -> list[_NextStep]:
     """Return the steps that the parties may take next, except those irrelevant to users."""
-    found = []
+    steps = []
     for turn in node.desk.steps(trade):
         if node.desk.is_gift(trade, turn) or node.desk.is_smaller_gift(trade, turn):
             continue  # the seller's node writes a gift's receipt automatically
@@ -72,20 +72,22 @@ def _next_steps(node: Participant, trade: Trade) -> list[_NextStep]:
             continue  # do not suggest returning goods that were not lent
         step = turn._replace(by_ms=due_ms) if turn.back else turn
         # In a swap, the buyer agreed to their own part by proposing, and reserves it last.
-        is_agreed = step.type == EntryType.RESERVE and step.party == trade.taker
-        if is_agreed and any(not leg.reserves for leg in trade.legs if leg.lister != trade.taker):
+        is_own_swap_part = step.type == EntryType.RESERVE and step.party == trade.taker
+        if is_own_swap_part and any(
+            not leg.reserves for leg in trade.legs if leg.lister != trade.taker
+        ):
             continue
         is_unclaimed = _is_unclaimed(trade, step)
-        is_way_out = step.type in _WAYS_OUT or (step.back and due_ms is None)
-        found.append(
+        is_optional = step.type in _OPTIONAL_TYPES or (step.back and due_ms is None)
+        steps.append(
             _NextStep(
                 step,
-                is_by_node=step.automatic or is_agreed,
+                is_by_node=step.automatic or is_own_swap_part,
                 is_unclaimed=is_unclaimed,
-                is_awaited=not (is_way_out or is_unclaimed),
+                is_awaited=not (is_optional or is_unclaimed),
             )
         )
-    return found
+    return steps
 
 
 def _is_unclaimed(trade: Trade, step: Step) -> bool:
@@ -108,8 +110,8 @@ def awaits_person(node: Participant, trade: Trade) -> bool:
 
 async def own_trades(node: Participant) -> AsyncIterator[Trade]:
     """Yield every trade in which any of the user's devices is a party, newest first."""
-    for at, trade_id in enumerate(node.chains.reader.trades(0)):
-        if at % TRADES_AT_ONCE == 0:
+    for index, trade_id in enumerate(node.chains.reader.trades(0)):
+        if index % TRADES_AT_ONCE == 0:
             await trio.lowlevel.checkpoint()
         if parties_of(node.chains, trade_id) & node.circle.own:
             yield node.desk.trade(trade_id)
@@ -118,7 +120,7 @@ async def own_trades(node: Participant) -> AsyncIterator[Trade]:
 def own_debts(node: Participant, trade: Trade) -> list[Debt]:
     """Return the debts in `trade` that the user owes to others or that others owe to the user."""
     own = node.circle.own
-    is_put_off = (
+    is_postponed = (
         trade.state is TradeState.NO_SHOW
         and (node.another_day.agreed_until_ms(trade) or 0) > node.clock()
     )
@@ -126,7 +128,7 @@ def own_debts(node: Participant, trade: Trade) -> list[Debt]:
         trade,
         terms_in(node.chains, trade),
         node.chains.reader.record,
-        is_put_off=is_put_off,
+        is_put_off=is_postponed,
         refunds=refunds_of(node.messenger, trade),
     )
     return [debt for debt in debts if (debt.debtor in own) != (debt.creditor in own)]
@@ -134,10 +136,10 @@ def own_debts(node: Participant, trade: Trade) -> list[Debt]:
 
 def shown_debt(node: Participant, debt: Debt) -> Json:
     """Return a debt from `own_debts` as JSON. The `author` field is the other party."""
-    is_mine = debt.creditor in node.circle.own
-    other = debt.debtor if is_mine else debt.creditor
+    is_owed_to_user = debt.creditor in node.circle.own
+    other = debt.debtor if is_owed_to_user else debt.creditor
     return {
-        "to_you": is_mine,
+        "to_you": is_owed_to_user,
         "author": other.hex(),
         "author_name": node.names.of(other),
         "minor": debt.minor,
@@ -153,8 +155,8 @@ def shown_trade(node: Participant, trade: Trade, *, entries: bool = False) -> Js
 
     With `entries`, the result includes the trade's ledger entries in chronological order.
     """
-    shown = _TradeJson(node, trade)
-    return shown.whole() | ({"entries": shown.entries()} if entries else {})
+    builder = _TradeJson(node, trade)
+    return builder.whole() | ({"entries": builder.entries()} if entries else {})
 
 
 class _TradeJson:
@@ -164,16 +166,16 @@ class _TradeJson:
         self._names = node.names
         self._trade = trade
         self._terms = terms_in(node.chains, trade)
-        self._words = TradeWords(trade, self._terms, node.names)
+        self._text = TradeWords(trade, self._terms, node.names)
         parties = trade.parties()
         others = [] if node.chains.author in parties else sorted(parties & node.circle.own)
-        self._other = others[0] if others else None
+        self._other_device = others[0] if others else None
         """Key of the user's other device that is a party, or None if there is none or this one is.
         """
-        self._party = self._other or node.chains.author
+        self._party = self._other_device or node.chains.author
         self._kept = kept_money(trade, refunds_of(node.messenger, trade))
         self._agreed_ms = node.another_day.agreed_until_ms(trade)
-        self._put_off_ms = self._agreed_ms if node.another_day.is_to_come(trade) else None
+        self._postponed_until_ms = self._agreed_ms if node.another_day.is_to_come(trade) else None
 
     def whole(self) -> Json:
         node, trade = self._node, self._trade
@@ -186,11 +188,11 @@ class _TradeJson:
             "state": str(trade.state),
             "fulfilled": is_fulfilled(trade),
             "role": self._role(),
-            "other_device": self._other.hex() if self._other else None,
+            "other_device": self._other_device.hex() if self._other_device else None,
             "at_ms": trade.propose.at_ms,
             "taker": trade.taker.hex(),
             "taker_name": self._names.of(trade.taker),
-            "legs": [self._leg(leg) for leg in trade.legs],
+            "legs": [self._leg_json(leg) for leg in trade.legs],
             "respond_by_ms": trade.respond_by_ms,
             "commit_by_ms": trade.commit_by_ms,
             "faults": [
@@ -198,7 +200,7 @@ class _TradeJson:
                     "accused": fault.accused.hex(),
                     "name": self._names.of(fault.accused),
                     "rule": fault.rule,
-                    "evidence": [found.hex() for found in fault.evidence],
+                    "evidence": [entry_id.hex() for entry_id in fault.evidence],
                 }
                 for fault in trade.faults
             ],
@@ -211,66 +213,66 @@ class _TradeJson:
                 for mark in trade.called_off_freely(node.chains.sealed)
             ],
             "marks": shown_marks(node, trade, me),
-            "put_off_until_ms": self._put_off_ms,
+            "put_off_until_ms": self._postponed_until_ms,
             "asked_later": [
                 {"party": party.hex(), "name": self._names.of(party), "until_ms": until_ms}
                 for party, until_ms in node.another_day.asked(trade).items()
             ],
             "can_ask_later": self._role() != "observer" and node.another_day.is_to_come(trade),
-            "day_asked": self._day_asked(),
+            "day_asked": self._reschedule_json(),
             "warnings": [
                 {**warning, "name": self._names.of(bytes.fromhex(warning["author"]))}
                 for warning in warnings_of(self._chains, trade)
             ],
             "your_turn": [
-                self._own_step(each)
-                for each in steps
-                if self._is_to_take(each.step, me) and not each.is_by_node
+                self._own_step_json(next_step)
+                for next_step in steps
+                if self._is_own_step(next_step.step, me) and not next_step.is_by_node
             ],
             "waiting_for": [
                 {
-                    "party": each.step.party.hex(),
-                    "name": self._names.of(each.step.party),
-                    **self._step(each.step),
+                    "party": next_step.step.party.hex(),
+                    "name": self._names.of(next_step.step.party),
+                    **self._step_json(next_step.step),
                 }
-                for each in steps
-                if not self._is_to_take(each.step, me) and each.is_awaited
+                for next_step in steps
+                if not self._is_own_step(next_step.step, me) and next_step.is_awaited
             ],
             "debts": [shown_debt(node, debt) for debt in own_debts(node, trade)],
-            "custody": [self._custody(custody) for custody in custody_of(trade)],
+            "custody": [self._custody_json(custody) for custody in custody_of(trade)],
             "request": request.hex() if request else None,
             "keep": node.brought(trade),
             "code": node.desk.code(trade),
             "return_code": node.desk.return_code(trade),
             "may_leave": node.desk.may_leave(trade, me),
-            "witnesses": self._witnesses(),
+            "witnesses": self._witnesses_json(),
         }
 
-    def _day_asked(self) -> Json | None:
+    def _reschedule_json(self) -> Json | None:
         """Return the pending request for a new date as JSON, or None if there is none.
 
         `said` is true if the user has asked for, or agreed to, the same date.
         """
-        days = self._node.another_day
-        asked = None if self._role() == "observer" else days.open_ask(self._trade)
-        if asked is None:
+        rescheduling = self._node.another_day
+        request = None if self._role() == "observer" else rescheduling.open_ask(self._trade)
+        if request is None:
             return None
-        party, until_ms = asked
+        party, until_ms = request
         return {
             "party": party.hex(),
             "name": self._names.of(party),
             "until_ms": until_ms,
-            "said": days.asked(self._trade).get(self._party) == until_ms,
+            "said": rescheduling.asked(self._trade).get(self._party) == until_ms,
         }
 
-    def _called_off_before_ms(self, mark: CallOff) -> int:
+    def _called_off_before_ms(self, call_off: CallOff) -> int:
         """Return how many milliseconds before the agreed handover deadline a party cancelled."""
-        record = self._chains.reader.record(mark.entry)
+        record = self._chains.reader.record(call_off.entry)
         if self._agreed_ms is None or record is None:
-            return mark.before_ms
+            return call_off.before_ms
         return self._agreed_ms - record.entry.at_ms
 
-    def _is_to_take(self, step: Step, me: bytes) -> bool:
+    def _is_own_step(self, step: Step, me: bytes) -> bool:
         """Return whether `me` takes `step`, either as its party or on behalf of a lost device."""
         if step.type in (EntryType.RECEIPT, EntryType.ADJUST):
             return step.party in (me, receipts_for(self._chains, self._trade.parties()))
@@ -285,29 +287,31 @@ class _TradeJson:
                 return "carrier" if brought_to(self._trade, leg) else "lister"
         return "observer"
 
-    def _leg(self, leg: Leg) -> Json:
-        priced = priced_in(self._terms, leg)
-        said = said_in(self._chains.reader.record(leg.lot))
-        goods_amount, goods_unit = self._words.goods(leg)
+    def _leg_json(self, leg: Leg) -> Json:
+        lot_terms = priced_in(self._terms, leg)
+        payload = said_in(self._chains.reader.record(leg.lot))
+        goods_amount, goods_unit = self._text.goods(leg)
         return {
             "number": leg.number,
             "lot": leg.lot.hex(),
             "first": self._node.own_offers.first(leg.lot).hex(),
-            "name": said.name if said else None,
-            "category": said.category if said else "",
-            "pictures": [one.hex() for one in said.pictures] if isinstance(said, Offer) else [],
-            "way": shown_way(said),
-            "near": place_near(said.cell) if said else None,
-            "window": shown_window(said.window) if said else None,
+            "name": payload.name if payload else None,
+            "category": payload.category if payload else "",
+            "pictures": [picture.hex() for picture in payload.pictures]
+            if isinstance(payload, Offer)
+            else [],
+            "way": shown_way(payload),
+            "near": place_near(payload.cell) if payload else None,
+            "window": shown_window(payload.window) if payload else None,
             "lister": leg.lister.hex() if leg.lister else None,
             "lister_name": self._names.of(leg.lister) if leg.lister else None,
             "own": leg.lister == self._party,
             "amount": leg.amount,
-            "unit": str(priced.unit) if priced else None,
-            "total_minor": priced.total_minor if priced else None,
-            "currency": priced.currency if priced else None,
-            "now_minor": self._now_minor(leg, priced),
-            "carries": [up.number for up in brought_to(self._trade, leg)],
+            "unit": str(lot_terms.unit) if lot_terms else None,
+            "total_minor": lot_terms.total_minor if lot_terms else None,
+            "currency": lot_terms.currency if lot_terms else None,
+            "now_minor": self._current_price_minor(leg, lot_terms),
+            "carries": [upstream.number for upstream in brought_to(self._trade, leg)],
             "to": leg.to,
             "handover_until_ms": leg.handover_until_ms,
             "reserved": leg.reserve is not None,
@@ -329,20 +333,20 @@ class _TradeJson:
             "code": self._node.desk.code_for(self._trade, leg),
         }
 
-    def _now_minor(self, leg: Leg, priced: LotTerms | None) -> int | None:
+    def _current_price_minor(self, leg: Leg, lot_terms: LotTerms | None) -> int | None:
         """Return the current price of a leg whose offer we have edited since the proposal.
 
         Returns None for a swap, and once the leg is reserved or the trade is no longer merely
         proposed.
         """
-        is_swap = any(each.lister == self._trade.taker for each in self._trade.legs)
-        if self._trade.state is not TradeState.PROPOSED or leg.reserve or is_swap or not priced:
+        is_swap = any(any_leg.lister == self._trade.taker for any_leg in self._trade.legs)
+        if self._trade.state is not TradeState.PROPOSED or leg.reserve or is_swap or not lot_terms:
             return None
         with suppress(RefusedError):  # the offer's payload is not stored here
-            return self._node.yes_for_less.now_minor(priced)
+            return self._node.yes_for_less.now_minor(lot_terms)
         return None
 
-    def _witnesses(self) -> Json | None:
+    def _witnesses_json(self) -> Json | None:
         """Return which witnesses have cosigned the reservation for this device's purchase.
 
         Returns None unless this device is the buyer in a reserved trade and requires a quorum.
@@ -362,47 +366,56 @@ class _TradeJson:
             "why": cover.why,
         }
 
-    def _step(self, step: Step) -> Json:
-        less = answer_to_less(self._node, self._trade, step)
-        is_put_off = step.type == EntryType.HANDOVER and not step.back and self._put_off_ms
+    def _step_json(self, step: Step) -> Json:
+        shortfall_step = answer_to_less(self._node, self._trade, step)
+        is_postponed = (
+            step.type == EntryType.HANDOVER and not step.back and self._postponed_until_ms
+        )
         return {
             "step": "return" if step.back else step.type.name.lower(),
             "number": step.number,
-            "by_ms": self._put_off_ms if is_put_off else step.by_ms,
-            "words": less[0] if less else self._words.to_do(step),
+            "by_ms": self._postponed_until_ms if is_postponed else step.by_ms,
+            "words": shortfall_step[0] if shortfall_step else self._text.to_do(step),
         }
 
-    def _own_step(self, each: _NextStep) -> Json:
+    def _own_step_json(self, next_step: _NextStep) -> Json:
         """Return one of the user's steps as JSON, including the command that takes it.
 
         An acceptance that would be refused is replaced by an alternative step.
         """
-        shown = {**self._step(each.step), "awaited": each.is_awaited, "why_not": None}
-        if each.step.type == EntryType.RESERVE and (refusal := self._refusal()) is not None:
-            return shown | refusal
-        less = answer_to_less(self._node, self._trade, each.step)
-        command = self._words.command(each.step, is_unclaimed=each.is_unclaimed)
-        return shown | {"command": less[1] if less else command}
+        fields = {
+            **self._step_json(next_step.step),
+            "awaited": next_step.is_awaited,
+            "why_not": None,
+        }
+        if (
+            next_step.step.type == EntryType.RESERVE
+            and (refusal := self._accept_alternative()) is not None
+        ):
+            return fields | refusal
+        shortfall_step = answer_to_less(self._node, self._trade, next_step.step)
+        command = self._text.command(next_step.step, is_unclaimed=next_step.is_unclaimed)
+        return fields | {"command": shortfall_step[1] if shortfall_step else command}
 
-    def _refusal(self) -> Json | None:
+    def _accept_alternative(self) -> Json | None:
         """Return why accepting would fail and what to do instead, or None if it would succeed."""
-        yes, trade = self._node.desk.yes, self._trade.id.hex()[:8]
-        if (refusal := yes.refusal(self._trade)) is None:
+        acceptance, short_id = self._node.desk.yes, self._trade.id.hex()[:8]
+        if (refusal := acceptance.refusal(self._trade)) is None:
             return None
         why_not, offers = refusal.message, self._node.own_offers
         if any(offers.first(leg.lot) in offers.paused() for leg in self._trade.legs):
             why_not = _("You have paused this. To say yes, offer it again first.")
-        if yes.refusal(self._trade, if_freed=True) is None:
+        if acceptance.refusal(self._trade, if_freed=True) is None:
             # The stock is reserved for others, or the buyer has goods that are not collected yet.
-            words, command = "to put it in line", f"passby accept {trade} --queue"
-        elif yes.refusal(self._trade, if_vouched=True) is None:
+            words, command = "to put it in line", f"passby accept {short_id} --queue"
+        elif acceptance.refusal(self._trade, if_vouched=True) is None:
             words = "to say that you know them, or no"
             command = f"passby vouch {self._trade.taker.hex()[:12]}"
         else:
-            words, command = "to say no", f"passby cancel {trade}"
+            words, command = "to say no", f"passby cancel {short_id}"
         return {"words": words, "command": command, "why_not": why_not}
 
-    def _custody(self, custody: Custody) -> Json:
+    def _custody_json(self, custody: Custody) -> Json:
         """Return the current holder of a leg's goods, and the entry that proves it, as JSON."""
         key, leg = self._trade.party(custody.holder), self._trade.legs[custody.number - 1]
         is_on_offer = custody.holder == leg.number and self._node.back_on_offer.is_to_be_had(leg)
@@ -412,7 +425,7 @@ class _TradeJson:
             "holder_name": self._names.of(key) if key else None,
             "since_ms": custody.by.at_ms if custody.by else None,
             "entry": custody.by.id.hex() if custody.by else None,
-            "words": self._words.custody(custody, is_on_offer=is_on_offer),
+            "words": self._text.custody(custody, is_on_offer=is_on_offer),
         }
 
     def entries(self) -> list[Json]:
@@ -426,7 +439,7 @@ class _TradeJson:
                 "seq": record.entry.seq,
                 "type": type_name(record.entry),
                 "at_ms": record.entry.at_ms,
-                "words": self._words.done(record.entry),
+                "words": self._text.done(record.entry),
                 "text": self._node.desk.words(record),
                 "after_fork": self._is_after_fork(record.entry),
             }

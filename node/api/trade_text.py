@@ -31,7 +31,7 @@ from passby.protocol.units import Unit
 
 # Number of hex digits of an ID in a suggested command.
 
-_ID_SHOWN: Final = 8
+_SHORT_ID_LENGTH: Final = 8
 
 
 def shown_marks(node: Participant, trade: Trade, me: bytes) -> list[Json]:
@@ -54,7 +54,7 @@ def shown_marks(node: Participant, trade: Trade, me: bytes) -> list[Json]:
             "said": mark.said or None,
             "came": mark.came if mark.said else None,
             "words": _words(node, trade, mark),
-            "command": None if mark.is_put_right else _command(node, trade, mark, me),
+            "command": None if mark.is_put_right else _mark_command(node, trade, mark, me),
         }
         for mark in node.reputations.marks_in(trade)
     ]
@@ -80,88 +80,96 @@ def answer_to_less(node: Participant, trade: Trade, step: Step) -> tuple[str, st
     leg = trade.legs[step.number - 1]
     if not leg.disputed or step.party != leg.lister:
         return None
-    if _is_owed(node, trade, step.number):
+    if _is_payment_outstanding(node, trade, step.number):
         # The receipt for the money also accepts the quantity, so no separate step is needed.
-        return _("to say how much money came for it"), _accepting(node, trade, step.number)
+        return _("to say how much money came for it"), _settle_command(node, trade, step.number)
     words = _("to agree that it came" if leg.handover is None else "to agree that less came")
-    return words, _accepting(node, trade, step.number)
+    return words, _settle_command(node, trade, step.number)
 
 
-def _is_owed(node: Participant, trade: Trade, number: int) -> bool:
+def _is_payment_outstanding(node: Participant, trade: Trade, number: int) -> bool:
     leg = trade.legs[number - 1]
     return leg.money_receipt is None and bool(owed_minor(node.chains, trade, leg))
 
 
-def _accepting(node: Participant, trade: Trade, number: int) -> str:
+def _settle_command(node: Participant, trade: Trade, number: int) -> str:
     """Return the command with which a seller settles a short delivery in leg `number`.
 
     This is the money receipt while payment is outstanding, and otherwise `passby accept`.
     """
-    identity = trade.id.hex()[:_ID_SHOWN]
-    if _is_owed(node, trade, number):
-        return f"passby receive {identity} --money"
-    return f"passby accept {identity}"
+    short_id = trade.id.hex()[:_SHORT_ID_LENGTH]
+    if _is_payment_outstanding(node, trade, number):
+        return f"passby receive {short_id} --money"
+    return f"passby accept {short_id}"
 
 
 def _words(node: Participant, trade: Trade, mark: Mark) -> str:
     match mark.kind:
         case MarkKind.LATE:
-            late = show_span((mark.back_ms or node.clock()) - mark.since_ms)
-            what, who = _name(node, trade, mark.number), node.names.shown(mark.parties[0])
+            delay = show_span((mark.back_ms or node.clock()) - mark.since_ms)
+            lot_name, borrower = (
+                _lot_name(node, trade, mark.number),
+                node.names.shown(mark.parties[0]),
+            )
             if mark.back_ms is not None:
-                return _("{who} brought {what} back {late} late", who=who, what=what, late=late)
-            return _("{who} was to bring {what} back {late} ago", who=who, what=what, late=late)
+                return _(
+                    "{who} brought {what} back {late} late", who=borrower, what=lot_name, late=delay
+                )
+            return _(
+                "{who} was to bring {what} back {late} ago", who=borrower, what=lot_name, late=delay
+            )
         case MarkKind.NOBODY_CAME:
             if mark.is_put_right:
                 return _("nobody came; the two have met since")
             return _("nobody came, or only one did: nothing was handed over")
         case MarkKind.LESS_CAME:
             giver, receiver = map(node.names.shown, mark.parties)
-            said, came = (
-                _amount(node, trade, mark.number, much) for much in (mark.said, mark.came)
+            handed, received = (
+                _format_amount(node, trade, mark.number, amount)
+                for amount in (mark.said, mark.came)
             )
             agreed = _("; {giver} agrees", giver=giver) if mark.is_put_right else ""
             return _(
                 "{giver} handed over {said}, and {receiver} got {came}{agreed}",
                 giver=giver,
-                said=said,
+                said=handed,
                 receiver=receiver,
-                came=came,
+                came=received,
                 agreed=agreed,
             )
 
 
-def _name(node: Participant, trade: Trade, number: int) -> str:
-    said = said_in(node.chains.reader.record(trade.legs[number - 1].lot))
-    return f"“{said.name}”" if said else _("it")
+def _lot_name(node: Participant, trade: Trade, number: int) -> str:
+    payload = said_in(node.chains.reader.record(trade.legs[number - 1].lot))
+    return f"“{payload.name}”" if payload else _("it")
 
 
-def _amount(node: Participant, trade: Trade, number: int, much: int) -> str:
+def _format_amount(node: Participant, trade: Trade, number: int, amount: int) -> str:
     leg = trade.legs[number - 1]
     # Use the unit of the carried goods, not the unit of the carrier's capacity.
-    while brought := brought_to(trade, leg):
-        leg = brought[0]
-    priced = priced_in(terms_in(node.chains, trade), leg)
-    return show_amount(TypedAmount(much, priced.unit)) if priced else f"{much:,}"
+    while carried := brought_to(trade, leg):
+        leg = carried[0]
+    lot_terms = priced_in(terms_in(node.chains, trade), leg)
+    return show_amount(TypedAmount(amount, lot_terms.unit)) if lot_terms else f"{amount:,}"
 
 
-def _command(node: Participant, trade: Trade, mark: Mark, me: bytes) -> str | None:
+def _mark_command(node: Participant, trade: Trade, mark: Mark, me: bytes) -> str | None:
     """Return the command with which `me` can resolve a mark, or None if there is none."""
-    identity = trade.id.hex()[:_ID_SHOWN]
+    short_id = trade.id.hex()[:_SHORT_ID_LENGTH]
     match mark.kind:
         case MarkKind.LATE if trade.legs[mark.number - 1].lister == me:
-            return f'passby say {identity} "{_("Can you bring it back?")}"'
+            return f'passby say {short_id} "{_("Can you bring it back?")}"'
         case MarkKind.LATE if me in mark.parties:
-            return f"passby return {identity}"
+            return f"passby return {short_id}"
         case MarkKind.NOBODY_CAME if me in mark.parties:
-            return _meeting_again(node, trade, me)
+            return _no_show_command(node, trade, me)
         case MarkKind.LESS_CAME if trade.legs[mark.number - 1].lister == me:
-            return _accepting(node, trade, mark.number)
+            return _settle_command(node, trade, mark.number)
         case _:
             return None
 
 
-def _meeting_again(node: Participant, trade: Trade, me: bytes) -> str | None:
+def _no_show_command(node: Participant, trade: Trade, me: bytes) -> str | None:
     """After a no-show, return the command to extend the offer or to propose again, if any."""
     chains, now_ms = node.chains, node.clock()
     for leg in trade.legs:
@@ -170,11 +178,11 @@ def _meeting_again(node: Participant, trade: Trade, me: bytes) -> str | None:
         if record is None or stock is None or stock.closed:
             continue
         has_ended = cell_until(record)[1] < now_ms
-        identity = node.own_offers.first(lot).hex()[:_ID_SHOWN]
+        short_id = node.own_offers.first(lot).hex()[:_SHORT_ID_LENGTH]
         if leg.lister == me and has_ended and stock.remaining:
-            return f'passby edit {identity} --until "2 weeks"'
+            return f'passby edit {short_id} --until "2 weeks"'
         if trade.taker == me and not has_ended and stock.remaining:
-            return f"passby propose {identity}"
+            return f"passby propose {short_id}"
     return None
 
 
@@ -184,12 +192,12 @@ def named_day(at_ms: int, zone: tzinfo) -> str:
     Never uses relative words such as "tomorrow", because a message may be read on another day.
     """
     try:
-        at = from_ms(at_ms, zone)
+        moment = from_ms(at_ms, zone)
     except UsageError:  # the timestamp is out of range
         return _("later")
-    date = _("{day} {month}", day=at.day, month=_(f"{at:%B}"))
-    day = _("{weekday} {date}", weekday=_(f"{at:%A}"), date=date)
-    time = f"{at:%H:%M}"
+    date = _("{day} {month}", day=moment.day, month=_(f"{moment:%B}"))
+    day = _("{weekday} {date}", weekday=_(f"{moment:%A}"), date=date)
+    time = f"{moment:%H:%M}"
     return day if time == "23:59" else _("{day} at {time}", day=day, time=time)
 
 
@@ -220,7 +228,7 @@ _STEPS: Final = {
     EntryType.RELEASE: _StepWords("to free what was set aside", "cancel {id}"),
     EntryType.ADJUST: _StepWords("to put what came back on offer again", "putback {id}"),
 }
-_DONE: Final[dict[int, str]] = {
+_ENTRY_DESCRIPTIONS: Final[dict[int, str]] = {
     EntryType.PROPOSE: "asks for it",
     EntryType.RESERVE: "says yes and sets it aside",
     EntryType.CONFIRM: "agrees",
@@ -254,7 +262,7 @@ class TradeWords:
         if step.type not in (EntryType.HANDOVER, EntryType.RECEIPT):
             return _(_STEPS[step.type].to_do)
         leg = trade.legs[step.number - 1]
-        giver, receiver = self._party(leg.number), self._party(leg.to)
+        giver, receiver = self._party_name(leg.number), self._party_name(leg.to)
         if step.back:
             return _("to give it back to {giver}", giver=giver) + (
                 _(", if nobody takes it") if step.by_ms is None else ""
@@ -265,13 +273,13 @@ class TradeWords:
                 "" if is_last else _(", who carries it on")
             )
         if step.party != leg.lister:
-            givers = {up.lister for up in trade.legs if up.to == leg.to}
+            givers = {other_leg.lister for other_leg in trade.legs if other_leg.to == leg.to}
             return _("to say that it arrived") + (
                 _(" from {giver}", giver=giver) if len(givers) > 1 else ""
             )
         # The buyer pays every seller and carrier. Only the buyer's own goods in a swap are paid for
         # by their receiver.
-        payer = receiver if leg.lister == trade.taker else self._party(TAKER)
+        payer = receiver if leg.lister == trade.taker else self._party_name(TAKER)
         return _("to say that {payer}'s money has come", payer=payer)
 
     def command(self, step: Step, *, is_unclaimed: bool) -> str:
@@ -288,7 +296,7 @@ class TradeWords:
                 command += " --money"
             elif is_unclaimed:
                 command += " --amount AMOUNT"
-        return "passby " + command.format(id=self._trade.id.hex()[:_ID_SHOWN])
+        return "passby " + command.format(id=self._trade.id.hex()[:_SHORT_ID_LENGTH])
 
     def custody(self, custody: Custody, *, is_on_offer: bool) -> str:
         """Describe who has a leg's goods and in which role, such as "with Bo, who carries it".
@@ -297,60 +305,62 @@ class TradeWords:
         """
         trade, leg = self._trade, self._trade.legs[custody.number - 1]
         if custody.holder == TAKER or (leg.lister == trade.taker and custody.holder == leg.to):
-            part = _("who takes it")
+            role = _("who takes it")
         else:
-            part = _("who gives it" if custody.holder == custody.number else "who carries it")
+            role = _("who gives it" if custody.holder == custody.number else "who carries it")
         back = _("back ") if custody.is_back else ""
         again = _(", on offer again") if is_on_offer else ""
         return _(
             "{back}with {party}, {part}{again}",
             back=back,
-            party=self._party(custody.holder),
-            part=part,
+            party=self._party_name(custody.holder),
+            part=role,
             again=again,
         )
 
     def done(self, entry: Entry) -> str:
         """Describe a trade entry, starting with its author's name, such as "Anna hands over"."""
-        return f"{self._names.shown(entry.author)} {self._done(entry)}"
+        return f"{self._names.shown(entry.author)} {self._describe_entry(entry)}"
 
-    def _done(self, entry: Entry) -> str:
-        kind = entry.body.type
-        if kind in (EntryType.CANCEL, EntryType.RELEASE) and says_call_off(entry):
+    def _describe_entry(self, entry: Entry) -> str:
+        entry_type = entry.body.type
+        if entry_type in (EntryType.CANCEL, EntryType.RELEASE) and says_call_off(entry):
             return _("calls it off")
-        if kind == EntryType.RECEIPT:
-            return self._received(entry)
-        if kind == EntryType.HANDOVER and not entry.body.stock:
+        if entry_type == EntryType.RECEIPT:
+            return self._describe_receipt(entry)
+        if entry_type == EntryType.HANDOVER and not entry.body.stock:
             return _("gives the goods back")
-        if kind == EntryType.CANCEL and entry.author != self._trade.taker:
+        if entry_type == EntryType.CANCEL and entry.author != self._trade.taker:
             return _("says no")
-        return _(_DONE.get(kind) or "says something about this trade")
+        return _(_ENTRY_DESCRIPTIONS.get(entry_type) or "says something about this trade")
 
-    def _received(self, receipt: Entry) -> str:
+    def _describe_receipt(self, receipt: Entry) -> str:
         """Describe a receipt, including the amount if it differs from the agreed amount."""
         is_goods = receipt.body.facts[0] == Receipted.GOODS
-        what = _("the goods" if is_goods else "the money")
+        subject = _("the goods" if is_goods else "the money")
         leg = self._leg_of(receipt)
-        priced = priced_in(self._terms, leg) if leg else None
-        if leg is None or priced is None:
-            return _("has {what}", what=what)
-        got = amount_in(receipt) or 0
+        lot_terms = priced_in(self._terms, leg) if leg else None
+        if leg is None or lot_terms is None:
+            return _("has {what}", what=subject)
+        received = amount_in(receipt) or 0
         goods, unit = self.goods(leg)
-        agreed = goods if is_goods else priced.total_minor
-        if got == agreed:
-            return _("has {what}", what=what) if got or is_goods else _("is owed nothing")
-        if not got:
-            return _("has got none of {what}", what=what)
+        agreed = goods if is_goods else lot_terms.total_minor
+        if received == agreed:
+            return _("has {what}", what=subject) if received or is_goods else _("is owed nothing")
+        if not received:
+            return _("has got none of {what}", what=subject)
         if not is_goods:
             return _(
-                "has {show_money} of {what}", show_money=show_money(got, priced.currency), what=what
+                "has {show_money} of {what}",
+                show_money=show_money(received, lot_terms.currency),
+                what=subject,
             )
         if unit is None:
-            return _("has another amount of {what} than was agreed", what=what)
+            return _("has another amount of {what} than was agreed", what=subject)
         return _(
             "has {show_amount} of {what}",
-            show_amount=show_amount(TypedAmount(got, unit)),
-            what=what,
+            show_amount=show_amount(TypedAmount(received, unit)),
+            what=subject,
         )
 
     def goods(self, leg: Leg) -> tuple[int, Unit | None]:
@@ -359,25 +369,36 @@ class TradeWords:
         A carrier's leg counts the carried goods, not the carrier's capacity. The unit is None if it
         is unknown or the goods have different units.
         """
-        found = self._carried_in(leg)
-        units = {priced.unit for each in found if (priced := priced_in(self._terms, each))}
-        return sum(each.amount for each in found), units.pop() if len(units) == 1 else None
+        source_legs = self._source_legs(leg)
+        units = {
+            lot_terms.unit
+            for source in source_legs
+            if (lot_terms := priced_in(self._terms, source))
+        }
+        return sum(source.amount for source in source_legs), units.pop() if len(
+            units
+        ) == 1 else None
 
     def _leg_of(self, receipt: Entry) -> Leg | None:
-        named = set(receipt.body.refs)
+        refs = set(receipt.body.refs)
         for leg in self._trade.legs:
             if any(
-                one and one.id in named for one in (leg.handover, leg.commit, leg.goods_receipt)
+                entry and entry.id in refs
+                for entry in (leg.handover, leg.commit, leg.goods_receipt)
             ):
                 return leg
         return None
 
-    def _carried_in(self, leg: Leg) -> list[Leg]:
+    def _source_legs(self, leg: Leg) -> list[Leg]:
         """Return the legs whose goods `leg` delivers: those that it carries, or else itself."""
-        brought = brought_to(self._trade, leg)
-        return [each for up in brought for each in self._carried_in(up)] if brought else [leg]
+        carried = brought_to(self._trade, leg)
+        return (
+            [source for upstream in carried for source in self._source_legs(upstream)]
+            if carried
+            else [leg]
+        )
 
-    def _party(self, number: int) -> str:
+    def _party_name(self, number: int) -> str:
         key = self._trade.party(number)
         return self._names.shown(key) if key else _("somebody whose offer is not here yet")
 
