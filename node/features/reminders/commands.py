@@ -1,4 +1,4 @@
-"""reminder: what you want to be told, and when. Only your node knows it."""
+"""The `reminder` commands, which add, list and delete the user's private reminders."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def reminder_drop(session: Session, *, reminder: str) -> None:
 
 
 def _parted(words: tuple[str, ...]) -> tuple[str, str | None]:
-    """Return what to tell, and the time that stands behind it, if one does."""
+    """Split the words into the reminder's text and a trailing time phrase, or None."""
     for at in range(1, len(words)):
         with suppress(UsageError):
             when = " ".join(words[at:])
@@ -68,7 +68,10 @@ def _parted(words: tuple[str, ...]) -> tuple[str, str | None]:
 
 
 def _in_daytime(at_ms: int) -> int:
-    """Return an hour at which people are awake, of the day that ends at `at_ms`; else that."""
+    """Move a time of 23:59, which stands for a whole day, to that day's next daytime hour.
+
+    Any other time is returned unchanged, as is 23:59 once all of `_HOURS` have passed.
+    """
     end = from_ms(at_ms, local_zone())
     if (end.hour, end.minute) != (23, 59):
         return at_ms

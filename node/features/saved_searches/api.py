@@ -1,8 +1,10 @@
-"""Wishes: requests that no neighbour hears of; and the garage, own things that products may fit.
+"""API routes for saved searches ("wishes") and the garage, a list of the user's cars and devices.
 
-A wish is compared with every offer that comes, and buys by itself where a rule says so
-(`auto_buy.py`); where several want one lot they bid, and its lister's node decides (`auctions.py`).
-The home keeps them in `wishes.json`, `taken.json` and `garage.json`.
+A saved search is a private request that is matched against every incoming offer. It can also buy
+automatically (`auto_buy.py`). If several buyers want one offer, their nodes bid and the seller's
+node picks the winners (`auctions.py`). The garage is used to mark offers of compatible parts.
+
+The data directory stores this state in `wishes.json`, `taken.json` and `garage.json`.
 """
 
 from __future__ import annotations
@@ -18,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class SavedSearchesFeature(NodeFeature):
-    """Keeps wishes and own things, and tells of what fits them."""
+    """Manages saved searches and the garage, and notifies the user of matching offers."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.saved_searches.components import WishParts
@@ -36,14 +38,14 @@ class SavedSearchesFeature(NodeFeature):
 
     @route("GET /v1/wishes")
     async def every(self, limit: int = 20) -> Json:
-        """Return every wish with at most `limit` matches."""
+        """Return all saved searches, each with up to `limit` matching offers."""
         return {"wishes": self._parts.shown(limit)}
 
     @route("POST /v1/wishes")
     async def save(
         self, lot: dict[str, Any], buys_every_days: int | None = None, *, limit: int = 20
     ) -> Json:
-        """Save a wish, and return it with what fits it already."""
+        """Save a search, and return it with the offers that already match it."""
         from passby.node.market.listing import read_listed
 
         wish = self._parts.wishes.save(read_listed(lot), buys_every_days)
@@ -52,21 +54,21 @@ class SavedSearchesFeature(NodeFeature):
 
     @route("POST /v1/wishes/{id}/drop")
     async def drop(self, id: str) -> Json:
-        """Forget a wish."""
+        """Delete a saved search."""
         return {"id": self._parts.wishes.drop(id).id}
 
     @route("GET /v1/garage")
     async def garage(self) -> Json:
-        """Return the own things."""
+        """Return the vehicles and devices in the user's garage."""
         return {"things": list(self._parts.things())}
 
     @route("POST /v1/garage")
     async def add(self, name: str) -> Json:
-        """Keep a thing; lots that fit it then say so."""
+        """Add a vehicle or device to the garage, so that compatible offers are marked."""
         thing = self._parts.garage.add(name)
         return {"id": thing.id, "name": thing.name}
 
     @route("POST /v1/garage/{id}/drop")
     async def remove(self, id: str) -> Json:
-        """Forget a thing."""
+        """Remove a vehicle or device from the garage."""
         return {"id": self._parts.garage.drop(id).id}

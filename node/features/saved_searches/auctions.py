@@ -1,12 +1,12 @@
-"""Auctions of own lots: takers' nodes bid for places in a queue, and the winners get a quote.
+"""Auctions of the user's offers: buyers' nodes bid for places in a queue, and winners get a quote.
 
-    a taker     SEEK      bids for an amount of the lot; 0 leaves the queue
-    this node   FLOORS    says whether the bid holds a place, and what it takes to win
-    this node   QUOTE     promises the lot to a winner once the queue closes
+    buyer       SEEK      bids for an amount of the offer, or leaves the queue with 0
+    this node   FLOORS    reports whether the bid has a place, and the totals needed to win
+    this node   QUOTE     offers the goods to a winner once bidding has closed
 
-The winner then proposes at the quoted price, and this node accepts that by itself (`quotes`). Who
-gets a place is decided by `geo.queue`. Bids never reach the ledger. Queues are kept in
-memory: after a restart the takers bid again.
+A winner then proposes a trade at the quoted price, which this node accepts automatically
+(`node/trade/quotes.py`). `geo.auction` decides which bids get a place. Bids are never written to
+the ledger. Queues exist only in memory, so buyers bid again after a restart.
 """
 
 from __future__ import annotations
@@ -36,39 +36,40 @@ from passby.protocol.payloads import Offer
 from passby.protocol.trade import Trade
 
 QUEUED_LOTS_MAX: Final = 1000
-"""Own lots with a queue at a time: a shop's, in an hour."""
+"""Maximum number of the user's offers with an active auction, enough for an hour in a shop."""
 QUEUE_PLACES_MAX: Final = 64
-"""Bids that hold a place in one queue: every set of them is compared."""
+"""Maximum number of winning bids in one auction, because all combinations are compared."""
 QUEUE_LARGE_MAX: Final = 8
-"""The same in a lot of more units than that, such as millilitres, where there are far more sets."""
+"""Maximum number of winning bids for an offer of more than QUEUE_PLACES_MAX units.
+
+Amounts such as millilitres allow far more combinations.
+"""
 QUEUE_TAKERS_MAX: Final = 256
-"""Takers that one queue remembers, to tell them when something is free again."""
+"""Maximum number of bidders that an auction remembers, to notify when stock is free again."""
 QUEUE_REOPENS_S: Final = 120
-"""How long a queue collects bids for something that is free again."""
+"""Seconds for which an auction collects bids when stock has become available again."""
 QUEUE_ANSWER_S: Final = 120
-"""How long a winner's node has to propose."""
+"""Seconds within which an auction's winner must propose a trade."""
 
 log = logging.getLogger(__name__)
 
 
 class _Queued(NamedTuple):
-    """An own lot with its queue."""
+    """One of the user's offers, with the state of its auction."""
 
     record: Record
     offer: Offer
     counter: QueueKeeper
     most: dict[bytes, int]
-    """Taker -> the total it has bid."""
+    """The total price that each bidder has bid, by device key."""
 
 
 class Auctions:
-    """The queues of this device's lots.
+    """Runs the auctions for this device's offers.
 
-    Args:
-        talk: brings bids and carries answers.
-        quoting: promises what was bid for.
-        rules: which lots have a queue, and for whom.
-        chains: the lots, and what is left of them.
+    `talk` receives bids and sends the responses, and `quoting` sends quotes to the winners. `rules`
+    determines which offers are auctioned and who may bid. `chains` provides the offers and their
+    stock.
     """
 
     def __init__(
@@ -85,7 +86,7 @@ class Auctions:
         talk.on_heard(self._heard)
 
     async def run(self) -> None:
-        """Close queues as they are due, until cancelled."""
+        """Close each auction when it is due, until cancelled."""
         while True:
             self._wakeup = trio.Event()
             now_ms = self._clock()
@@ -102,7 +103,7 @@ class Auctions:
         self._wakeup.set()
 
     def see_trade(self, trade: Trade) -> None:
-        """Note that a winner's trade has begun, or that something is free again."""
+        """Update the auctions after a trade has reserved or released some of an offer's stock."""
         for leg in trade.legs:
             queued = self._queued.get(leg.lot)
             if queued is None or leg.lister != self._chains.author:
@@ -146,7 +147,7 @@ class Auctions:
         elif self._is_allowed(queued, seek):
             if bidder not in queued.counter.promised:
                 queued.most[bidder] = seek.total_minor
-            # A bid at exactly the price asked is worth 1, so that it wins if nobody bids more.
+            # A bid at exactly the asking price is worth 1, so that it wins if nobody bids more.
             worth = seek.total_minor - self._price_of(queued, seek.amount) + 1
             self._answer_all(queued, queued.counter.bid(bidder, seek.amount, worth, now_ms))
         else:
@@ -171,7 +172,7 @@ class Auctions:
             until_ms if isinstance(until_ms, int) else now_ms,
             reopens_ms=QUEUE_REOPENS_S * 1000,
             answer_ms=QUEUE_ANSWER_S * 1000,
-            # Dividing a lot of many units among many places takes long: bidders could abuse that.
+            # Allocating many units among many bids is slow, which bidders could exploit.
             places_max=QUEUE_PLACES_MAX if stock.remaining <= QUEUE_PLACES_MAX else QUEUE_LARGE_MAX,
             amounts=partial(amounts_of, offer.minimum, offer.step),
             takers_max=QUEUE_TAKERS_MAX,
@@ -182,7 +183,7 @@ class Auctions:
         return queued
 
     def _is_allowed(self, queued: _Queued, seek: Seek) -> bool:
-        """Tell whether the offer allows what is bid for."""
+        """Return whether a bid's amount and currency are valid for the offer."""
         stock = self._chains.reader.lot(queued.record.entry.id)
         if stock is None or seek.currency != queued.offer.price.currency:
             return False
@@ -220,7 +221,7 @@ class Auctions:
             case Invited(who, bid, until_ms):
                 amount = bid.needs[0]
                 asked = self._price_of(queued, amount)
-                # If the price has risen since, the taker still pays no more than it has bid.
+                # If the price has risen since, the buyer still pays no more than the bid.
                 total = min(asked + bid.worth - 1, queued.most.get(who, asked))
                 self._quoting.quote(
                     queued.record, queued.record, amount, total, until_ms, None, to=who

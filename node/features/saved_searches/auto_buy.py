@@ -1,16 +1,17 @@
-"""Saved wishes that buy by themselves: this node bids for what fits, and proposes when it wins.
+"""Automatic buying for saved searches: the node bids for matching offers and proposes if it wins.
 
-Only wishes that were saved so, or that a `[[take]]` rule names, do so, within what the rule allows
-in a day, and never above the wish's own price. For each, again and again (`AutoBuy.run`):
+A saved search buys automatically only if it was saved with that option or a `[[take]]` rule covers
+it. It stays within the rule's daily limits and never pays more than its own price limit.
+`AutoBuy.run` repeats these steps for each such search:
 
-    1. find the lots that fit
-    2. propose for a lot that was promised to the wish, or whose lister's node has no queue
-    3. bid in the queues of the others, as `geo.queue.Seeker` advises
+1. Find the matching offers.
+2. Propose a trade for each offer that the search has won, or whose seller runs no auction.
+3. Bid in the auctions of the other offers, as `geo.auction.Seeker` advises.
 
-What a queue says of other bids cannot be checked: a liar could invent bids up to the wish's price.
-So a wish bids at most half way from the price asked to its own. A liar then gains no more than half
-of what the wish would have saved, and among wishes that all do so the one that would pay most still
-bids most.
+A seller's reports about competing bids cannot be verified, so a dishonest seller could invent bids
+up to the search's limit. A search therefore bids at most halfway between the asking price and its
+limit. Such a seller then gains at most half of what the buyer would have saved. If all searches do
+the same, the one with the highest limit still bids the most.
 """
 
 from __future__ import annotations
@@ -45,25 +46,28 @@ from passby.protocol.trade import OPEN_STATES, Trade, TradeState
 
 log = logging.getLogger(__name__)
 BID_LOTS_MAX: Final = 24
-"""Lots for which one wish bids at the same time: each bid is a message to another node."""
+"""Maximum number of offers that one saved search bids on at once. Each bid is a message."""
 BID_EVERY_S: Final = 180
-"""How often bids are said again, in case either side has forgotten them."""
+"""Seconds between repetitions of a bid, in case either node has lost its state."""
 _REMEMBERED_MAX: Final = 1000
-"""Purchases that are remembered; the oldest are forgotten first, and are long over."""
+"""Maximum number of automatic purchases to remember. The oldest are dropped first.
+
+By then they are long finished.
+"""
 _DAY_MS: Final = 24 * 3_600_000
 _SERVED: Final = OPEN_STATES | {TradeState.SETTLED, TradeState.DISPUTED}
-"""Trades in these states count as what the wish asked for."""
+"""Trade states in which a purchase counts towards the amount that a saved search wants."""
 
 
 class _BuyingWish(NamedTuple):
-    """A wish that buys by itself.
+    """The bidding state of a saved search that buys automatically.
 
     Attributes:
-        wish: the wish.
-        rule: what allows it to.
-        seeker: decides for which lots to bid.
-        matches: the lots that fit, by id.
-        bids: by lot: the last bid, and when it was said.
+        wish: the saved search.
+        rule: the rule that permits and limits its purchases.
+        seeker: the strategy that chooses the offers to bid on.
+        matches: the matching offers, by id.
+        bids: the last bid and the time that it was sent, by offer id.
     """
 
     wish: Wish
@@ -74,7 +78,7 @@ class _BuyingWish(NamedTuple):
 
 
 class AutoBuy:
-    """The wishes of this device that buy by themselves."""
+    """Bids and proposes trades for this device's saved searches that buy automatically."""
 
     def __init__(
         self,
@@ -93,7 +97,7 @@ class AutoBuy:
         self._buying: dict[str, _BuyingWish] = {}
         self._is_warned_of = node.is_warned_of
         self._warned: dict[bytes, int] = {}
-        """Lots that are recalled or in doubt, and until when they are passed over."""
+        """Recalled or suspicious offers, by id, with the time until which they are skipped."""
         self._wakeup = trio.Event()
         wishes.on_fulfilled(lambda _wish, _match: self.look())
         node.messenger.on_heard(self._heard)
@@ -104,7 +108,7 @@ class AutoBuy:
         self._wakeup.set()
 
     async def run(self) -> None:
-        """Bid and propose until cancelled."""
+        """Bid and propose trades for the saved searches until cancelled."""
         while True:
             self._wakeup = trio.Event()
             try:
@@ -113,12 +117,12 @@ class AutoBuy:
                 log.warning("saved wishes buy nothing now: %s", error)
             with trio.move_on_after(BID_EVERY_S):
                 await self._wakeup.wait()
-                # Several changes at once are looked at together.
+                # Debounce, so that a burst of changes is handled in one pass.
                 await trio.sleep(0.05)
 
     async def _seek_all(self) -> None:
         if self._path is not None:
-            check_decided(self._path)  # nothing is to be bought twice
+            check_decided(self._path)  # a lost purchase log could cause double purchases
         self._bought.finish_interrupted()
         self._warned = {lot: ms for lot, ms in self._warned.items() if ms > self._clock()}
         allowed = []
@@ -142,10 +146,10 @@ class AutoBuy:
             return TakeRule(per_day=most, currency=currency, trades_a_day=TAKES_A_DAY_MAX)
         return self._rules.takes(listed.category, listed.price.currency, listed.name)
 
-    # --- finding lots ----------------------------------------------------------------
+    # --- finding offers --------------------------------------------------------------
 
     def _find_lots(self, wish: Wish, rule: TakeRule) -> _BuyingWish:
-        """Return a wish with the lots that it may bid for now."""
+        """Return a saved search's updated bidding state, with the offers that it may bid on."""
         before = self._buying.get(wish.id)
         seeker = Seeker(0) if before is None else before.seeker
         trades = [trade for bought, trade in self._bought.all() if bought.wish == wish.id]
@@ -157,7 +161,8 @@ class AutoBuy:
             if trade.state in _SERVED and trade.propose.at_ms > since_ms
             for leg in trade.legs
         )
-        # A lot is proposed for once, whatever came of it; and two wishes do not bid for the same.
+        # Propose at most once per offer, whatever the outcome. Two searches never bid on the same
+        # one.
         excluded = {leg.lot for trade in trades for leg in trade.legs} | self._warned.keys()
         for other in self._buying.values():
             if other.wish.id != wish.id:
@@ -178,10 +183,10 @@ class AutoBuy:
         return _BuyingWish(wish, rule, seeker, matches, {} if before is None else before.bids)
 
     def _is_named(self, wish: Wish, offer: BookLot) -> bool:
-        """Tell whether a lot is surely what the wish names, in the wish's unit.
+        """Return whether an offer is certainly the searched product, in the same unit.
 
-        A person who asked for tea may like to hear of what is called much the same, but not to
-        have bought it. Numbers must be there as they are: a ladder of 3 m is none of 5 m.
+        A similar name is good enough for a notification, but not for a purchase. Numbers in the
+        name must match exactly: a 3 m ladder is not a 5 m ladder.
         """
         if wish.listed.unit is not offer.unit:
             return False
@@ -205,7 +210,7 @@ class AutoBuy:
                 self._take_in(buying, message, message.body)
 
     def _take_in(self, buying: _BuyingWish, message: Message, answer: QueueTotals) -> None:
-        """Note what a lot's queue answers: whether a bid has a place, and what it takes to win."""
+        """Record an auction's response: whether our bid has a place, and the totals to win."""
         lot = message.about
         match = buying.matches.get(lot)
         if match is None or match.offer.author != message.author:
@@ -220,7 +225,7 @@ class AutoBuy:
         elif lot in buying.seeker.held or lot in buying.bids:
             buying.seeker.beaten(lot, above_price)
             if lot in buying.bids:
-                # The queue has dropped the bid, so it must be said again even if it stays the same.
+                # The auction dropped our bid, so send it again even if it is unchanged.
                 buying.bids[lot] = buying.bids[lot][0], 0
         self.look()
 
@@ -257,7 +262,7 @@ class AutoBuy:
     # --- proposing -------------------------------------------------------------------
 
     async def _propose_for_won(self, buying: _BuyingWish) -> None:
-        """Propose for lots that were promised to this wish, or that nobody has to bid for."""
+        """Propose trades for the offers that this search has won or that have no auction."""
         quotes = {quote.about: quote.body for quote in self._quoting.standing()}
         for lot, (seek, _) in [*buying.bids.items()]:
             match, quote = buying.matches.get(lot), quotes.get(lot)
@@ -271,7 +276,7 @@ class AutoBuy:
                 await self._propose(buying, match, seek.amount, None)
 
     def _has_no_queue(self, offer: BookLot) -> bool:
-        """Tell whether the lister's node has refused a bid for this lot."""
+        """Return whether the seller's node refused a bid, which means that it runs no auction."""
         return any(
             held.state == "refused" and held.message.to == offer.author
             for held in self._talk.about(offer.id)
@@ -313,16 +318,16 @@ class AutoBuy:
         self._tell(wish, trade)
 
     def _may_spend(self, buying: _BuyingWish, total_minor: int) -> bool:
-        """Tell whether the rule allows so much more within 24 hours."""
+        """Return whether another purchase of `total_minor` fits the rule's 24-hour limits."""
         rule = buying.rule
         if self._rule_for(buying.wish) != rule:
-            return False  # rules.toml has changed since
+            return False  # rules.toml has changed in the meantime
         wishes = {wish.id: wish for wish in self._wishes.held()}
         if buying.wish.id not in wishes:
             return False
 
         def counts(wish_id: str) -> bool:
-            # Nobody knows by which rule a dropped wish bought, so it counts against each.
+            # The rule of a deleted search is unknown, so its purchases count against every rule.
             return wish_id not in wishes or self._rule_for(wishes[wish_id]) == rule
 
         trades, spent = self._bought.spent(self._clock() - _DAY_MS, counts)
@@ -330,21 +335,21 @@ class AutoBuy:
 
 
 def _limit_minor(wish: Wish, amount: int) -> int:
-    """Return the most that the wish would pay for an amount."""
+    """Return the saved search's price limit for `amount`, in minor units."""
     price = wish.listed.price
     return amount * price.minor // price.per_amount
 
 
 def _most_minor(wish: Wish, offer: BookLot, amount: int, now_ms: int) -> int:
-    """Return the most that is bid: half way from what is asked to what the wish would pay."""
+    """Return the highest bid: halfway between the asking price and the search's limit."""
     asked, limit = offer.price.total_minor(amount, now_ms), _limit_minor(wish, amount)
     return min(limit, asked + max(limit - asked, 0) // 2)
 
 
 def _gains(wish: Wish, offer: BookLot, wanted: int, now_ms: int) -> dict[int, int]:
-    """Return for each amount how far above the price asked the wish would bid.
+    """Return, for each affordable amount, how far above the asking price the search would bid.
 
-    A little is added, so that the wish also bids if the price is exactly what it would pay.
+    A small margin is added, so that the search also bids if the price equals its limit.
     """
     gains: dict[int, int] = {}
     for amount in amounts_of(offer.minimum, offer.step, min(wanted, offer.remaining)):
@@ -355,11 +360,12 @@ def _gains(wish: Wish, offer: BookLot, wanted: int, now_ms: int) -> dict[int, in
 
 
 class AutoBought(msgspec.Struct, frozen=True):
-    """A trade that a wish has proposed by itself.
+    """Record of a trade that a saved search proposed automatically.
 
     Attributes:
-        wish: the wish's id.
-        trade: the trade's id; empty while it is being proposed, for `lot` from `at_ms` on.
+        wish: the saved search's id.
+        trade: the trade's id. It is empty while the proposal is in progress, in which case `lot` is
+            the offer and `at_ms` is the start time.
     """
 
     wish: str
@@ -369,11 +375,11 @@ class AutoBought(msgspec.Struct, frozen=True):
 
 
 class AutoBoughtTrades:
-    """The purchases of all wishes, remembered over crashes.
+    """Crash-safe log of the automatic purchases of all saved searches.
 
-    A purchase is noted before it is proposed, and completed with the trade's id afterwards. If a
-    crash comes in between, the next look finds the trade in the ledger, or forgets the purchase if
-    there is none. So no wish buys twice.
+    A purchase is logged before it is proposed, and completed with the trade's id afterwards. After
+    a crash in between, `finish_interrupted` finds the trade in the ledger, or drops the record if
+    there is none. A search therefore never buys twice.
     """
 
     def __init__(
@@ -387,7 +393,7 @@ class AutoBoughtTrades:
         self._trade_of = trade_of
 
     def all(self) -> Iterator[tuple[AutoBought, Trade]]:
-        """Yield the purchases whose trade is held here, and that trade."""
+        """Yield (purchase, trade) for each logged purchase whose trade is in the ledger."""
         for bought in self._file.read():
             try:
                 yield bought, self._trade_of(bought.trade)
@@ -395,10 +401,10 @@ class AutoBoughtTrades:
                 continue
 
     def begin(self, wish: str, lot: bytes, at_ms: int) -> Callable[[bytes | None], None]:
-        """Note that a wish is about to propose for a lot.
+        """Log that the saved search `wish` is about to propose a trade for the offer `lot`.
 
         Returns:
-            What to call with the id of the trade, or with None if there is none.
+            a function to call with the trade's id, or with None if the proposal failed.
         """
         before = self._file.read()[1 - _REMEMBERED_MAX :]
         self._file.write((*before, AutoBought(wish, lot=lot, at_ms=at_ms)))
@@ -409,7 +415,7 @@ class AutoBoughtTrades:
         return finish
 
     def finish_interrupted(self) -> None:
-        """Complete the purchases that a crash has interrupted, or forget them."""
+        """Complete or drop the purchase records that a crash left without a trade id."""
         bought = self._file.read()
         if all(each.trade for each in bought):
             return
@@ -427,7 +433,10 @@ class AutoBoughtTrades:
         return None
 
     def spent(self, since_ms: int, counts: Callable[[str], bool]) -> tuple[int, int]:
-        """Return how many trades were proposed since then, and for how much in all."""
+        """Return (number, total price in minor units) of the purchases since `since_ms`.
+
+        Includes only the saved searches for whose id `counts` returns true.
+        """
         number = total_minor = 0
         for bought, trade in self.all():
             if trade.propose.at_ms >= since_ms and counts(bought.wish):

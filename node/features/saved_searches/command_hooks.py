@@ -1,4 +1,4 @@
-"""What wishes add to the answers of other commands."""
+"""Adds the matches of saved searches to the output of `passby matches`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from passby.protocol.i18n import gettext as _
 
 
 def wish_lines(session: Session, wish: dict[str, Any]) -> list[str]:
-    """Return the lines of a wish and of what fits it."""
+    """Return the text lines that show a saved search and a table of its matching offers."""
     lot = wish["lot"]
     title = click.style(_("Wish {id}", id=wish["id"]), bold=True)
     much = "" if is_single(lot) else f", {formatting.amount(lot['amount'], lot['unit'])}"
@@ -42,7 +42,7 @@ def wish_lines(session: Session, wish: dict[str, Any]) -> list[str]:
 
 
 def _bought_alone(every_days: int | None) -> str:
-    """Return whether it is bought without a question, and how often."""
+    """Return the phrase that says whether and how often a search buys automatically, or ""."""
     if every_days is None:
         return ""
     if not every_days:
@@ -51,7 +51,7 @@ def _bought_alone(every_days: int | None) -> str:
 
 
 def _met(session: Session, answer: dict[str, Any]) -> list[str]:
-    """Return what is on offer of what is wished for."""
+    """Return the text lines for the saved searches in a `passby matches` response."""
     return [line for wish in answer["wishes"] for line in wish_lines(session, wish)]
 
 

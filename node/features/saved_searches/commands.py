@@ -1,4 +1,7 @@
-"""wish and garage: what you look for and what you own. Only your node knows it."""
+"""The `wish` commands for saved searches, and `garage` for the user's vehicles and devices.
+
+Both lists stay private to the node.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,10 @@ wish_command.examples = ('passby wish save "Ladder" --category tools/ladder --pr
 
 
 class _GarageGroup(CommandGroup):
-    """Shows what is there without a subcommand; what lies in a real garage is another matter."""
+    """Command group for `garage`, which runs `list` if no subcommand is given.
+
+    For an unknown subcommand it suggests `thing add`, as the user probably means a real garage.
+    """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         return super().parse_args(ctx, or_list(args))
@@ -71,10 +77,10 @@ def wish_save(
 
 
 def _check_buying(session: Session, lot: dict[str, Any], every_days: int) -> None:
-    """Show what the node would buy by itself, and go on after a yes.
+    """Describe what a saved search would buy automatically, and ask for confirmation.
 
     Raises:
-        UsageError: nobody can be asked; it has the line that says yes.
+        UsageError: prompting is not possible. The hint has the command line with `--yes`.
     """
     text = _(
         "Your node buys this without asking you: {thing}, {much}, for {price} at most.",
@@ -130,14 +136,14 @@ def garage_add(session: Session, *, name: tuple[str, ...]) -> None:
     """Add a thing you own. Offers of parts that fit it then say so."""
     text = " ".join(name)
     if _tells_more(text):
-        # A garage holds names; what is told of a thing stands in its history.
+        # The garage stores only names. Details belong in the inventory's item history.
         raise CommandSuggestionError(["thing", "add", *text.split()])
     thing = session.call(SavedSearchesFeature.add, text)
     session.out(thing, lambda: [_("{name} is in your garage.", name=clean(thing["name"]))])
 
 
 def _tells_more(text: str) -> bool:
-    """Tell whether words say more of a thing than how it is called, like when it was bought."""
+    """Return whether `text` describes more than an item's name, such as its purchase date."""
     from passby.node.parsing.item_description import read_said_thing
 
     try:

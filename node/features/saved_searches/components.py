@@ -1,4 +1,4 @@
-"""Wishes and own things, joined with the node."""
+"""Creates the components for saved searches and the garage, and wires them into the node."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from passby.protocol.i18n import use_catalogue
 
 
 class WishParts:
-    """What keeps wishes and own things, and what the core asks of them."""
+    """Owns the saved searches, the garage and automatic buying, and registers their hooks."""
 
     def __init__(self, service: Service) -> None:
         self._lots, self._notices = service.shown, service.notices

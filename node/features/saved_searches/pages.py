@@ -1,4 +1,4 @@
-"""Wishes on the pages: what was found, what is looked for, and the choice to tell nobody of it."""
+"""Web fragments for saved searches: their matches, their list and the option to create one."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from passby.protocol.i18n import gettext as _
 
 
 async def forget(visit: RequestContext) -> Response:
-    """Look for something no longer."""
+    """Handle the form that deletes a saved search."""
     await visit.node.feature(SavedSearchesFeature).drop(visit.part("id"))
     return visit.go("/things")
 
 
 async def _found(visit: RequestContext) -> list[HomeRow]:
-    """Return what is on offer of what this person wanted to be told of."""
+    """Return a home page row with the best match of each saved search that has one."""
     found = []
     for wish in (await visit.node.feature(SavedSearchesFeature).every(1))["wishes"]:
         enough = HomeStep(f"/things/{wish['id']}/forget", _("Look no longer"), is_main=False)
@@ -46,7 +46,7 @@ async def _found(visit: RequestContext) -> list[HomeRow]:
 
 
 async def _wanted(visit: RequestContext) -> Markup:
-    """Return rows of what is looked for without a word to others."""
+    """Render the list of the user's saved searches, each with its best match."""
     now_ms, zone = visit.now_ms, visit.zone
     return visit.piece(
         "wishes",
@@ -62,12 +62,12 @@ async def _wanted(visit: RequestContext) -> Markup:
 
 
 async def _choice(visit: RequestContext, typed: Mapping[str, str]) -> Markup:
-    """Return the choice to be told alone."""
+    """Render the option to save a private search instead of publishing a request."""
     return visit.piece("look_alone", typed=typed)
 
 
 async def _look_alone(visit: RequestContext, lot: dict[str, Any]) -> str:
-    """Save a wish; return where it is seen."""
+    """Save a private search, and return the path of the page that lists it."""
     await visit.do(visit.node.feature(SavedSearchesFeature).save, lot=lot)
     return "/things?done=wish"
 

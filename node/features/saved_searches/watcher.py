@@ -1,6 +1,7 @@
-"""Saved wishes: requests that are kept at home and compared with every offer that arrives.
+"""Stores saved searches ("wishes") and matches them against every incoming offer.
 
-A wish is matched by the rules of a request, on this machine alone; nothing of it is published.
+A saved search is matched by the same rules as a request, but only locally, and is never published.
+The module also holds the garage, the user's list of vehicles and devices.
 """
 
 from __future__ import annotations
@@ -31,17 +32,18 @@ from passby.protocol.payloads import Request, decode_payload
 from passby.protocol.text_folding import folded
 
 WISHES_MAX: Final = 200
-"""Saved wishes of one node: each is compared with every lot that arrives."""
+"""Maximum number of saved searches. Each is compared with every incoming offer."""
 
 
 class Wish(msgspec.Struct, frozen=True):
-    """What the person here would take: a request that is kept at home.
+    """A saved search: a request that stays private to this node.
 
     Attributes:
-        id: names it.
-        saved_ms: when it was saved; it counts until `listed.until_ms`, or until it is dropped.
-        buys_every_days: the node takes what fits without asking, up to the wish's own price, and
-            as much again after so many days; 0: once. None: it only tells.
+        id: a short random identifier.
+        saved_ms: when it was saved. It is active until `listed.until_ms` or until it is deleted.
+        buys_every_days: None to only notify the user. Otherwise the node buys matches
+            automatically, up to the search's price, and buys the same amount again after this many
+            days. 0 means only once.
     """
 
     id: Annotated[str, Meta(max_length=12)]
@@ -51,7 +53,7 @@ class Wish(msgspec.Struct, frozen=True):
 
 
 class Wishes:
-    """The wishes of this node."""
+    """Stores this node's saved searches and matches incoming offers against them."""
 
     def __init__(self, path: Path | None, market: Market, me: bytes, clock: Clock) -> None:
         empty: tuple[Wish, ...] = ()
@@ -69,13 +71,13 @@ class Wishes:
         self._me = me
         self._clock = clock
         self._lots: dict[str, BookLot] = {}
-        """Wish -> the request as matching takes it; every new offer is compared with it."""
+        """Cache of each saved search in the form that the matcher uses, by search id."""
         self.on_fulfilled = Callbacks[Callable[[Wish, Match], None]]()
-        """Called with each newly listed lot that a wish fits."""
+        """Called with (saved search, match) for each new offer that matches a saved search."""
         market.on_lot(self._hear_lot)
 
     def held(self) -> list[Wish]:
-        """Return the wishes that are not over, the oldest first."""
+        """Return the saved searches that have not expired, oldest first."""
         now_ms = self._clock()
         return [wish for wish in self._file.read() if (wish.listed.until_ms or now_ms) >= now_ms]
 
@@ -85,19 +87,19 @@ class Wishes:
         if buys_every_days is not None and listed.price.minor >= ANY_PRICE_MINOR:
             raise UsageError(_("What is the most that you pay for it?"), '--price "20 EUR"')
         now_ms = self._clock()
-        draft_of(listed, self._market.home, now_ms)  # refuses what cannot be
+        draft_of(listed, self._market.home, now_ms)  # raises if the request is invalid
         return self._kept.keep(Wish(secrets.token_hex(4), now_ms, listed, buys_every_days))
 
     def drop(self, wish_id: str) -> Wish:
-        """Forget a wish, by its id or the beginning of it."""
+        """Delete and return the saved search with this id or id prefix."""
         return self._kept.drop(wish_id)
 
     def matches(self, wish: Wish, limit: int) -> list[Match]:
-        """Return what is on offer that fits a wish, the best first."""
+        """Return up to `limit` current offers that match a saved search, best first."""
         return self._market.matches_of(self._lot(wish), limit)
 
     def met(self) -> int:
-        """Return for how many wishes there is something on offer now."""
+        """Return the number of saved searches that currently have a matching offer."""
         return sum(bool(self.matches(wish, 1)) for wish in self.held())
 
     def _lot(self, wish: Wish) -> BookLot:
@@ -105,7 +107,7 @@ class Wishes:
         lot = self._lots.get(wish.id)
         if lot is not None:
             return msgspec.structs.replace(lot, at_ms=now_ms)
-        # A wish without an end counts until it is dropped; a request would end after a month.
+        # A search without an end date never expires, whereas a request would after a month.
         listed = wish.listed
         payload = draft_of(listed, self._market.home, wish.saved_ms).payload
         assert payload is not None
@@ -130,14 +132,17 @@ class Wishes:
                     tell(wish, had)
 
 
-# Own vehicles and devices, kept at home, and which of them a product says it fits.
+# The garage: a private list of the user's vehicles and devices, for finding compatible products.
 #
-# An offer may say what it fits: "VW Golf 2003-2009". Those words are compared with the own things
-# on this machine; nobody learns what the person owns. All words must be there, in any order; a span
-# of years covers a thing of any year within it.
+# An offer can state what it fits, such as "VW Golf 2003-2009". That text is compared with the
+# garage locally, so nobody learns what the user owns. All of its words must occur in the item's
+# name, in any order, and a range of years matches any year within it.
 
 GARAGE_MAX: Final = 200
-"""Own vehicles and devices: each is compared with what every shown offer says it fits."""
+"""Maximum number of vehicles and devices in the garage.
+
+Each is compared with the compatibility list of every offer that is displayed.
+"""
 _YEARS: Final = re.compile(r"((?:19|20)[0-9]{2})-((?:19|20)[0-9]{2})?")
 _YEAR: Final = re.compile(r"(?:19|20)[0-9]{2}")
 _ROMAN: Final = {"i": 1, "ii": 2, "iii": 3, "iv": 4, "v": 5, "vi": 6, "vii": 7, "viii": 8, "ix": 9}
@@ -146,23 +151,23 @@ _LAST_YEAR: Final = 2099
 
 
 class Thing(msgspec.Struct, frozen=True):
-    """Something of one's own: "VW Golf 2009"."""
+    """A vehicle or device in the user's garage, such as "VW Golf 2009"."""
 
     id: Annotated[str, Meta(max_length=12)]
     name: Annotated[str, Meta(max_length=_NAME_MAX)]
 
 
 def words_of(text: str) -> list[str]:
-    """Return the words of a name, for comparing: "Saab 9-3" is saab, 9-3."""
+    """Split a name into folded words for comparison: "Saab 9-3" gives saab and 9-3."""
     plain = folded(text).replace("\u2013", "-")
     return [word for word in re.split(r"[\s,;/()]+", plain) if word]
 
 
 def fits(said: str, name: str) -> bool:
-    """Tell whether a product that says it fits `said` fits the thing called `name`.
+    """Return whether a product's compatibility text `said` covers the garage item `name`.
 
-    Where `said` names years or a generation, as in "Golf 5", a thing that names none may be of any.
-    Years alone fit nothing.
+    If `said` has years or a generation, as in "Golf 5", an item whose name has none still matches.
+    Text that has only years matches nothing.
     """
     name_words = words_of(name)
     generations = {_generation(word) for word in name_words} - {None}
@@ -186,13 +191,13 @@ def fits(said: str, name: str) -> bool:
 
 
 def _generation(word: str) -> int | None:
-    """Return which one of its line a thing is: 5 for "5", "V" and "mk5"."""
+    """Return the model generation in a word, such as 5 for "5", "v" or "mk5", or None."""
     plain = word.removeprefix("mk")
     return int(plain) if re.fullmatch(r"[1-9][0-9]?", plain) else _ROMAN.get(plain)
 
 
 class Garage:
-    """The things that are kept privately."""
+    """The user's private list of vehicles and devices, used to find compatible products."""
 
     def __init__(self, path: Path | None) -> None:
         empty: tuple[Thing, ...] = ()
@@ -207,11 +212,11 @@ class Garage:
         )
 
     def held(self) -> tuple[Thing, ...]:
-        """Return all things, the oldest first."""
+        """Return all items in the garage, oldest first."""
         return self._file.read()
 
     def add(self, name: str) -> Thing:
-        """Keep a thing, and return it; if it is kept already, return that one."""
+        """Add an item to the garage and return it, or return the existing item of that name."""
         plain = " ".join(unicodedata.normalize("NFC", name).split())
         if not any(not _YEAR.fullmatch(word) for word in words_of(plain)):
             raise UsageError("A thing needs a name.", 'passby garage add "VW Golf 2009"')
@@ -226,11 +231,11 @@ class Garage:
         return self._kept.keep(Thing(secrets.token_hex(4), plain))
 
     def drop(self, thing_id: str) -> Thing:
-        """Forget a thing, by its id or the beginning of it."""
+        """Remove and return the garage item with this id or id prefix."""
         return self._kept.drop(thing_id)
 
     def fitted(self, said: Iterable[str]) -> list[str]:
-        """Return the names of the own things that a product fits which says `said`."""
+        """Return the names of the garage items that any of the compatibility texts `said` covers."""
         named = list(said)
         if not named:
             return []

@@ -1,7 +1,8 @@
-"""The days away: which offers were paused for them, and how each comes back.
+"""Vacation mode: pauses the user's offers for an absence and restores them afterwards.
 
-Each offer has a pause of its own, which ends by itself. What is kept here is saved before any is
-paused and forgotten after all are back, and both steps can be done twice: a crash is safe.
+Each offer gets its own pause, which ends automatically. The list of affected offers is saved before
+any is paused, and cleared after all are restored. Both steps are idempotent, so a crash at any
+point is safe.
 """
 
 from __future__ import annotations
@@ -31,19 +32,23 @@ from passby.protocol.limits import AT_MS_MAX
 from passby.protocol.payloads import Millis
 
 LEFT_MIN_MS: Final = 3 * 24 * 3600 * 1000
-"""How long an offer is up at the least once its owner is back: neighbours have to see it again."""
+"""Minimum lifetime in milliseconds of an offer that is extended after a vacation.
+
+Neighbours need time to see it again.
+"""
 
 log = logging.getLogger(__name__)
 
 
 class DaysAway(msgspec.Struct, frozen=True):
-    """From when until when somebody is away, in Unix milliseconds.
+    """The user's current or planned absence, with times in Unix milliseconds.
 
     Attributes:
-        from_ms: 0 if they are not, and will not be.
-        until_ms: 0 until they say so.
-        lots: the first id of each offer that is paused for it -> until when it was paused anyway.
-        has_begun: all that was on offer when it began is paused.
+        from_ms: the start, or 0 if no absence is current or planned.
+        until_ms: the end, or 0 for until further notice.
+        lots: the original id of each offer paused for the absence, mapped to the end of a pause
+            that it had already, or to 0.
+        has_begun: whether the absence has started and all offers at that time have been paused.
     """
 
     from_ms: Millis = 0
@@ -53,11 +58,10 @@ class DaysAway(msgspec.Struct, frozen=True):
 
 
 class Absence:
-    """Pauses the person's offers for their days away.
+    """Pauses the user's offers during an absence, and restores them afterwards.
 
-    Args:
-        path: the private file that keeps these; None keeps them in memory.
-        lots: pauses one, also by another device of the person that has listed it.
+    `path` is the private file that stores the absence, or None to keep it in memory. `lots` pauses
+    and resumes offers, including those listed by the user's other devices.
     """
 
     def __init__(self, path: Path | None, node: Participant, lots: LotsApi) -> None:
@@ -78,11 +82,11 @@ class Absence:
         }
 
     async def go(self, from_ms: int, until_ms: int) -> list[Json]:
-        """Be away, or for other days than was said before; return how each offer stands.
+        """Start, plan or change an absence, and return the state of each affected offer.
 
         Raises:
-            UsageError: an end that is over, or before the beginning.
-            RefusedError: the person is away now, and these days begin only later.
+            UsageError: the end is in the past or not after the start.
+            RefusedError: the user is away now, and the new period starts after the current one.
         """
         now_ms = self._node.clock()
         from_ms = max(from_ms, now_ms)
@@ -101,13 +105,13 @@ class Absence:
             return await self._pause(days)
 
     async def end(self) -> list[Json]:
-        """Be back, or not go at all; return how each offer stands."""
+        """End or cancel the absence, and return the state of each restored offer."""
         async with self._changing:
             return await self._end()
 
     async def run(self) -> None:
-        """Begin and end the days away in their time, until cancelled."""
-        while not self._own.have_moved:  # noqa: ASYNC110 - once, at the start
+        """Start and end the absence at its scheduled times, until cancelled."""
+        while not self._own.have_moved:  # noqa: ASYNC110 - polls only once, at start-up
             await trio.sleep(BOOKS_REST_S)
         while True:
             self._changed, rest_s = trio.Event(), float(PAUSE_CHECK_S)
@@ -120,13 +124,13 @@ class Absence:
                 await self._changed.wait()
 
     async def look(self) -> int:
-        """Do what it is time for; return when there is more to do, 0 for never."""
+        """Start or end the absence if due. Return the time of the next change, or 0 if none."""
         async with self._changing:
             days, now_ms = self._file.read(), self._node.clock()
             if 0 < days.until_ms <= now_ms:
                 await self._end()
             elif 0 < days.from_ms <= now_ms and not days.has_begun:
-                await self._pause(days)  # also what was listed since it was planned
+                await self._pause(days)  # also covers offers listed since it was planned
             days = self._file.read()
             return days.until_ms if days.has_begun else days.from_ms
 
@@ -134,7 +138,7 @@ class Absence:
         self._check_clock()
         paused = self._own.paused()
         lots = {lot.hex(): 0 for lot in self._on_offer() if lot not in paused}
-        # What is paused for longer, or for good, is no business of these days.
+        # Leave offers alone that are paused for longer or indefinitely.
         ends_ms = days.until_ms or inf
         lots |= {lot.hex(): until for lot, until in paused.items() if 0 < until < ends_ms}
         lots = dict(list((lots | days.lots).items())[:PAUSED_MAX])
@@ -151,13 +155,13 @@ class Absence:
         ]
 
     def _check_clock(self) -> None:
-        """Wait while nothing can be signed, as on a laptop that has slept through the holiday."""
+        """Raise if the clock is not trusted for signing, as after a laptop's long suspend."""
         chains = self._node.chains
         newest = chains.reader.record_at(chains.author, chains.head_seq(chains.author))
         chains.clock_guard.check(newest.entry.at_ms if newest else None)
 
     def _on_offer(self) -> list[bytes]:
-        """Return what can be had of this person, or can once a trade lets go of it."""
+        """Return the original ids of the user's available offers, and of those with reserved stock."""
         node, now_ms = self._node, self._node.clock()
         listed = (lot for device in node.circle.own for lot in node.market.offers.by(device))
         lots = [lot.id for lot in listed if lot.remaining and lot.until_ms > now_ms]
@@ -177,7 +181,7 @@ class Absence:
         return found
 
     async def _bring_back(self, days: DaysAway, lot: str) -> Json | None:
-        """End an offer's pause. One that has run out meanwhile gets the time that it had left."""
+        """Resume an offer. If it expired during the absence, extend it by the time it lost."""
         found, first, now_ms = None, bytes.fromhex(lot), self._node.clock()
         said, back_ms = self._said(lot), min(now_ms, days.until_ms or now_ms)
         is_repeated = first in self._node.repeats.held()
@@ -185,16 +189,16 @@ class Absence:
             left_ms = max(said["until_ms"] - days.from_ms, LEFT_MIN_MS)
             until_ms = min(now_ms + left_ms, self._good_until_ms(lot))
             if until_ms > now_ms:
-                with suppress(RefusedError):  # it is closed, or all of it has gone
+                with suppress(RefusedError):  # closed or sold out
                     found = await self._lots.edit(lot, {"until_ms": until_ms})
         paused_ms = self._paused_anyway(days, lot)
         if paused_ms is None or first in self._own.paused_ahead():
-            with suppress(RefusedError):  # its pause has ended by itself, or by hand
+            with suppress(RefusedError):  # already resumed, by timer or by hand
                 found = await self._lots.resume(lot)
         return found if paused_ms is None else await self._lots.pause(lot, paused_ms)
 
     def _paused_anyway(self, days: DaysAway, lot: str) -> int | None:
-        """Return until when the person has paused an offer for another reason; None if not."""
+        """Return when an offer's pause for another reason ends (0 for never), or None if none."""
         paused_ms = self._own.paused().get(bytes.fromhex(lot), days.until_ms)
         if paused_ms != days.until_ms:
             return paused_ms
@@ -202,12 +206,12 @@ class Absence:
 
     def _said(self, lot: str) -> Json | None:
         record = self._node.chains.reader.record(self._own.newest(bytes.fromhex(lot)))
-        with suppress(RefusedError):  # erased
+        with suppress(RefusedError):  # the payload was erased
             return None if record is None else listing_of(record, 0)
         return None
 
     def _good_until_ms(self, lot: str) -> int:
-        """Return when an offer ends at the latest: with its best-before day or its meeting time."""
+        """Return the latest possible end of an offer: its best-before date or window's end."""
         said = self._said(lot) or {}
         ends = (said.get("best_before_ms"), (said.get("window") or {}).get("until_ms"))
         return min(filter(None, ends), default=AT_MS_MAX)
@@ -215,15 +219,16 @@ class Absence:
     async def _each(
         self, days: DaysAway, step: Callable[[str], Awaitable[Json | None]]
     ) -> list[Json]:
-        """Take a step with each offer, and return the answers; one must not hold up the others."""
+        """Apply `step` to each paused offer and return the results, skipping refused offers."""
         found = []
         for lot in days.lots:
             try:
                 found.append(await step(lot))
             except RestoredError:
-                raise  # nothing can be written yet
+                raise  # this device cannot write entries yet
             except LocalError as error:
-                # What is done is the word of another device, which does it once it is awake.
+                # Exit.DONE means that the step was forwarded to another device, which runs it when
+                # it is online.
                 if error.exit_code not in (Exit.DONE, Exit.REFUSED, Exit.USAGE):
                     raise
                 log.info("%s stays as it is for now: %s", lot[:12], error)

@@ -1,6 +1,7 @@
-"""Away: one switch that pauses all that is on offer, and brings it back afterwards.
+"""API routes for vacation mode, which pauses all of the user's offers and restores them later.
 
-`away.json` of the home says from when until when. No neighbour learns that: they see offers pause.
+`away.json` in the data directory stores the dates. They are not published, and peers see only that
+the offers are paused.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ _Moment = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
 
 
 class VacationModeFeature(NodeFeature):
-    """Whether the person is away."""
+    """Provides the vacation mode routes, and the task that starts and ends an absence."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.vacation_mode.absences import Absence
@@ -30,17 +31,17 @@ class VacationModeFeature(NodeFeature):
 
     @route("GET /v1/away")
     async def show(self) -> Json:
-        """Return from when until when the person is away, and how many offers wait for them."""
+        """Return whether the user is away, the dates, and the number of offers affected."""
         return self._absence.shown()
 
     @route("POST /v1/away")
     async def go(self, until_ms: _Moment = 0, from_ms: _Moment = 0) -> Json:
-        """Pause all offers from then, or now, until then; 0: until the person says so."""
+        """Pause all offers from `from_ms` (0 for now) to `until_ms` (0 for no fixed end)."""
         lots = await self._absence.go(from_ms, until_ms)
         return self._absence.shown() | {"lots": lots}
 
     @route("POST /v1/away/back")
     async def back(self) -> Json:
-        """Offer again what was paused for the days away, also what has run out meanwhile."""
+        """End vacation mode and restore the paused offers, including those that expired."""
         lots = await self._absence.end()
         return self._absence.shown() | {"lots": lots}

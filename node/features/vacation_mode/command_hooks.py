@@ -1,4 +1,4 @@
-"""`pause` and `resume` of all offers at once are the switch for days away."""
+"""Makes `pause` and `resume` of all offers turn vacation mode on and off."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def _go(session: Session, times: dict[str, int]) -> Any:
         times.get("from_ms", 0) > formatting.now_ms()
         and session.call(VacationModeFeature.show)["away"]
     ):
-        return []  # the switch is taken: each offer gets a pause for these later days
+        return []  # already away, so the command pauses each offer for the later dates
     paused = session.get("/v1/book", own=1, limit=1)["paused"]
     before = {(one["id"], one["paused_until_ms"]) for one in paused}
     after = session.call(VacationModeFeature.go, **times)["lots"]
@@ -24,7 +24,7 @@ def _go(session: Session, times: dict[str, int]) -> Any:
 
 
 def _back(session: Session, _times: dict[str, int]) -> Any:
-    # What is paused for another reason is left to the command, which resumes all.
+    # Offers paused for another reason are left to the command, which resumes all of them.
     return [one for one in session.call(VacationModeFeature.back)["lots"] if not one["paused"]]
 
 

@@ -1,4 +1,4 @@
-"""The switch for days away, on a page of its own; and a bar on others while it is on."""
+"""The vacation mode page, and the banner that other pages show while the user is away."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ _DAY_MS: Final = 24 * 3600 * 1000
 
 
 async def away(visit: RequestContext) -> Response:
-    """Show the switch, and what is agreed and does not wait."""
+    """Render the vacation mode page, with the open trades that pausing does not affect."""
     trades = visit.node.trading.trades(state="open")["trades"]
     days = await visit.node.feature(VacationModeFeature).show()
-    # Offered since, of a device that sleeps, or more than can be paused.
+    # Some offers may still be active: newer ones, an offline device's, or those beyond the limit.
     book = await visit.node.lots.book(own=True, limit=1) if days["away"] else {"lots": []}
     return await visit.page(
         "away",
@@ -42,7 +42,7 @@ async def away(visit: RequestContext) -> Response:
 
 
 async def go(visit: RequestContext) -> Response:
-    """Be away for the days that were typed or tapped; without any, until further notice."""
+    """Handle the form that starts vacation mode for the given dates or until further notice."""
     typed = visit.form.get("for") or visit.form.get("when", "").strip()
     times = {} if typed == "open" else _times(visit, typed)
     await visit.do(visit.node.feature(VacationModeFeature).go, **times)
@@ -50,27 +50,27 @@ async def go(visit: RequestContext) -> Response:
 
 
 async def back(visit: RequestContext) -> Response:
-    """Offer everything again."""
+    """Handle the form that ends vacation mode and restores the offers."""
     await visit.do(visit.node.feature(VacationModeFeature).back)
     return visit.go("/away?done=back")
 
 
 def _times(visit: RequestContext, typed: str) -> dict[str, int]:
-    """Return the days that words name: "next week", "3 to 10 May"; or their end: "ten days"."""
+    """Parse a period ("next week", "3 to 10 May") or an end ("ten days") into API arguments."""
     with suppress(UsageError):
         span = parse_window(typed, visit.now_ms, visit.zone)
-        if span.until_ms - span.from_ms > _DAY_MS:  # one day is that on which they come back
+        if span.until_ms - span.from_ms > _DAY_MS:  # a single day means the day of return
             return {"from_ms": span.from_ms, "until_ms": span.until_ms}
     until_ms = parse_until(typed, visit.now_ms, visit.zone)
     if formatting.names_hour(until_ms, visit.zone):
         return {"until_ms": until_ms}
-    # "Ten days" are whole ones, whenever they are said.
+    # Without an explicit hour, as in "ten days", the absence lasts to the end of the last day.
     day = datetime.fromtimestamp((until_ms - 1) / 1000, visit.zone).date()
     return {"until_ms": to_ms(datetime.combine(day, time.max, visit.zone))}
 
 
 def _says(visit: RequestContext, days: dict[str, Any]) -> str:
-    """Return from when until when the person is away; "" if they are not, and will not be."""
+    """Return a sentence with the dates of the current or planned absence, or "" if none."""
     from_ms, until_ms, now = days["from_ms"], days["until_ms"], (visit.now_ms, visit.zone)
     if from_ms is None:
         return ""
@@ -82,7 +82,7 @@ def _says(visit: RequestContext, days: dict[str, Any]) -> str:
 
 
 async def _switch(visit: RequestContext, *, is_on: bool | None = None) -> Markup:
-    """Return the way to the switch; with `is_on`, only if it stands so."""
+    """Render the link to vacation mode. With `is_on`, only if the mode is in that state."""
     if not visit.is_owner:
         return Markup("")
     days = await visit.node.feature(VacationModeFeature).show()
