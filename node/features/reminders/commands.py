@@ -24,14 +24,14 @@ reminder_command.examples = ('passby reminder add bring back the ladder --when "
 @click.option("--when", metavar="TIME", help="When to tell you; a day alone is in the morning.")
 def reminder_add(session: Session, *, words: tuple[str, ...], when: str | None) -> None:
     """Be told something at a moment, as you are told other news."""
-    text, named = (" ".join(words), when) if when else _parted(words)
-    named = named or session.ask("The time", '--when "friday 18:00"')
-    one = session.call(RemindersFeature.add, text, _in_daytime(moment_option(named)))
+    text, time_text = (" ".join(words), when) if when else _split_time(words)
+    time_text = time_text or session.ask("The time", '--when "friday 18:00"')
+    reminder = session.call(RemindersFeature.add, text, _in_daytime(moment_option(time_text)))
     session.out(
-        one,
+        reminder,
         lambda: [
-            _line(one),
-            f"  {_('to drop it')}  {session.line('reminder drop ' + one['id'])}",
+            _line(reminder),
+            f"  {_('to drop it')}  {session.line('reminder drop ' + reminder['id'])}",
         ],
     )
 
@@ -39,11 +39,11 @@ def reminder_add(session: Session, *, words: tuple[str, ...], when: str | None) 
 @reminder_command.add("list", "passby reminder list")
 def reminder_list(session: Session) -> None:
     """Show what you will be told, the next first."""
-    answer = session.call(RemindersFeature.every)
+    response = session.call(RemindersFeature.every)
     session.out(
-        answer,
+        response,
         lambda: (
-            [f"{one['id']}  {_line(one)}" for one in answer["reminders"]]
+            [f"{reminder['id']}  {_line(reminder)}" for reminder in response["reminders"]]
             or [_("You have asked to be reminded of nothing.")]
         ),
     )
@@ -53,35 +53,39 @@ def reminder_list(session: Session) -> None:
 @click.argument("reminder")
 def reminder_drop(session: Session, *, reminder: str) -> None:
     """Forget a reminder."""
-    one = session.call(RemindersFeature.drop, id=reminder)
-    session.out(one, lambda: [_("You are not reminded of it: {text}", text=clean(one["text"]))])
+    dropped = session.call(RemindersFeature.drop, id=reminder)
+    session.out(
+        dropped, lambda: [_("You are not reminded of it: {text}", text=clean(dropped["text"]))]
+    )
 
 
-def _parted(words: tuple[str, ...]) -> tuple[str, str | None]:
+def _split_time(words: tuple[str, ...]) -> tuple[str, str | None]:
     """Split the words into the reminder's text and a trailing time phrase, or None."""
-    for at in range(1, len(words)):
+    for split in range(1, len(words)):
         with suppress(UsageError):
-            when = " ".join(words[at:])
+            when = " ".join(words[split:])
             moment_option(when)
-            return " ".join(words[:at]), when
+            return " ".join(words[:split]), when
     return " ".join(words), None
 
 
 def _in_daytime(at_ms: int) -> int:
     """Move a time of 23:59, which stands for a whole day, to that day's next daytime hour.
 
-    Any other time is returned unchanged, as is 23:59 once all of `_HOURS` have passed.
+    Any other time is returned unchanged, as is 23:59 once all of `_DAYTIME_HOURS` have passed.
     """
     end = from_ms(at_ms, local_zone())
     if (end.hour, end.minute) != (23, 59):
         return at_ms
-    hours = (to_ms(end.replace(hour=hour, minute=0, second=0, microsecond=0)) for hour in _HOURS)
-    return next((hour_ms for hour_ms in hours if hour_ms > formatting.now_ms()), at_ms)
+    candidates_ms = (
+        to_ms(end.replace(hour=hour, minute=0, second=0, microsecond=0)) for hour in _DAYTIME_HOURS
+    )
+    return next((hour_ms for hour_ms in candidates_ms if hour_ms > formatting.now_ms()), at_ms)
 
 
-_HOURS: Final = (9, 13, 18)
+_DAYTIME_HOURS: Final = (9, 13, 18)
 
 
 def _line(one: dict[str, Any]) -> str:
-    told = {"moment": formatting.hour(one["at_ms"]), "text": clean(one["text"])}
-    return _("At {moment} you are told: {text}", **told)
+    values = {"moment": formatting.hour(one["at_ms"]), "text": clean(one["text"])}
+    return _("At {moment} you are told: {text}", **values)

@@ -65,8 +65,8 @@ class SavedSearchesFeature(NodeFeature):
     @route("POST /v1/garage")
     async def add(self, name: str) -> Json:
         """Add a vehicle or device to the garage, so that compatible offers are marked."""
-        thing = self._parts.garage.add(name)
-        return {"id": thing.id, "name": thing.name}
+        item = self._parts.garage.add(name)
+        return {"id": item.id, "name": item.name}
 
     @route("POST /v1/garage/{id}/drop")
     async def remove(self, id: str) -> Json:

@@ -54,7 +54,7 @@ QUEUE_ANSWER_S: Final = 120
 log = logging.getLogger(__name__)
 
 
-class _Queued(NamedTuple):
+class _Auction(NamedTuple):
     """One of the user's offers, with the state of its auction."""
 
     record: Record
@@ -75,15 +75,15 @@ class Auctions:
     def __init__(
         self, talk: Messenger, quoting: Quotes, rules: Rules, chains: Chains, clock: Clock
     ) -> None:
-        self._talk = talk
-        self._quoting = quoting
+        self._messenger = talk
+        self._quotes = quoting
         self._rules = rules
         self._chains = chains
         self._clock = clock
-        self._queued: dict[bytes, _Queued] = {}
+        self._queued: dict[bytes, _Auction] = {}
         self._wakeup = trio.Event()
         talk.has_queue = self._has_queue
-        talk.on_heard(self._heard)
+        talk.on_heard(self._on_message)
 
     async def run(self) -> None:
         """Close each auction when it is due, until cancelled."""
@@ -93,9 +93,15 @@ class Auctions:
             for queued in list(self._queued.values()):
                 if (queued.counter.due_ms or now_ms + 1) <= now_ms:
                     self._update_stock(queued)
-                    self._answer_all(queued, queued.counter.work(now_ms))
-            due = [q.counter.due_ms for q in self._queued.values() if q.counter.due_ms is not None]
-            pause_s = max(min(due) - self._clock(), 0) / 1000 if due else float("inf")
+                    self._send_responses(queued, queued.counter.work(now_ms))
+            deadlines_ms = [
+                auction.counter.due_ms
+                for auction in self._queued.values()
+                if auction.counter.due_ms is not None
+            ]
+            pause_s = (
+                max(min(deadlines_ms) - self._clock(), 0) / 1000 if deadlines_ms else float("inf")
+            )
             with trio.move_on_after(pause_s):
                 await self._wakeup.wait()
 
@@ -132,32 +138,32 @@ class Auctions:
             return None
         return None if rule is None else (offer, rule.minutes)
 
-    def _heard(self, message: Message) -> None:
+    def _on_message(self, message: Message) -> None:
         seek = message.body
         if not isinstance(seek, Seek):
             return
-        queued = self._queue_of(message)
+        queued = self._auction_for(message)
         if queued is None:
             return
         now_ms, bidder = self._clock(), message.author
         self._update_stock(queued)
         if seek.amount == 0:
             queued.most.pop(bidder, None)
-            self._answer_all(queued, queued.counter.left(bidder, now_ms))
-        elif self._is_allowed(queued, seek):
+            self._send_responses(queued, queued.counter.left(bidder, now_ms))
+        elif self._is_valid_bid(queued, seek):
             if bidder not in queued.counter.promised:
                 queued.most[bidder] = seek.total_minor
             # A bid at exactly the asking price is worth 1, so that it wins if nobody bids more.
             worth = seek.total_minor - self._price_of(queued, seek.amount) + 1
-            self._answer_all(queued, queued.counter.bid(bidder, seek.amount, worth, now_ms))
+            self._send_responses(queued, queued.counter.bid(bidder, seek.amount, worth, now_ms))
         else:
-            self._answer_all(queued, [Told(bidder, held=False, floors={})])
+            self._send_responses(queued, [Told(bidder, held=False, floors={})])
         self._wakeup.set()
 
-    def _queue_of(self, message: Message) -> _Queued | None:
-        held = self._queued.get(message.about)
-        if held is not None:
-            return held
+    def _auction_for(self, message: Message) -> _Auction | None:
+        existing = self._queued.get(message.about)
+        if existing is not None:
+            return existing
         record = self._chains.reader.record(message.about)
         stock = self._chains.reader.lot(message.about)
         rule = None if record is None else self._rule_for(record, message.author)
@@ -166,7 +172,7 @@ class Auctions:
         offer, minutes = rule
         until_ms = record.entry.body.facts[1]
         now_ms = self._clock()
-        counter = QueueKeeper(
+        keeper = QueueKeeper(
             stock.remaining,
             max(record.entry.at_ms + minutes * 60_000, now_ms + QUEUE_REOPENS_S * 1000),
             until_ms if isinstance(until_ms, int) else now_ms,
@@ -179,10 +185,10 @@ class Auctions:
         )
         while len(self._queued) >= QUEUED_LOTS_MAX:
             self._queued.pop(next(iter(self._queued)))
-        queued = self._queued[message.about] = _Queued(record, offer, counter, {})
+        queued = self._queued[message.about] = _Auction(record, offer, keeper, {})
         return queued
 
-    def _is_allowed(self, queued: _Queued, seek: Seek) -> bool:
+    def _is_valid_bid(self, queued: _Auction, seek: Seek) -> bool:
         """Return whether a bid's amount and currency are valid for the offer."""
         stock = self._chains.reader.lot(queued.record.entry.id)
         if stock is None or seek.currency != queued.offer.price.currency:
@@ -193,40 +199,40 @@ class Auctions:
             return False
         return True
 
-    def _update_stock(self, queued: _Queued) -> None:
+    def _update_stock(self, queued: _Auction) -> None:
         stock = self._chains.reader.lot(queued.record.entry.id)
         remaining = 0 if stock is None or stock.closed else stock.remaining
-        self._answer_all(queued, queued.counter.holds(remaining, self._clock()))
+        self._send_responses(queued, queued.counter.holds(remaining, self._clock()))
 
-    def _price_of(self, queued: _Queued, amount: int) -> int:
+    def _price_of(self, queued: _Auction, amount: int) -> int:
         return queued.offer.price.total_minor(amount, self._clock())
 
-    def _answer_all(self, queued: _Queued, answers: Iterable[QueueAnswer]) -> None:
+    def _send_responses(self, queued: _Auction, answers: Iterable[QueueAnswer]) -> None:
         for answer in answers:
             try:
-                self._answer(queued, answer)
+                self._send_response(queued, answer)
             except LocalError as error:
                 log.info("a bidder is not answered: %s", error)
 
-    def _answer(self, queued: _Queued, answer: QueueAnswer) -> None:
+    def _send_response(self, queued: _Auction, answer: QueueAnswer) -> None:
         lot = queued.record.entry.id
         match answer:
-            case Told(who, held, floors):
+            case Told(bidder, has_place, floors):
                 totals = [
                     (amount, min(self._price_of(queued, amount) + floor, AMOUNT_MAX))
                     for amount, floor in sorted(floors.items())
                 ]
-                body = QueueTotals(held, tuple(totals[-FLOORS_MAX:]), queued.counter.closes_ms)
-                self._talk.say(who, MessageKind.FLOORS, lot, body)
-            case Invited(who, bid, until_ms):
+                body = QueueTotals(has_place, tuple(totals[-FLOORS_MAX:]), queued.counter.closes_ms)
+                self._messenger.say(bidder, MessageKind.FLOORS, lot, body)
+            case Invited(bidder, bid, until_ms):
                 amount = bid.needs[0]
-                asked = self._price_of(queued, amount)
+                asking_total = self._price_of(queued, amount)
                 # If the price has risen since, the buyer still pays no more than the bid.
-                total = min(asked + bid.worth - 1, queued.most.get(who, asked))
-                self._quoting.quote(
-                    queued.record, queued.record, amount, total, until_ms, None, to=who
+                total = min(asking_total + bid.worth - 1, queued.most.get(bidder, asking_total))
+                self._quotes.quote(
+                    queued.record, queued.record, amount, total, until_ms, None, to=bidder
                 )
-            case Lapsed(who):
-                log.info("%s was invited to propose and did not", who.hex()[:12])
+            case Lapsed(bidder):
+                log.info("%s was invited to propose and did not", bidder.hex()[:12])
             case _:
                 assert_never(answer)

@@ -49,13 +49,13 @@ BID_LOTS_MAX: Final = 24
 """Maximum number of offers that one saved search bids on at once. Each bid is a message."""
 BID_EVERY_S: Final = 180
 """Seconds between repetitions of a bid, in case either node has lost its state."""
-_REMEMBERED_MAX: Final = 1000
+_PURCHASES_MAX: Final = 1000
 """Maximum number of automatic purchases to remember. The oldest are dropped first.
 
 By then they are long finished.
 """
 _DAY_MS: Final = 24 * 3_600_000
-_SERVED: Final = OPEN_STATES | {TradeState.SETTLED, TradeState.DISPUTED}
+_COUNTED_STATES: Final = OPEN_STATES | {TradeState.SETTLED, TradeState.DISPUTED}
 """Trade states in which a purchase counts towards the amount that a saved search wants."""
 
 
@@ -91,16 +91,16 @@ class AutoBuy:
         self._file = PrivateFile[tuple[AutoBought, ...]](path, tuple[AutoBought, ...], ())
         self._bought = AutoBoughtTrades(self._file, node.chains, node.desk.trade)
         self._wishes = wishes
-        self._rules, self._talk, self._quoting = node.rules, node.messenger, node.quotes
-        self._desk, self._chains, self._clock = node.desk, node.chains, node.clock
-        self._tell = tell
+        self._rules, self._messenger, self._quotes = node.rules, node.messenger, node.quotes
+        self._trade_service, self._chains, self._clock = node.desk, node.chains, node.clock
+        self._on_proposed = tell
         self._buying: dict[str, _BuyingWish] = {}
         self._is_warned_of = node.is_warned_of
         self._warned: dict[bytes, int] = {}
         """Recalled or suspicious offers, by id, with the time until which they are skipped."""
         self._wakeup = trio.Event()
         wishes.on_fulfilled(lambda _wish, _match: self.look())
-        node.messenger.on_heard(self._heard)
+        node.messenger.on_heard(self._on_message)
         node.messenger.on_refused(lambda _message: self.look())
         node.desk.on_trade(lambda _trade: self.look())
 
@@ -124,16 +124,18 @@ class AutoBuy:
         if self._path is not None:
             check_decided(self._path)  # a lost purchase log could cause double purchases
         self._bought.finish_interrupted()
-        self._warned = {lot: ms for lot, ms in self._warned.items() if ms > self._clock()}
+        self._warned = {
+            lot: until_ms for lot, until_ms in self._warned.items() if until_ms > self._clock()
+        }
         allowed = []
         for wish in self._wishes.held():
             rule = self._rule_for(wish)
             if rule is not None:
                 allowed.append((wish, rule))
-        for gone in self._buying.keys() - {wish.id for wish, _ in allowed}:
-            former = self._buying.pop(gone)
-            for lot in [*former.bids]:
-                self._withdraw_bid(former, lot)
+        for removed_id in self._buying.keys() - {wish.id for wish, _ in allowed}:
+            removed = self._buying.pop(removed_id)
+            for lot in [*removed.bids]:
+                self._withdraw_bid(removed, lot)
         for wish, rule in allowed:
             buying = self._buying[wish.id] = self._find_lots(wish, rule)
             await self._propose_for_won(buying)
@@ -142,23 +144,23 @@ class AutoBuy:
     def _rule_for(self, wish: Wish) -> TakeRule | None:
         listed = wish.listed
         if wish.buys_every_days is not None:
-            most, currency = _limit_minor(wish, listed.amount), listed.price.currency
-            return TakeRule(per_day=most, currency=currency, trades_a_day=TAKES_A_DAY_MAX)
+            limit_minor, currency = _limit_minor(wish, listed.amount), listed.price.currency
+            return TakeRule(per_day=limit_minor, currency=currency, trades_a_day=TAKES_A_DAY_MAX)
         return self._rules.takes(listed.category, listed.price.currency, listed.name)
 
     # --- finding offers --------------------------------------------------------------
 
     def _find_lots(self, wish: Wish, rule: TakeRule) -> _BuyingWish:
         """Return a saved search's updated bidding state, with the offers that it may bid on."""
-        before = self._buying.get(wish.id)
-        seeker = Seeker(0) if before is None else before.seeker
+        previous = self._buying.get(wish.id)
+        seeker = Seeker(0) if previous is None else previous.seeker
         trades = [trade for bought, trade in self._bought.all() if bought.wish == wish.id]
         days = wish.buys_every_days
         since_ms = self._clock() - days * _DAY_MS if days else 0
         seeker.wanted = wish.listed.amount - sum(
             leg.amount
             for trade in trades
-            if trade.state in _SERVED and trade.propose.at_ms > since_ms
+            if trade.state in _COUNTED_STATES and trade.propose.at_ms > since_ms
             for leg in trade.legs
         )
         # Propose at most once per offer, whatever the outcome. Two searches never bid on the same
@@ -172,7 +174,7 @@ class AutoBuy:
             for match in self._wishes.matches(wish, BID_LOTS_MAX)
             if seeker.wanted > 0
             and match.offer.id not in excluded
-            and self._is_named(wish, match.offer)
+            and self._is_certain_match(wish, match.offer)
         }
         for lot in [*seeker.gains]:
             if lot not in matches:
@@ -180,9 +182,9 @@ class AutoBuy:
         now_ms = self._clock()
         for lot, match in matches.items():
             seeker.knows(lot, _gains(wish, match.offer, seeker.wanted, now_ms))
-        return _BuyingWish(wish, rule, seeker, matches, {} if before is None else before.bids)
+        return _BuyingWish(wish, rule, seeker, matches, {} if previous is None else previous.bids)
 
-    def _is_named(self, wish: Wish, offer: BookLot) -> bool:
+    def _is_certain_match(self, wish: Wish, offer: BookLot) -> bool:
         """Return whether an offer is certainly the searched product, in the same unit.
 
         A similar name is good enough for a notification, but not for a purchase. Numbers in the
@@ -192,24 +194,24 @@ class AutoBuy:
             return False
         if wish.listed.gtin is not None and wish.listed.gtin == offer.gtin:
             return True
-        said = said_in(self._chains.reader.record(offer.id))
-        if said is None:
+        listing = said_in(self._chains.reader.record(offer.id))
+        if listing is None:
             return False
         name = wish.listed.name
         numbers = " ".join(word for word in name.split() if any(map(str.isdigit, word)))
-        is_sure = self._wishes.meanings.same(name, said.name) >= SURE
-        return is_sure and speaks_of(f"{said.name} {said.brand or ''}", numbers)
+        is_sure = self._wishes.meanings.same(name, listing.name) >= SURE
+        return is_sure and speaks_of(f"{listing.name} {listing.brand or ''}", numbers)
 
     # --- bidding ---------------------------------------------------------------------
 
-    def _heard(self, message: Message) -> None:
+    def _on_message(self, message: Message) -> None:
         if isinstance(message.body, Quote):
             self.look()
         if isinstance(message.body, QueueTotals):
             for buying in self._buying.values():
-                self._take_in(buying, message, message.body)
+                self._record_floors(buying, message, message.body)
 
-    def _take_in(self, buying: _BuyingWish, message: Message, answer: QueueTotals) -> None:
+    def _record_floors(self, buying: _BuyingWish, message: Message, response: QueueTotals) -> None:
         """Record an auction's response: whether our bid has a place, and the totals to win."""
         lot = message.about
         match = buying.matches.get(lot)
@@ -218,9 +220,9 @@ class AutoBuy:
         now_ms = self._clock()
         above_price = {
             amount: max(total - match.offer.price.total_minor(amount, now_ms), 0)
-            for amount, total in answer.totals
+            for amount, total in response.totals
         }
-        if answer.held:
+        if response.held:
             buying.seeker.told(lot, above_price)
         elif lot in buying.seeker.held or lot in buying.bids:
             buying.seeker.beaten(lot, above_price)
@@ -238,24 +240,24 @@ class AutoBuy:
             if match is None:
                 continue
             offer, amount = match.offer, bid.needs[0]
-            asked = offer.price.total_minor(amount, now_ms)
-            most = _most_minor(buying.wish, offer, amount, now_ms)
-            total = min(asked + bid.worth, most, AMOUNT_MAX)
+            asking_total = offer.price.total_minor(amount, now_ms)
+            max_bid = _max_bid_minor(buying.wish, offer, amount, now_ms)
+            total = min(asking_total + bid.worth, max_bid, AMOUNT_MAX)
             seek = Seek(amount, total, buying.wish.listed.price.currency)
-            last, at_ms = buying.bids.get(lot, (None, 0))
-            if seek != last or now_ms - at_ms >= BID_EVERY_S * 1000:
-                self._say(offer.author, lot, seek)
+            last_bid, at_ms = buying.bids.get(lot, (None, 0))
+            if seek != last_bid or now_ms - at_ms >= BID_EVERY_S * 1000:
+                self._send_bid(offer.author, lot, seek)
                 buying.bids[lot] = seek, now_ms
 
     def _withdraw_bid(self, buying: _BuyingWish, lot: bytes) -> None:
         match = buying.matches.get(lot)
         if match is not None and buying.bids.pop(lot, None) is not None:
             currency = buying.wish.listed.price.currency
-            self._say(match.offer.author, lot, Seek(0, 0, currency))
+            self._send_bid(match.offer.author, lot, Seek(0, 0, currency))
 
-    def _say(self, to: bytes, lot: bytes, seek: Seek) -> None:
+    def _send_bid(self, seller: bytes, lot: bytes, seek: Seek) -> None:
         try:
-            self._talk.say(to, MessageKind.SEEK, lot, seek)
+            self._messenger.say(seller, MessageKind.SEEK, lot, seek)
         except LocalError as error:
             log.info("a bid cannot be made: %s", error)
 
@@ -263,7 +265,7 @@ class AutoBuy:
 
     async def _propose_for_won(self, buying: _BuyingWish) -> None:
         """Propose trades for the offers that this search has won or that have no auction."""
-        quotes = {quote.about: quote.body for quote in self._quoting.standing()}
+        quotes = {quote.about: quote.body for quote in self._quotes.standing()}
         for lot, (seek, _) in [*buying.bids.items()]:
             match, quote = buying.matches.get(lot), quotes.get(lot)
             if match is None or seek.amount > buying.seeker.wanted:
@@ -278,9 +280,9 @@ class AutoBuy:
     def _has_no_queue(self, offer: BookLot) -> bool:
         """Return whether the seller's node refused a bid, which means that it runs no auction."""
         return any(
-            held.state == "refused" and held.message.to == offer.author
-            for held in self._talk.about(offer.id)
-            if held.message.kind is MessageKind.SEEK
+            stored.state == "refused" and stored.message.to == offer.author
+            for stored in self._messenger.about(offer.id)
+            if stored.message.kind is MessageKind.SEEK
         )
 
     async def _propose(
@@ -299,7 +301,7 @@ class AutoBuy:
             return
         finish = self._bought.begin(wish.id, lot, now_ms)
         try:
-            trade = await self._desk.propose(
+            trade = await self._trade_service.propose(
                 lot,
                 amount,
                 respond_within_s=NODE_ANSWERS_WITHIN_S,
@@ -315,7 +317,7 @@ class AutoBuy:
         buying.seeker.wanted -= amount
         del buying.bids[lot], buying.matches[lot]
         finish(trade.id)
-        self._tell(wish, trade)
+        self._on_proposed(wish, trade)
 
     def _may_spend(self, buying: _BuyingWish, total_minor: int) -> bool:
         """Return whether another purchase of `total_minor` fits the rule's 24-hour limits."""
@@ -340,10 +342,10 @@ def _limit_minor(wish: Wish, amount: int) -> int:
     return amount * price.minor // price.per_amount
 
 
-def _most_minor(wish: Wish, offer: BookLot, amount: int, now_ms: int) -> int:
+def _max_bid_minor(wish: Wish, offer: BookLot, amount: int, now_ms: int) -> int:
     """Return the highest bid: halfway between the asking price and the search's limit."""
-    asked, limit = offer.price.total_minor(amount, now_ms), _limit_minor(wish, amount)
-    return min(limit, asked + max(limit - asked, 0) // 2)
+    asking_total, limit = offer.price.total_minor(amount, now_ms), _limit_minor(wish, amount)
+    return min(limit, asking_total + max(limit - asking_total, 0) // 2)
 
 
 def _gains(wish: Wish, offer: BookLot, wanted: int, now_ms: int) -> dict[int, int]:
@@ -353,9 +355,9 @@ def _gains(wish: Wish, offer: BookLot, wanted: int, now_ms: int) -> dict[int, in
     """
     gains: dict[int, int] = {}
     for amount in amounts_of(offer.minimum, offer.step, min(wanted, offer.remaining)):
-        asked = offer.price.total_minor(amount, now_ms)
-        if asked <= _limit_minor(wish, amount):
-            gains[amount] = _most_minor(wish, offer, amount, now_ms) - asked + STEP + 1
+        asking_total = offer.price.total_minor(amount, now_ms)
+        if asking_total <= _limit_minor(wish, amount):
+            gains[amount] = _max_bid_minor(wish, offer, amount, now_ms) - asking_total + STEP + 1
     return gains
 
 
@@ -406,30 +408,32 @@ class AutoBoughtTrades:
         Returns:
             a function to call with the trade's id, or with None if the proposal failed.
         """
-        before = self._file.read()[1 - _REMEMBERED_MAX :]
-        self._file.write((*before, AutoBought(wish, lot=lot, at_ms=at_ms)))
+        earlier = self._file.read()[1 - _PURCHASES_MAX :]
+        self._file.write((*earlier, AutoBought(wish, lot=lot, at_ms=at_ms)))
 
         def finish(trade: bytes | None) -> None:
-            self._file.write(before if trade is None else (*before, AutoBought(wish, trade)))
+            self._file.write(earlier if trade is None else (*earlier, AutoBought(wish, trade)))
 
         return finish
 
     def finish_interrupted(self) -> None:
         """Complete or drop the purchase records that a crash left without a trade id."""
-        bought = self._file.read()
-        if all(each.trade for each in bought):
+        purchases = self._file.read()
+        if all(purchase.trade for purchase in purchases):
             return
-        found = (each if each.trade else self._proposed(each) for each in bought)
-        self._file.write(tuple(each for each in found if each is not None))
+        completed = (
+            purchase if purchase.trade else self._find_proposal(purchase) for purchase in purchases
+        )
+        self._file.write(tuple(purchase for purchase in completed if purchase is not None))
 
-    def _proposed(self, begun: AutoBought) -> AutoBought | None:
+    def _find_proposal(self, pending: AutoBought) -> AutoBought | None:
         reader = self._chains.reader
-        for trade_id in reader.trades(begun.at_ms):
+        for trade_id in reader.trades(pending.at_ms):
             record = reader.record(trade_id)
             if record is None or record.entry.author != self._chains.author:
                 continue
-            if begun.lot in record.entry.body.refs:
-                return AutoBought(begun.wish, trade_id)
+            if pending.lot in record.entry.body.refs:
+                return AutoBought(pending.wish, trade_id)
         return None
 
     def spent(self, since_ms: int, counts: Callable[[str], bool]) -> tuple[int, int]:
@@ -437,10 +441,10 @@ class AutoBoughtTrades:
 
         Includes only the saved searches for whose id `counts` returns true.
         """
-        number = total_minor = 0
+        count = total_minor = 0
         for bought, trade in self.all():
             if trade.propose.at_ms >= since_ms and counts(bought.wish):
                 terms = terms_in(self._chains, trade)
-                number += 1
+                count += 1
                 total_minor += sum(lot.total_minor for lot in terms.lots) if terms else 0
-        return number, total_minor
+        return count, total_minor

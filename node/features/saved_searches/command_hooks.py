@@ -18,9 +18,9 @@ def wish_lines(session: Session, wish: dict[str, Any]) -> list[str]:
     """Return the text lines that show a saved search and a table of its matching offers."""
     lot = wish["lot"]
     title = click.style(_("Wish {id}", id=wish["id"]), bold=True)
-    much = "" if is_single(lot) else f", {formatting.amount(lot['amount'], lot['unit'])}"
-    alone = _bought_alone(wish["buys_every_days"])
-    lines = [f"{title}: {clean(lot['name'])}{much}, {price_of(lot)}{alone}"]
+    amount_text = "" if is_single(lot) else f", {formatting.amount(lot['amount'], lot['unit'])}"
+    auto_buy_note = _auto_buy_note(wish["buys_every_days"])
+    lines = [f"{title}: {clean(lot['name'])}{amount_text}, {price_of(lot)}{auto_buy_note}"]
     if not wish["matches"]:
         return [*lines, _("  Nothing fits yet. `passby status` tells you when something does.")]
     rows = [
@@ -41,7 +41,7 @@ def wish_lines(session: Session, wish: dict[str, Any]) -> list[str]:
     return [*lines, _("  take one: {line}", line=line)]
 
 
-def _bought_alone(every_days: int | None) -> str:
+def _auto_buy_note(every_days: int | None) -> str:
     """Return the phrase that says whether and how often a search buys automatically, or ""."""
     if every_days is None:
         return ""
@@ -50,9 +50,9 @@ def _bought_alone(every_days: int | None) -> str:
     return _(", bought without asking you, again after {days} days", days=every_days)
 
 
-def _met(session: Session, answer: dict[str, Any]) -> list[str]:
+def _match_lines(session: Session, response: dict[str, Any]) -> list[str]:
     """Return the text lines for the saved searches in a `passby matches` response."""
-    return [line for wish in answer["wishes"] for line in wish_lines(session, wish)]
+    return [line for wish in response["wishes"] for line in wish_lines(session, wish)]
 
 
-HOOKS: Final[dict[CommandHook, Callable[..., Any]]] = {"matches": _met}
+HOOKS: Final[dict[CommandHook, Callable[..., Any]]] = {"matches": _match_lines}

@@ -71,12 +71,12 @@ def wish_save(
         price = session.ask("The most that you pay", '--price "20 EUR"')
     lot = lot_of(session, "request", price, given, otherwise=ANY)
     if buy and not yes:
-        _check_buying(session, lot, every or 0)
+        _confirm_auto_buy(session, lot, every or 0)
     wish = session.call(SavedSearchesFeature.save, lot, (every or 0) if buy else None)
-    session.out(wish, lambda: _lines(session, [wish]))
+    session.out(wish, lambda: _search_lines(session, [wish]))
 
 
-def _check_buying(session: Session, lot: dict[str, Any], every_days: int) -> None:
+def _confirm_auto_buy(session: Session, lot: dict[str, Any], every_days: int) -> None:
     """Describe what a saved search would buy automatically, and ask for confirmation.
 
     Raises:
@@ -89,13 +89,13 @@ def _check_buying(session: Session, lot: dict[str, Any], every_days: int) -> Non
         price=price_of(lot),
     )
     if every_days:
-        again = gettext_plural(
+        repeat_text = gettext_plural(
             every_days, "As much again every day.", "As much again every {number} days."
         )
-        text = f"{text} {again}"
+        text = f"{text} {repeat_text}"
     if not session.can_ask:
-        typed = click.get_current_context().meta[TYPED]
-        raise UsageError(text, session.line(f"wish save {shlex.join(typed)} --yes"))
+        argv = click.get_current_context().meta[TYPED]
+        raise UsageError(text, session.line(f"wish save {shlex.join(argv)} --yes"))
     click.echo(text)
     click.confirm(_("Shall it?"), abort=True)
 
@@ -103,28 +103,28 @@ def _check_buying(session: Session, lot: dict[str, Any], every_days: int) -> Non
 @wish_command.add("list", "passby wish list")
 def wish_list(session: Session) -> None:
     """Show your wishes, and what fits them now."""
-    answer = session.call(SavedSearchesFeature.every)
-    session.out(answer, lambda: _lines(session, answer["wishes"]))
+    response = session.call(SavedSearchesFeature.every)
+    session.out(response, lambda: _search_lines(session, response["wishes"]))
 
 
 @wish_command.add("drop", "passby wish drop 3f2a")
 @click.argument("wish", nargs=-1)
 def wish_drop(session: Session, *, wish: tuple[str, ...]) -> None:
     """Delete a wish."""
-    answer = session.call(SavedSearchesFeature.drop, which(session, "wish", wish))
-    session.out(answer, lambda: [_("Wish {id} is deleted.", id=answer["id"])])
+    response = session.call(SavedSearchesFeature.drop, which(session, "wish", wish))
+    session.out(response, lambda: [_("Wish {id} is deleted.", id=response["id"])])
 
 
-_FIRST_WISH = 'wish save "Ladder" --price 20EUR'
-_FIRST_THING = "garage add VW Golf 2009"
+_EXAMPLE_SEARCH = 'wish save "Ladder" --price 20EUR'
+_EXAMPLE_ITEM = "garage add VW Golf 2009"
 
 
-def _lines(session: Session, wishes: list[dict[str, Any]]) -> list[str]:
+def _search_lines(session: Session, wishes: list[dict[str, Any]]) -> list[str]:
     if not wishes:
         return [
             _(
                 "You have saved no wishes yet. Save one: {command}",
-                command=session.line(_FIRST_WISH),
+                command=session.line(_EXAMPLE_SEARCH),
             )
         ]
     return [line for wish in wishes for line in wish_lines(session, wish)]
@@ -135,48 +135,48 @@ def _lines(session: Session, wishes: list[dict[str, Any]]) -> list[str]:
 def garage_add(session: Session, *, name: tuple[str, ...]) -> None:
     """Add a thing you own. Offers of parts that fit it then say so."""
     text = " ".join(name)
-    if _tells_more(text):
+    if _has_details(text):
         # The garage stores only names. Details belong in the inventory's item history.
         raise CommandSuggestionError(["thing", "add", *text.split()])
-    thing = session.call(SavedSearchesFeature.add, text)
-    session.out(thing, lambda: [_("{name} is in your garage.", name=clean(thing["name"]))])
+    item = session.call(SavedSearchesFeature.add, text)
+    session.out(item, lambda: [_("{name} is in your garage.", name=clean(item["name"]))])
 
 
-def _tells_more(text: str) -> bool:
+def _has_details(text: str) -> bool:
     """Return whether `text` describes more than an item's name, such as its purchase date."""
     from passby.node.parsing.item_description import read_said_thing
 
     try:
-        said = read_said_thing(text, formatting.now_ms(), local_zone(), "EUR")
+        parsed = read_said_thing(text, formatting.now_ms(), local_zone(), "EUR")
     except UsageError:
         return False
-    return bool(said.notes or said.product.keys() - {"brand", "model"})
+    return bool(parsed.notes or parsed.product.keys() - {"brand", "model"})
 
 
 @garage_command.add("list", "passby garage list")
 def garage_list(session: Session) -> None:
     """Show the things in your garage."""
-    answer = session.call(SavedSearchesFeature.garage)
+    response = session.call(SavedSearchesFeature.garage)
 
     def lines() -> list[str]:
-        things = answer["things"]
-        if not things:
+        items = response["things"]
+        if not items:
             return [
                 _(
                     "Your garage is empty. Add a thing: {command}",
-                    command=session.line(_FIRST_THING),
+                    command=session.line(_EXAMPLE_ITEM),
                 )
             ]
         return formatting.table(
-            ["id", "what"], [[thing["id"], clean(thing["name"])] for thing in things]
+            ["id", "what"], [[item["id"], clean(item["name"])] for item in items]
         )
 
-    session.out(answer, lines)
+    session.out(response, lines)
 
 
 @garage_command.add("drop", "passby garage drop 7b1c")
 @click.argument("thing", nargs=-1)
 def garage_drop(session: Session, *, thing: tuple[str, ...]) -> None:
     """Delete a thing."""
-    answer = session.call(SavedSearchesFeature.remove, which(session, "thing", thing))
-    session.out(answer, lambda: [_("{id} is deleted.", id=answer["id"])])
+    response = session.call(SavedSearchesFeature.remove, which(session, "thing", thing))
+    session.out(response, lambda: [_("{id} is deleted.", id=response["id"])])

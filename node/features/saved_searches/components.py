@@ -29,16 +29,16 @@ class WishParts:
         self._lots, self._notices = service.shown, service.notices
         self._language = service.spoken
         self._node = node = service.participant
-        home, tell = Home(service.home), node.events.tell
+        home, emit = Home(service.home), node.events.tell
         self.garage = garage = Garage(home.garage_path)
         self.wishes = wishes = Wishes(home.wishes_path, node.market, node.chains.author, node.clock)
-        wishes.on_fulfilled(lambda wish, match: tell(wish_matched(wish.id, match)))
+        wishes.on_fulfilled(lambda wish, match: emit(wish_matched(wish.id, match)))
         wishes.on_fulfilled(self._tell_person)
         self.buying = buying = AutoBuy(
             home.taken_path,
             wishes,
             node,
-            lambda wish, trade: tell(wish_proposed(wish.id, trade.id)),
+            lambda wish, trade: emit(wish_proposed(wish.id, trade.id)),
         )
         service.tasks["the wishes that buy by themselves"] = buying.run
         service.shown.fitted = garage.fitted
@@ -79,10 +79,17 @@ class WishParts:
                 who=node.names.shown(lot.author),
                 thing=thing_called(node, lot.id),
             )
-        first, now_ms = first_id(node.chains, lot.id), node.clock()
-        named = notice_id("wish", wish.id, first)
+        original_id, now_ms = first_id(node.chains, lot.id), node.clock()
+        notification_id = notice_id("wish", wish.id, original_id)
         self._notices.add(
-            Notice(named, "wish", shortened(text), now_ms, lot.author.hex(), first.hex())
+            Notice(
+                notification_id,
+                "wish",
+                shortened(text),
+                now_ms,
+                lot.author.hex(),
+                original_id.hex(),
+            )
         )
 
 

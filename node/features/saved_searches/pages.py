@@ -23,26 +23,26 @@ async def forget(visit: RequestContext) -> Response:
 
 async def _found(visit: RequestContext) -> list[HomeRow]:
     """Return a home page row with the best match of each saved search that has one."""
-    found = []
+    rows = []
     for wish in (await visit.node.feature(SavedSearchesFeature).every(1))["wishes"]:
-        enough = HomeStep(f"/things/{wish['id']}/forget", _("Look no longer"), is_main=False)
+        delete_step = HomeStep(f"/things/{wish['id']}/forget", _("Look no longer"), is_main=False)
         for match in wish["matches"]:
             view = thing_view(match["offer"], visit.now_ms, visit.zone)
             heading = _("Somebody has what you look for: {thing}", thing=view.name)
-            mark, button = _("Found"), _("Look at it")
-            found.append(
+            badge, button = _("Found"), _("Look at it")
+            rows.append(
                 HomeRow(
-                    mark,
+                    badge,
                     heading,
                     view.where,
                     view.path,
                     view.picture,
                     button,
-                    steps=(enough,),
+                    steps=(delete_step,),
                     is_open=False,
                 )
             )
-    return found
+    return rows
 
 
 async def _wanted(visit: RequestContext) -> Markup:
@@ -54,19 +54,19 @@ async def _wanted(visit: RequestContext) -> Markup:
             {
                 "id": wish["id"],
                 "view": thing_view(seen_by_others(wish["lot"], now_ms), now_ms, zone),
-                "found": [thing_view(one["offer"], now_ms, zone) for one in wish["matches"]],
+                "found": [thing_view(match["offer"], now_ms, zone) for match in wish["matches"]],
             }
             for wish in (await visit.node.feature(SavedSearchesFeature).every(1))["wishes"]
         ],
     )
 
 
-async def _choice(visit: RequestContext, typed: Mapping[str, str]) -> Markup:
+async def _private_option_slot(visit: RequestContext, typed: Mapping[str, str]) -> Markup:
     """Render the option to save a private search instead of publishing a request."""
     return visit.piece("look_alone", typed=typed)
 
 
-async def _look_alone(visit: RequestContext, lot: dict[str, Any]) -> str:
+async def _save_search(visit: RequestContext, lot: dict[str, Any]) -> str:
     """Save a private search, and return the path of the page that lists it."""
     await visit.do(visit.node.feature(SavedSearchesFeature).save, lot=lot)
     return "/things?done=wish"
@@ -76,6 +76,6 @@ PATHS: Final[list[Path]] = [("POST", "/things/{id}/forget", forget)]
 SLOTS: Final[Slots] = {
     "home": _found,
     "wanted": _wanted,
-    "look": _choice,
-    "look_alone": _look_alone,
+    "look": _private_option_slot,
+    "look_alone": _save_search,
 }

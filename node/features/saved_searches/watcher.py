@@ -68,13 +68,13 @@ class Wishes:
         )
         self._market = market
         self.meanings = market.meanings
-        self._me = me
+        self._own_key = me
         self._clock = clock
         self._lots: dict[str, BookLot] = {}
         """Cache of each saved search in the form that the matcher uses, by search id."""
         self.on_fulfilled = Callbacks[Callable[[Wish, Match], None]]()
         """Called with (saved search, match) for each new offer that matches a saved search."""
-        market.on_lot(self._hear_lot)
+        market.on_lot(self._on_listing)
 
     def held(self) -> list[Wish]:
         """Return the saved searches that have not expired, oldest first."""
@@ -96,13 +96,13 @@ class Wishes:
 
     def matches(self, wish: Wish, limit: int) -> list[Match]:
         """Return up to `limit` current offers that match a saved search, best first."""
-        return self._market.matches_of(self._lot(wish), limit)
+        return self._market.matches_of(self._as_request(wish), limit)
 
     def met(self) -> int:
         """Return the number of saved searches that currently have a matching offer."""
         return sum(bool(self.matches(wish, 1)) for wish in self.held())
 
-    def _lot(self, wish: Wish) -> BookLot:
+    def _as_request(self, wish: Wish) -> BookLot:
         now_ms = self._clock()
         lot = self._lots.get(wish.id)
         if lot is not None:
@@ -115,21 +115,21 @@ class Wishes:
         until_ms = AT_MS_MAX if listed.until_ms is None else listed.until_ms
         identity = hashlib.blake2b(wish.id.encode(), digest_size=32, person=b"passby wish").digest()
         kind = self.meanings.kind(request)
-        lot = in_book(identity, self._me, now_ms, until_ms, request.amount, request, kind)
+        lot = in_book(identity, self._own_key, now_ms, until_ms, request.amount, request, kind)
         if len(self._lots) >= WISHES_MAX:
             self._lots.clear()
         self._lots[wish.id] = lot
         return lot
 
-    def _hear_lot(self, lot: BookLot) -> None:
+    def _on_listing(self, lot: BookLot) -> None:
         if lot.side is not Side.OFFER or lot.id not in self._market.offers:
             return
         for wish in self.held():
             trust = self._market.trust().get(lot.author, 0.0)
-            match = fit(lot, self._lot(wish), self._clock(), trust=trust)
-            for had in self._market.to_be_had([match] if isinstance(match, Match) else []):
-                for tell in self.on_fulfilled:
-                    tell(wish, had)
+            match = fit(lot, self._as_request(wish), self._clock(), trust=trust)
+            for available in self._market.to_be_had([match] if isinstance(match, Match) else []):
+                for callback in self.on_fulfilled:
+                    callback(wish, available)
 
 
 # The garage: a private list of the user's vehicles and devices, for finding compatible products.
@@ -159,8 +159,8 @@ class Thing(msgspec.Struct, frozen=True):
 
 def words_of(text: str) -> list[str]:
     """Split a name into folded words for comparison: "Saab 9-3" gives saab and 9-3."""
-    plain = folded(text).replace("\u2013", "-")
-    return [word for word in re.split(r"[\s,;/()]+", plain) if word]
+    normalised = folded(text).replace("\u2013", "-")
+    return [word for word in re.split(r"[\s,;/()]+", normalised) if word]
 
 
 def fits(said: str, name: str) -> bool:
@@ -192,8 +192,8 @@ def fits(said: str, name: str) -> bool:
 
 def _generation(word: str) -> int | None:
     """Return the model generation in a word, such as 5 for "5", "v" or "mk5", or None."""
-    plain = word.removeprefix("mk")
-    return int(plain) if re.fullmatch(r"[1-9][0-9]?", plain) else _ROMAN.get(plain)
+    number = word.removeprefix("mk")
+    return int(number) if re.fullmatch(r"[1-9][0-9]?", number) else _ROMAN.get(number)
 
 
 class Garage:
@@ -217,18 +217,18 @@ class Garage:
 
     def add(self, name: str) -> Thing:
         """Add an item to the garage and return it, or return the existing item of that name."""
-        plain = " ".join(unicodedata.normalize("NFC", name).split())
-        if not any(not _YEAR.fullmatch(word) for word in words_of(plain)):
+        normalised = " ".join(unicodedata.normalize("NFC", name).split())
+        if not any(not _YEAR.fullmatch(word) for word in words_of(normalised)):
             raise UsageError("A thing needs a name.", 'passby garage add "VW Golf 2009"')
-        if len(plain) > _NAME_MAX:
+        if len(normalised) > _NAME_MAX:
             raise UsageError(
                 _("A thing's name has at most {name_max} characters.", name_max=_NAME_MAX),
                 "Shorten it.",
             )
-        for thing in self.held():
-            if words_of(thing.name) == words_of(plain):
-                return thing
-        return self._kept.keep(Thing(secrets.token_hex(4), plain))
+        for item in self.held():
+            if words_of(item.name) == words_of(normalised):
+                return item
+        return self._kept.keep(Thing(secrets.token_hex(4), normalised))
 
     def drop(self, thing_id: str) -> Thing:
         """Remove and return the garage item with this id or id prefix."""
@@ -236,7 +236,7 @@ class Garage:
 
     def fitted(self, said: Iterable[str]) -> list[str]:
         """Return the names of the garage items that any of the compatibility texts `said` covers."""
-        named = list(said)
-        if not named:
+        texts = list(said)
+        if not texts:
             return []
-        return [thing.name for thing in self.held() if any(fits(one, thing.name) for one in named)]
+        return [item.name for item in self.held() if any(fits(text, item.name) for text in texts)]

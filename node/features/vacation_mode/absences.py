@@ -67,9 +67,9 @@ class Absence:
     def __init__(self, path: Path | None, node: Participant, lots: LotsApi) -> None:
         self._file = PrivateFile[DaysAway](path, DaysAway, DaysAway())
         self._node = node
-        self._own = node.own_offers
+        self._own_offers = node.own_offers
         self._lots = lots
-        self._changing = trio.Lock()
+        self._lock = trio.Lock()
         self._changed = trio.Event()
 
     def shown(self) -> Json:
@@ -92,40 +92,44 @@ class Absence:
         from_ms = max(from_ms, now_ms)
         if until_ms and until_ms <= from_ms:
             raise UsageError(_("That time is over already."), _("Give a time still to come."))
-        async with self._changing:
+        async with self._lock:
             days = self._file.read()
             if not days.has_begun:
                 await self._end()
                 days = DaysAway(from_ms)
             elif from_ms > max(now_ms, days.until_ms):
                 raise RefusedError(_("You are away now. Say the next days once you are back."))
-            kept = {lot: at for lot, at in days.lots.items() if self._paused_anyway(days, lot) != 0}
-            days = DaysAway(days.from_ms, until_ms, kept)
+            still_managed = {
+                lot: paused_until_ms
+                for lot, paused_until_ms in days.lots.items()
+                if self._other_pause_ms(days, lot) != 0
+            }
+            days = DaysAway(days.from_ms, until_ms, still_managed)
             self._changed.set()
             return await self._pause(days)
 
     async def end(self) -> list[Json]:
         """End or cancel the absence, and return the state of each restored offer."""
-        async with self._changing:
+        async with self._lock:
             return await self._end()
 
     async def run(self) -> None:
         """Start and end the absence at its scheduled times, until cancelled."""
-        while not self._own.have_moved:  # noqa: ASYNC110 - polls only once, at start-up
+        while not self._own_offers.have_moved:  # noqa: ASYNC110 - polls only once, at start-up
             await trio.sleep(BOOKS_REST_S)
         while True:
-            self._changed, rest_s = trio.Event(), float(PAUSE_CHECK_S)
+            self._changed, wait_s = trio.Event(), float(PAUSE_CHECK_S)
             try:
                 next_ms = await self.look()
-                rest_s = min(rest_s, (next_ms - self._node.clock()) / 1000) if next_ms else inf
+                wait_s = min(wait_s, (next_ms - self._node.clock()) / 1000) if next_ms else inf
             except LocalError as error:
                 log.warning("offers wait to be paused or brought back: %s", error)
-            with trio.move_on_after(max(rest_s, 1)):
+            with trio.move_on_after(max(wait_s, 1)):
                 await self._changed.wait()
 
     async def look(self) -> int:
         """Start or end the absence if due. Return the time of the next change, or 0 if none."""
-        async with self._changing:
+        async with self._lock:
             days, now_ms = self._file.read(), self._node.clock()
             if 0 < days.until_ms <= now_ms:
                 await self._end()
@@ -136,8 +140,8 @@ class Absence:
 
     async def _pause(self, days: DaysAway) -> list[Json]:
         self._check_clock()
-        paused = self._own.paused()
-        lots = {lot.hex(): 0 for lot in self._on_offer() if lot not in paused}
+        paused = self._own_offers.paused()
+        lots = {lot.hex(): 0 for lot in self._active_offers() if lot not in paused}
         # Leave offers alone that are paused for longer or indefinitely.
         ends_ms = days.until_ms or inf
         lots |= {lot.hex(): until for lot, until in paused.items() if 0 < until < ends_ms}
@@ -146,12 +150,13 @@ class Absence:
         self._file.write(days)
         has_begun = days.from_ms <= self._node.clock()
         from_ms = 0 if has_begun else days.from_ms
-        found = await self._each(
+        results = await self._for_each_offer(
             days, partial(self._lots.pause, until_ms=days.until_ms, from_ms=from_ms)
         )
         self._file.write(msgspec.structs.replace(days, has_begun=has_begun))
         return [
-            one | {"comes_back": self._good_until_ms(one["id"]) > days.until_ms} for one in found
+            result | {"comes_back": self._latest_end_ms(result["id"]) > days.until_ms}
+            for result in results
         ]
 
     def _check_clock(self) -> None:
@@ -160,7 +165,7 @@ class Absence:
         newest = chains.reader.record_at(chains.author, chains.head_seq(chains.author))
         chains.clock_guard.check(newest.entry.at_ms if newest else None)
 
-    def _on_offer(self) -> list[bytes]:
+    def _active_offers(self) -> list[bytes]:
         """Return the original ids of the user's available offers, and of those with reserved stock."""
         node, now_ms = self._node, self._node.clock()
         listed = (lot for device in node.circle.own for lot in node.market.offers.by(device))
@@ -169,61 +174,61 @@ class Absence:
             stock = node.chains.reader.lot(leg.lot)
             if leg.lister == node.desk.me and stock is not None and stock.reserved:
                 lots.append(leg.lot)
-        return [self._own.first(lot) for lot in lots]
+        return [self._own_offers.first(lot) for lot in lots]
 
     async def _end(self) -> list[Json]:
         days = self._file.read()
         if not days.from_ms:
             return []
         self._check_clock()
-        found = await self._each(days, partial(self._bring_back, days))
+        results = await self._for_each_offer(days, partial(self._restore_offer, days))
         self._file.write(DaysAway())
-        return found
+        return results
 
-    async def _bring_back(self, days: DaysAway, lot: str) -> Json | None:
+    async def _restore_offer(self, days: DaysAway, lot: str) -> Json | None:
         """Resume an offer. If it expired during the absence, extend it by the time it lost."""
-        found, first, now_ms = None, bytes.fromhex(lot), self._node.clock()
-        said, back_ms = self._said(lot), min(now_ms, days.until_ms or now_ms)
-        is_repeated = first in self._node.repeats.held()
-        if said and not is_repeated and days.from_ms < said["until_ms"] <= back_ms:
-            left_ms = max(said["until_ms"] - days.from_ms, LEFT_MIN_MS)
-            until_ms = min(now_ms + left_ms, self._good_until_ms(lot))
+        result, original_id, now_ms = None, bytes.fromhex(lot), self._node.clock()
+        listing, return_ms = self._listing(lot), min(now_ms, days.until_ms or now_ms)
+        is_repeated = original_id in self._node.repeats.held()
+        if listing and not is_repeated and days.from_ms < listing["until_ms"] <= return_ms:
+            extension_ms = max(listing["until_ms"] - days.from_ms, LEFT_MIN_MS)
+            until_ms = min(now_ms + extension_ms, self._latest_end_ms(lot))
             if until_ms > now_ms:
                 with suppress(RefusedError):  # closed or sold out
-                    found = await self._lots.edit(lot, {"until_ms": until_ms})
-        paused_ms = self._paused_anyway(days, lot)
-        if paused_ms is None or first in self._own.paused_ahead():
+                    result = await self._lots.edit(lot, {"until_ms": until_ms})
+        paused_ms = self._other_pause_ms(days, lot)
+        if paused_ms is None or original_id in self._own_offers.paused_ahead():
             with suppress(RefusedError):  # already resumed, by timer or by hand
-                found = await self._lots.resume(lot)
-        return found if paused_ms is None else await self._lots.pause(lot, paused_ms)
+                result = await self._lots.resume(lot)
+        return result if paused_ms is None else await self._lots.pause(lot, paused_ms)
 
-    def _paused_anyway(self, days: DaysAway, lot: str) -> int | None:
+    def _other_pause_ms(self, days: DaysAway, lot: str) -> int | None:
         """Return when an offer's pause for another reason ends (0 for never), or None if none."""
-        paused_ms = self._own.paused().get(bytes.fromhex(lot), days.until_ms)
+        paused_ms = self._own_offers.paused().get(bytes.fromhex(lot), days.until_ms)
         if paused_ms != days.until_ms:
             return paused_ms
         return days.lots[lot] if days.lots[lot] > self._node.clock() else None
 
-    def _said(self, lot: str) -> Json | None:
-        record = self._node.chains.reader.record(self._own.newest(bytes.fromhex(lot)))
+    def _listing(self, lot: str) -> Json | None:
+        record = self._node.chains.reader.record(self._own_offers.newest(bytes.fromhex(lot)))
         with suppress(RefusedError):  # the payload was erased
             return None if record is None else listing_of(record, 0)
         return None
 
-    def _good_until_ms(self, lot: str) -> int:
+    def _latest_end_ms(self, lot: str) -> int:
         """Return the latest possible end of an offer: its best-before date or window's end."""
-        said = self._said(lot) or {}
-        ends = (said.get("best_before_ms"), (said.get("window") or {}).get("until_ms"))
+        listing = self._listing(lot) or {}
+        ends = (listing.get("best_before_ms"), (listing.get("window") or {}).get("until_ms"))
         return min(filter(None, ends), default=AT_MS_MAX)
 
-    async def _each(
+    async def _for_each_offer(
         self, days: DaysAway, step: Callable[[str], Awaitable[Json | None]]
     ) -> list[Json]:
         """Apply `step` to each paused offer and return the results, skipping refused offers."""
-        found = []
+        results = []
         for lot in days.lots:
             try:
-                found.append(await step(lot))
+                results.append(await step(lot))
             except RestoredError:
                 raise  # this device cannot write entries yet
             except LocalError as error:
@@ -232,4 +237,4 @@ class Absence:
                 if error.exit_code not in (Exit.DONE, Exit.REFUSED, Exit.USAGE):
                     raise
                 log.info("%s stays as it is for now: %s", lot[:12], error)
-        return [one for one in found if one]
+        return [result for result in results if result]

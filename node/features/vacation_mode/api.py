@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from passby.node.api.service import Service
     from passby.node.parsing.json_value import Json
 
-_Moment = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
+_TimestampMs = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
 
 
 class VacationModeFeature(NodeFeature):
@@ -35,7 +35,7 @@ class VacationModeFeature(NodeFeature):
         return self._absence.shown()
 
     @route("POST /v1/away")
-    async def go(self, until_ms: _Moment = 0, from_ms: _Moment = 0) -> Json:
+    async def go(self, until_ms: _TimestampMs = 0, from_ms: _TimestampMs = 0) -> Json:
         """Pause all offers from `from_ms` (0 for now) to `until_ms` (0 for no fixed end)."""
         lots = await self._absence.go(from_ms, until_ms)
         return self._absence.shown() | {"lots": lots}

@@ -11,21 +11,24 @@ from passby.node.features.vacation_mode.api import VacationModeFeature
 from passby.node.manifest import CommandHook
 
 
-def _go(session: Session, times: dict[str, int]) -> Any:
+def _start_vacation(session: Session, times: dict[str, int]) -> Any:
     if (
         times.get("from_ms", 0) > formatting.now_ms()
         and session.call(VacationModeFeature.show)["away"]
     ):
         return []  # already away, so the command pauses each offer for the later dates
     paused = session.get("/v1/book", own=1, limit=1)["paused"]
-    before = {(one["id"], one["paused_until_ms"]) for one in paused}
-    after = session.call(VacationModeFeature.go, **times)["lots"]
-    return [one for one in after if (one["id"], one["paused_until_ms"]) not in before]
+    already_paused = {(lot["id"], lot["paused_until_ms"]) for lot in paused}
+    affected = session.call(VacationModeFeature.go, **times)["lots"]
+    return [lot for lot in affected if (lot["id"], lot["paused_until_ms"]) not in already_paused]
 
 
-def _back(session: Session, _times: dict[str, int]) -> Any:
+def _end_vacation(session: Session, _times: dict[str, int]) -> Any:
     # Offers paused for another reason are left to the command, which resumes all of them.
-    return [one for one in session.call(VacationModeFeature.back)["lots"] if not one["paused"]]
+    return [lot for lot in session.call(VacationModeFeature.back)["lots"] if not lot["paused"]]
 
 
-HOOKS: Final[dict[CommandHook, Callable[..., Any]]] = {"pause": _go, "resume": _back}
+HOOKS: Final[dict[CommandHook, Callable[..., Any]]] = {
+    "pause": _start_vacation,
+    "resume": _end_vacation,
+}

@@ -31,20 +31,20 @@ async def away(visit: RequestContext) -> Response:
         "away",
         is_any_up=bool(book["lots"]),
         days=days,
-        says=_says(visit, days),
+        says=_status_text(visit, days),
         is_back=visit.query.get("done") == "back" and not days["from_ms"],
         trades=[
-            trade_view(one, visit.now_ms, visit.zone)
-            for one in trades
-            if one["state"] in {"PROPOSED", "RESERVED", "CONFIRMED"}
+            trade_view(trade, visit.now_ms, visit.zone)
+            for trade in trades
+            if trade["state"] in {"PROPOSED", "RESERVED", "CONFIRMED"}
         ],
     )
 
 
 async def go(visit: RequestContext) -> Response:
     """Handle the form that starts vacation mode for the given dates or until further notice."""
-    typed = visit.form.get("for") or visit.form.get("when", "").strip()
-    times = {} if typed == "open" else _times(visit, typed)
+    text = visit.form.get("for") or visit.form.get("when", "").strip()
+    times = {} if text == "open" else _parse_period(visit, text)
     await visit.do(visit.node.feature(VacationModeFeature).go, **times)
     return visit.go("/away")
 
@@ -55,13 +55,13 @@ async def back(visit: RequestContext) -> Response:
     return visit.go("/away?done=back")
 
 
-def _times(visit: RequestContext, typed: str) -> dict[str, int]:
+def _parse_period(visit: RequestContext, text: str) -> dict[str, int]:
     """Parse a period ("next week", "3 to 10 May") or an end ("ten days") into API arguments."""
     with suppress(UsageError):
-        span = parse_window(typed, visit.now_ms, visit.zone)
+        span = parse_window(text, visit.now_ms, visit.zone)
         if span.until_ms - span.from_ms > _DAY_MS:  # a single day means the day of return
             return {"from_ms": span.from_ms, "until_ms": span.until_ms}
-    until_ms = parse_until(typed, visit.now_ms, visit.zone)
+    until_ms = parse_until(text, visit.now_ms, visit.zone)
     if formatting.names_hour(until_ms, visit.zone):
         return {"until_ms": until_ms}
     # Without an explicit hour, as in "ten days", the absence lasts to the end of the last day.
@@ -69,26 +69,26 @@ def _times(visit: RequestContext, typed: str) -> dict[str, int]:
     return {"until_ms": to_ms(datetime.combine(day, time.max, visit.zone))}
 
 
-def _says(visit: RequestContext, days: dict[str, Any]) -> str:
+def _status_text(visit: RequestContext, days: dict[str, Any]) -> str:
     """Return a sentence with the dates of the current or planned absence, or "" if none."""
-    from_ms, until_ms, now = days["from_ms"], days["until_ms"], (visit.now_ms, visit.zone)
+    from_ms, until_ms, now_and_zone = days["from_ms"], days["until_ms"], (visit.now_ms, visit.zone)
     if from_ms is None:
         return ""
-    until = formatting.until(until_ms, *now) if until_ms else _("until you say so")
+    until = formatting.until(until_ms, *now_and_zone) if until_ms else _("until you say so")
     if days["away"]:
         return _("You are away {until}", until=until)
-    start = formatting.last_day(from_ms + 60_000, *now)
+    start = formatting.last_day(from_ms + 60_000, *now_and_zone)
     return _("You will be away from {start} {until}", start=start, until=until)
 
 
-async def _switch(visit: RequestContext, *, is_on: bool | None = None) -> Markup:
+async def _link_slot(visit: RequestContext, *, is_on: bool | None = None) -> Markup:
     """Render the link to vacation mode. With `is_on`, only if the mode is in that state."""
     if not visit.is_owner:
         return Markup("")
     days = await visit.node.feature(VacationModeFeature).show()
     if is_on is not None and days["away"] != is_on:
         return Markup("")
-    return visit.piece("away_row", says=_says(visit, days), is_away=days["away"])
+    return visit.piece("away_row", says=_status_text(visit, days), is_away=days["away"])
 
 
 PATHS: Final[list[Path]] = [
@@ -97,7 +97,7 @@ PATHS: Final[list[Path]] = [
     ("POST", "/away/back", back),
 ]
 SLOTS: Final[Slots] = {
-    "home_top": partial(_switch, is_on=True),
-    "home_ways": partial(_switch, is_on=False),
-    "things-offers": _switch,
+    "home_top": partial(_link_slot, is_on=True),
+    "home_ways": partial(_link_slot, is_on=False),
+    "things-offers": _link_slot,
 }
