@@ -186,7 +186,10 @@ def words_of(picture: Picture, mark: DrawnMark) -> str:
         description = f"{type_name(mark.point.type)}{title}"
         stray_note = ", not of the chain that is held" if mark.kind is DrawnMarkKind.STRAY else ""
         revoked_note = ", above the seal" if mark.above else ""
-        return f"{author_label} {seq_range}: {description}{stray_note}{revoked_note}, {moment(mark.point.at_ms)}"
+        return (
+            f"{author_label} {seq_range}: {description}{stray_note}{revoked_note}, "
+            f"{moment(mark.point.at_ms)}"
+        )
     kind = f"{mark.count:,} entries" if mark.gap is None else f"{mark.count:,} {mark.gap}"
     return f"{author_label} {seq_range}: {kind}"
 
@@ -297,7 +300,7 @@ class Drawing:
             yield f"M {from_x} {from_y} C {from_x + bend} {from_y} {x - bend} {y} {x} {y}", kind
 
     def _branch(self, mark: DrawnMark, lane_ys: dict[int, int]) -> tuple[str, str]:
-        """Return the SVG path and CSS class of the line from a chain to one of its stray entries."""
+        """Return the SVG path and CSS class of the line from a chain to a stray entry."""
         (x, y), lane_y = self._position(mark, lane_ys), lane_ys[mark.lane]
         parent_xs = (
             self._x(other.column)

@@ -32,7 +32,7 @@ _Chains = list[tuple[bytes, Head]]
 
 
 class AuditProcesses:
-    """A pool of worker processes that replay a ledger's chains. Create it with `audit_processes`."""
+    """Worker processes that replay a ledger's chains. Start them with `audit_processes`."""
 
     def __init__(self, path: Path, ends: Sequence[_Pipe]) -> None:
         self._path = path

@@ -264,7 +264,7 @@ def _check_runs(runs: Iterable[Sequence[Record]], report: Report) -> dict[bytes,
 
 
 def _may_follow(previous: Entry, entry: Entry, *, starts: bool) -> bool:
-    """Return whether `entry` may directly follow `last` in a bundle.
+    """Return whether `entry` may directly follow `previous` in a bundle.
 
     Consecutive entries of a chain must be hash-linked. Any other entry must start a new run, in
     ascending order of author and seq.

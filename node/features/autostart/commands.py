@@ -176,10 +176,10 @@ def _manage_unit(
 
     Args:
         session: the CLI session, used for output.
-        what: "show", "on", "off" or "print".
+        action: "show", "on", "off" or "print".
         path: the location of the unit file, which may not exist yet.
         text: the contents of the unit file.
-        whose: the systemctl options that select the manager: `--user`, or none for the system.
+        scope_flags: the systemctl options that select the manager: `--user`, or none for system.
     """
     name = path.name
     match action:

@@ -130,7 +130,7 @@ def _export_path(session: Session, target: Path | None) -> Path:
 
 @contextmanager
 def _staging_dir(path: Path) -> Iterator[Path]:
-    """Yield a private temporary directory next to `path`, and remove it afterwards if it remains."""
+    """Yield a private temporary directory next to `path`, and clean it up afterwards."""
     path.parent.mkdir(parents=True, exist_ok=True)
     folder = Path(tempfile.mkdtemp(prefix=f".{path.name}.", dir=path.parent))
     try:

@@ -281,7 +281,7 @@ class CopyWords:
         return self.amount(2, unit).partition(" ")[2] if unit else None
 
     def moment(self, at_ms: int | None) -> str:
-        """Format a timestamp in the user's time zone, or return "" if it is None or out of range."""
+        """Format a timestamp in the user's time zone. None or an invalid time gives ""."""
         if at_ms is None:
             return ""
         try:

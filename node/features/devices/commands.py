@@ -1,4 +1,4 @@
-"""The `device` commands, which list, add, revoke (`seal`), take over and repair a user's devices."""
+"""The `device` commands, which list, add, revoke (`seal`), take over and repair devices."""
 
 from __future__ import annotations
 

@@ -303,7 +303,7 @@ class Dht:
         return len(providers)
 
     async def _reconnect(self, peer: PeerId, now_ms: int) -> None:
-        """Look up a lost peer's addresses and connect to it. The handshake verifies its identity."""
+        """Look up a lost peer and connect to it. The handshake verifies its identity."""
         lookup = await self.find(peer_key(self._network_id, peer, now_ms))
         if addresses := lookup.providers.get(peer):
             try:
@@ -369,7 +369,7 @@ class Dht:
     ) -> dict[PeerId, tuple[str, ...]] | None:
         """Send one DHT request and return the closer nodes in the response, or None on failure.
 
-        Adds the providers to `search`. A connection that was opened for this request is closed
+        Adds the providers to `lookup`. A connection that was opened for this request is closed
         again.
         """
         addresses = addresses or self._contacts.get(peer, ())

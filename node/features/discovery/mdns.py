@@ -134,7 +134,7 @@ class MdnsDiscovery:
                 await self._start_zeroconf(token)
 
     def _current_addresses(self) -> set[str]:
-        """Return this machine's IP addresses and the node's direct multiaddrs, to detect changes."""
+        """Return this machine's IP addresses and the node's direct multiaddrs."""
         ips = [ip for adapter in ifaddr.get_adapters() for ip in adapter.ips]
         texts = {str(ip.ip) if ip.is_IPv4 else str(ip.ip[0]) for ip in ips}
         # Ignore link-local addresses: each container start adds one, and they are never shared.

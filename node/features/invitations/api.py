@@ -58,7 +58,7 @@ class InvitationsFeature(NodeFeature):
 
     @route("GET /v1/invitation/{id}")
     async def opened(self, id: str) -> Json:
-        """Return the invite whose page URL ends in `id`. `link` is null if it is used or expired."""
+        """Return the invite whose page URL ends in `id`. `link` is null if used or expired."""
         node = self._node.participant
         invite = node.joining.invite_by(id, node.location_privacy.topic, node.identity.name)
         if invite is None:
@@ -67,7 +67,7 @@ class InvitationsFeature(NodeFeature):
 
     @route("POST /v1/invitation/street")
     def name_street(self, address: Annotated[str, Meta(max_length=300)] = "") -> Json:
-        """Set the guest host that invitations refer people to, or clear it with an empty address."""
+        """Set the guest host that invitations refer people to. An empty address clears it."""
         normalised = address.strip().lower()
         parsed = _ORIGIN.fullmatch(normalised)
         if normalised and parsed is None:

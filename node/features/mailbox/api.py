@@ -1,4 +1,4 @@
-"""API routes for using a mailbox, which stores messages for an offline node, and for running one."""
+"""API routes for using and running a mailbox, which stores messages for offline nodes."""
 
 from __future__ import annotations
 

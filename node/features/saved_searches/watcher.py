@@ -235,7 +235,7 @@ class Garage:
         return self._kept.drop(thing_id)
 
     def fitted(self, said: Iterable[str]) -> list[str]:
-        """Return the names of the garage items that any of the compatibility texts `said` covers."""
+        """Return the names of the garage items covered by any compatibility text in `said`."""
         texts = list(said)
         if not texts:
             return []

@@ -166,7 +166,7 @@ class Absence:
         chains.clock_guard.check(newest.entry.at_ms if newest else None)
 
     def _active_offers(self) -> list[bytes]:
-        """Return the original ids of the user's available offers, and of those with reserved stock."""
+        """Return the original ids of the user's offers that have available or reserved stock."""
         node, now_ms = self._node, self._node.clock()
         listed = (lot for device in node.circle.own for lot in node.market.offers.by(device))
         lots = [lot.id for lot in listed if lot.remaining and lot.until_ms > now_ms]
