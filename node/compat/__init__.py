@@ -1,4 +1,5 @@
-"""What passby offered once and no longer uses, for programs that still import it.
+"""Deprecated APIs that passby no longer uses, retained for programs that import them.
 
-No command and no node loads any of it; `data/former_names.txt` says under which names it is found.
+Neither the CLI nor the daemon imports this package. `node/data/former_names.txt` maps the old
+import paths to the modules here.
 """

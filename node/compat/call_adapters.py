@@ -1,4 +1,10 @@
-"""What `calls.py` needs: members that are gone, and new arguments from those of before."""
+"""Adapter functions for the deprecated calls that `signature_adapters.py` translates.
+
+The `[calls]` and `[answers]` tables in `node/data/former_names.txt` refer to these functions by
+name. Each function implements a removed member, computes a new argument from the old arguments, or
+post-processes the result of a call. The parameter `said` is a namespace that contains the arguments
+of the deprecated call under their old names.
+"""
 # ruff: noqa: D103, SLF001 - the table says what each is for; members read what is their own
 
 from __future__ import annotations
@@ -27,12 +33,12 @@ from passby.protocol.i18n import use_catalogue
 
 
 def feature(service: Any, path: str) -> Any:
-    """Return the feature "folder.Class" of a node."""
+    """Return a feature of `service`, given a path such as "package.ClassName"."""
     folder, kind = path.split(".")
     return service.feature(getattr(import_module(f"passby.node.features.{folder}.api"), kind))
 
 
-# --- members of a participant: those of its service, or made when they are first asked for --------
+# --- Removed `Participant` members: taken from its service, or created on first access ---------
 
 
 def things(node: Participant) -> Any:
@@ -74,7 +80,7 @@ def tell_of_stop(node: Participant, stop: Any) -> None:
     node.events.tell(events.lot_on_the_way(stop.ride.id, stop.lot, stop.meeting))
 
 
-# --- members of other parts -----------------------------------------------------------------------
+# --- Removed members of other components -------------------------------------------------------
 
 
 def see_wish(news: Any, wish: Any, match: Any) -> None:
@@ -125,11 +131,11 @@ def api(visit: Any) -> FormerLocalApi:
     return FormerLocalApi(make_app(visit._whole_node))
 
 
-# --- arguments, each from those of the call of before ---------------------------------------------
+# --- New arguments, each computed from the arguments of the deprecated call --------------------
 
 
 def running(said: Any) -> Any:
-    """Return the running node of a participant; or as much of one as was given."""
+    """Return the participant's `Service`, or a stand-in built from the old arguments."""
     node = getattr(said, "participant", None) or (getattr(said, "lots", None) and said.lots._node)
     given = vars(said)
     home = getattr(given.get("home"), "path", given.get("home"))
@@ -181,7 +187,7 @@ def buying_node(said: Any) -> Any:
 
 
 def giving_node(said: Any) -> Any:
-    desk = SimpleNamespace(on_trade=lambda _see: None)  # the caller did that
+    desk = SimpleNamespace(on_trade=lambda _see: None)  # the caller has already subscribed
     return SimpleNamespace(part={Histories: said.histories}.get, chains=said.chains, desk=desk)
 
 
@@ -234,7 +240,7 @@ def nothing(_said: Any) -> None:
     return None
 
 
-# --- what is left to do after today's call --------------------------------------------------------
+# --- Post-processing of the current function's result ------------------------------------------
 
 
 def up_to_limit(said: Any, found: Any) -> Any:
@@ -251,7 +257,8 @@ def with_phones(said: Any, _found: None) -> None:
 
 
 def with_error(said: Any, found: Any) -> Any:
-    said.visit.refused = said.error or said.visit.refused  # the page is made when it is awaited
+    # the page is not rendered until it is awaited
+    said.visit.refused = said.error or said.visit.refused
     return found
 
 

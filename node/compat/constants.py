@@ -1,4 +1,4 @@
-"""Types, bounds and functions that nothing takes any more."""
+"""Deprecated types, limits and functions that passby itself no longer uses."""
 
 from __future__ import annotations
 
@@ -8,18 +8,18 @@ from passby.geo.book_lots import BookLot, in_book
 from passby.protocol.payloads import Offer, Request
 
 SUITED_NEAR: Final = 3
-"""Offers that may suit, above all others."""
+"""Maximum number of suggested offers shown above the other offers."""
 WANTED_BESIDE: Final = 5
-"""Kinds that are named beside the form."""
+"""Maximum number of product types in demand that are listed next to the offer form."""
 WANTED_SHOWN: Final = 12
-"""Kinds that are wanted, on their own page."""
+"""Maximum number of product types in demand that are listed on their own page."""
 SAVED_MEANS: Final = (
     "Saved is how much less you paid than was first asked for as much of the same thing."
 )
 
 
 class Lasts(Protocol):
-    """In how many days something is used up: at the earliest, most likely, at the latest."""
+    """An estimate of the days until a supply runs out: earliest, most likely and latest."""
 
     @property
     def early(self) -> float: ...
@@ -33,7 +33,7 @@ def offered(
     lot_id: bytes, author: bytes, at_ms: int, until_ms: int, remaining: int, offer: Offer,
     kind: str | None = None,
 ) -> BookLot:  # fmt: skip
-    """Return what a book holds of an offer."""
+    """Return the order book record for an offer. Deprecated in favour of `in_book`."""
     return in_book(lot_id, author, at_ms, until_ms, remaining, offer, kind)
 
 
@@ -41,5 +41,5 @@ def wanted(
     lot_id: bytes, author: bytes, at_ms: int, until_ms: int, remaining: int, request: Request,
     kind: str | None = None,
 ) -> BookLot:  # fmt: skip
-    """Return what a book holds of a request."""
+    """Return the order book record for a request. Deprecated in favour of `in_book`."""
     return in_book(lot_id, author, at_ms, until_ms, remaining, request, kind)

@@ -1,4 +1,4 @@
-"""How readers of files handed on what they had read of an entry."""
+"""Deprecated types with which import file readers returned parsed listings."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ from passby.protocol.price import Price
 
 
 class Parsed(NamedTuple):
-    """What a reader has read of one entry.
+    """The fields of one listing parsed from an import file.
 
-    `last_ms` is the best-before of an offer, or until when a request needs the thing. The other
-    fields are those of `LotDraft`, `Offer` and `Request`.
+    `last_ms` is the best-before time of an offer, or the time until which a request needs the item.
+    The other fields match those of `LotDraft`, `Offer` and `Request`.
     """
 
     line: int
@@ -54,10 +54,10 @@ class Parsed(NamedTuple):
     photos: tuple[str, ...] = ()
 
     def draft(self) -> LotDraft:
-        """Return the draft, after checking the bounds of the format.
+        """Validate the fields against the protocol's limits and return them as a `LotDraft`.
 
         Raises:
-            UsageError: a field out of bounds, or all of it too large.
+            UsageError: a field is out of range, or the whole listing is too large.
         """
         said = self._asdict()
         last_ms, carry_to = said.pop("last_ms"), said.pop("carry_to")
@@ -66,14 +66,17 @@ class Parsed(NamedTuple):
 
 
 def carry_to_of(text: str, cell_of: Callable[[str], int] | None = None) -> int | None:
-    """Return the cell to which room on somebody's way goes; None for no text.
+    """Parse the destination of a transport listing into an H3 cell.
+
+    Returns None if `text` is empty.
 
     Args:
-        text: the place as it was written.
-        cell_of: finds the cell of a place by its name; without it, only degrees and cells are read.
+        text: the destination as written in the file.
+        cell_of: resolves a place name to a cell. Without it, only coordinates and cell IDs are
+            accepted.
 
     Raises:
-        UsageError: no place.
+        UsageError: `text` does not identify a place.
     """
     if not text:
         return None

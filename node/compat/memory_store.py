@@ -1,4 +1,4 @@
-"""What a store in memory was made of: one author's chain, private notes, and topic cells."""
+"""Deprecated parts of the in-memory ledger store: chains, private notes and topic cells."""
 
 from __future__ import annotations
 
@@ -20,16 +20,18 @@ from passby.protocol.limits import RUN_MAX
 
 @dataclass(slots=True)
 class HeldChain:
-    """The methods are those of `ledger.reader_sqlite.SqliteReader`, of one author.
+    """One author's chain, stored in memory.
+
+    The methods mirror those of `ledger.reader_sqlite.SqliteReader`, restricted to this author.
 
     Attributes:
-        records: in order; None where one was pruned.
-        checked: seqs of the entries whose own signatures were found good.
-        checked_to: up to where that was asked of each.
-        garbled: seqs of the entries whose signatures are none.
-        blocks: the roots of pruned blocks, by the seq of their last entry.
-        pruned_lots: lots that went with them, by seq.
-        pruned_under: the checkpoint by which the last of it went.
+        records: the records in sequence order, with None for each pruned record.
+        checked: the seqs of the entries whose own signatures were verified as valid.
+        checked_to: the seq up to which every entry's signature has been examined.
+        garbled: the seqs of the entries whose signatures are invalid.
+        blocks: the Merkle roots of pruned blocks, keyed by the seq of each block's last entry.
+        pruned_lots: the seqs of the offers whose stock was changed by pruned entries.
+        pruned_under: the checkpoint that covers the most recently pruned block.
     """
 
     records: list[Record | None] = field(default_factory=list)
@@ -40,7 +42,7 @@ class HeldChain:
     pruned_lots: set[int] = field(default_factory=set)
     pruned_under: SignedCheckpoint | None = None
 
-    # --- writing -----------------------------------------------------------------------
+    # --- Writing -----------------------------------------------------------------------
     def append(self, record: Record, *, checked: bool) -> None:
         seq = record.entry.seq
         assert seq == len(self.records) + 1, "a batch committed to a store it was not made for"
@@ -51,7 +53,7 @@ class HeldChain:
                 self.checked_to = seq
 
     def replace(self, record: Record) -> None:
-        """Put a record in the place of the one at its seq."""
+        """Replace the stored record that has the same seq as `record`."""
         self.records[record.entry.seq - 1] = record
 
     def mark_checked(self, looked: SignatureResults) -> None:
@@ -61,7 +63,7 @@ class HeldChain:
         self.garbled.update(looked.garbled)
 
     def drop(self, dropped: Dropped) -> None:
-        """Let go of a block."""
+        """Prune a block of records, retaining its Merkle root."""
         for record in dropped.records:
             self.records[record.entry.seq - 1] = None
         self.blocks[dropped.last] = dropped.root
@@ -71,7 +73,7 @@ class HeldChain:
             self.checked.add(dropped.vouched)
 
     def cut(self, after_seq: int) -> list[Record]:
-        """Let go of all behind `after_seq`, and return it."""
+        """Remove and return all records after `after_seq`."""
         gone = [record for record in self.records[after_seq:] if record is not None]
         del self.records[after_seq:]
         self.checked = {seq for seq in self.checked if seq <= after_seq}
@@ -79,13 +81,13 @@ class HeldChain:
         self.garbled = {seq for seq in self.garbled if seq <= after_seq}
         return gone
 
-    # --- reading -----------------------------------------------------------------------
+    # --- Reading -----------------------------------------------------------------------
     def held(self) -> Iterator[Record]:
-        """Yield what is held, in order."""
+        """Yield the records that have not been pruned, in sequence order."""
         return (record for record in self.records if record is not None)
 
     def in_a_row(self, start: int, end: int | None = None) -> Iterator[Record]:
-        """Yield the records from index `start` on, up to the first that was pruned."""
+        """Yield consecutive records from index `start`, stopping at the first pruned record."""
         for record in self.records[start:end]:
             if record is None:
                 return
@@ -139,7 +141,7 @@ class HeldChain:
 
 
 class MemoryNotes:
-    """Notes in dictionaries."""
+    """In-memory storage for private notes: imported rows, import steps and call keys."""
 
     def __init__(self) -> None:
         self.rows: dict[RowKey, ListedRow] = {}
@@ -168,10 +170,10 @@ class MemoryNotes:
 
 
 class SpokenCells:
-    """In which cells each author speaks, in dictionaries.
+    """An in-memory index of the topic cells in which each author is active.
 
     Args:
-        held: looks up an entry; each is held before it is taken.
+        held: looks up a stored entry by ID. Each entry is stored before it is passed to `take`.
     """
 
     def __init__(self, held: Callable[[bytes], Entry | None]) -> None:

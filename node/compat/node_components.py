@@ -1,4 +1,4 @@
-"""Parts of a node that were made or asked by other calls."""
+"""Deprecated constructors and helpers for node components that are now wired differently."""
 
 from __future__ import annotations
 
@@ -39,13 +39,16 @@ Answer = Callable[[_T, Request], Any]
 
 
 class OwnDevices:
-    """Sends the steps that another device of this person has to sign to that device."""
+    """Forwards actions that another of the user's devices must sign to that device."""
 
     def __init__(self, participant: Participant) -> None:
         self._node = participant
 
     def sign_lot(self, answer: Answer[_T]) -> Answer[_T]:
-        """Return `answer` as it is for own lots, and for those of the other devices."""
+        """Wrap a listing handler to forward requests about listings of the user's other devices.
+
+        All other requests are passed to the handler `answer`.
+        """
 
         async def answered(body: _T, request: Request) -> Json:
             lot = find_lot(self._node, request.path_params["id"]).entry
@@ -57,11 +60,11 @@ class OwnDevices:
         return answered
 
     def sign_trade(self, answer: Answer[_T], show: Callable[[str], Json]) -> Answer[_T]:
-        """Return `answer` as it is for own trades, and for those of the other devices.
+        """Wrap a trade handler to forward steps that another of the user's devices must sign.
 
         Args:
-            answer: takes a step here.
-            show: returns a trade by its id.
+            answer: the handler that performs a trade step on this device.
+            show: returns the JSON of a trade, given its ID.
         """
 
         async def answered(body: _T, request: Request) -> Json:
@@ -79,7 +82,7 @@ async def _awaited(found: Any) -> Json:
 
 
 class SensingParts(NamedTuple):
-    """What a node does with sensors: it hears, keeps, and drafts."""
+    """A node's sensor components: registry, data sources, rule drafts and learnt routes."""
 
     sensors: Sensors
     sources: SensorSources
@@ -88,7 +91,7 @@ class SensingParts(NamedTuple):
 
 
 def make_sensing(home: Home, config: Config, node: Participant, rides: Rides) -> SensingParts:
-    """Return what the node does with sensors; nothing runs yet."""
+    """Create the node's sensor components without starting their tasks."""
     things = OwnThings(home.things_path, node.chains)
     features = {
         ItemsFeature: SimpleNamespace(things=things),
@@ -100,7 +103,7 @@ def make_sensing(home: Home, config: Config, node: Participant, rides: Rides) ->
         config=lambda: config,
         spoken=HomeLanguage(config.language),
         feature=features.__getitem__,
-        notices=NoticeStore(None, node.clock),  # whoever calls this tells the person
+        notices=NoticeStore(None, node.clock),  # the caller notifies the user
         at_end=[],
         tasks={},
     )
@@ -108,17 +111,18 @@ def make_sensing(home: Home, config: Config, node: Participant, rides: Rides) ->
 
 
 def make_auto_buy(home: Home, service: Service) -> AutoBuy:
-    """Return what lets saved wishes bid and propose by the person's rules.
+    """Return the component that bids and proposes for saved searches by the user's rules.
 
-    It is the one that the service has: a second one would buy everything twice.
+    This is the service's existing instance, because a second instance would buy everything twice.
     """
     del home
-    return service.feature(SavedSearchesFeature)._parts.buying  # noqa: SLF001 - nobody else asks for it
+    # only this shim needs it
+    return service.feature(SavedSearchesFeature)._parts.buying  # noqa: SLF001
 
 
 def recalls_of(node: Participant, life: Life) -> list[Json]:
-    """Return the recalls that are about a thing with this life, the most urgent first."""
-    # Who knows the makers of the things here also holds notices against things.
+    """Return the recalls that apply to an item with history `life`, most urgent first."""
+    # If the node has a `MakerContact`, the notice store's `is_known` callback is bound to it.
     contact = getattr(node.part(MakerNotices).held.is_known, "__self__", None)
     if not isinstance(contact, MakerContact):
         contact = MakerContact(node, OwnThings(None, node.chains))
@@ -127,7 +131,10 @@ def recalls_of(node: Participant, life: Life) -> list[Json]:
 
 
 def tell_mailbox(book: NoticeStore, node: Participant, gone: str, now_at: str | None) -> None:
-    """Note that a neighbour no longer keeps this device's messages, and who does now."""
+    """Notify the user that peer `gone` has stopped acting as this device's mailbox.
+
+    `now_at` is the peer that replaces it, or None if there is no replacement.
+    """
     who, other = (_name(node, peer) for peer in (gone, now_at))
     text = _("{who} no longer keeps your messages while you are away.", who=who)
     then = (

@@ -1,4 +1,4 @@
-"""What pages showed of makers, of what may suit somebody, and of things on offer."""
+"""Deprecated web app helpers for maker notices, suggested offers and listed items."""
 
 from __future__ import annotations
 
@@ -17,14 +17,18 @@ from passby.protocol.i18n import gettext as _
 
 
 class FormerLocalApi(LocalApi):
-    """Also asks for what is no JSON, as pages did."""
+    """A `LocalApi` that can also call the endpoints that send or return binary data."""
 
     async def post_photo(self, photo: bytes) -> str:
-        """Hand a photo in for an offer; return what its listing says of it."""
+        """Upload a photo for an offer and return the hex reference to put in the listing."""
         return str((await self._json("POST", "/v1/pictures", "", photo))["picture"])
 
     async def code_in(self, photo: bytes) -> str:
-        """Return the text of the bar code in a photo."""
+        """Return the text of the most central barcode in a photo.
+
+        Raises:
+            UsageError: no barcode was found.
+        """
         codes = (await self._json("POST", "/v1/code", "", photo))["codes"]
         if not codes:
             raise UsageError(
@@ -33,23 +37,23 @@ class FormerLocalApi(LocalApi):
         return str(codes[0]["text"])
 
     async def photo(self, picture: str, *, is_small: bool) -> bytes:
-        """Return the JPEG of a photo."""
+        """Return the JPEG data of a photo, in the small or the large size."""
         return await self._ask("GET", f"/v1/pictures/{picture}", "size=small" * is_small, b"")
 
     async def backup(self) -> bytes:
-        """Return a copy of the home, which only the 24 words open."""
+        """Return a backup of the data directory, which only the recovery phrase can decrypt."""
         return await self._ask("GET", "/v1/backup", "", b"")
 
 
 async def notices_about(visit: RequestContext, thing: str) -> list[dict[str, Any]]:
-    """Return the notices about a thing at home, as the local API has them."""
+    """Return the maker notices about an inventory item, as API JSON."""
     return await _notices(visit, thing)
 
 
 def words_about(
     visit: RequestContext, notices: Sequence[dict[str, Any]], thing: str
 ) -> list[MakerWord]:
-    """Return what notices say about a thing at home, the most urgent first."""
+    """Return display rows for the maker notices about an inventory item, most urgent first."""
     return [
         _word(visit, one, about)
         for one in notices
@@ -59,7 +63,7 @@ def words_about(
 
 
 async def recalled(visit: RequestContext) -> list[tuple[dict[str, Any], MakerWord]]:
-    """Return the things at home whose recall is still to be answered, each with that."""
+    """Return an (item, notice) pair for each recall that the user has not responded to."""
     notices = await _notices(visit)
     found = [(about, _word(visit, one, about)) for one in notices for about in one["things"]]
     things = visit.node.feature(ItemsFeature)
@@ -67,12 +71,12 @@ async def recalled(visit: RequestContext) -> list[tuple[dict[str, Any], MakerWor
 
 
 def recalls_in(notices: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Return the recalls among notices, but for those of makers whom the person does not hear."""
+    """Return the recalls among `notices`, excluding those from makers that the user muted."""
     return [one for one in notices if one["kind"] == "recall" and not one["muted"]]
 
 
 async def suited(visit: RequestContext, most: int) -> list[dict[str, Any]]:
-    """Return offers that may suit this person, as things to show, each with its reason."""
+    """Return up to `most` suggested offers, each as a view and the reason for suggesting it."""
     found = await visit.node.feature(LearningFeature).suited()
     return [
         {"thing": thing_view(one["lot"], visit.now_ms, visit.zone), "because": reason_words(one)}
@@ -81,6 +85,6 @@ async def suited(visit: RequestContext, most: int) -> list[dict[str, Any]]:
 
 
 async def home_path(visit: RequestContext, lot: dict[str, Any]) -> str:
-    """Return the path of the thing at home that an own offer is about; "" for none."""
+    """Return the URL path of the inventory item behind one of the user's offers, or ""."""
     entry = lot.get("thing")
     return f"/at-home/{visit.node.entries.entry(entry)['facts'][0]}" if entry else ""

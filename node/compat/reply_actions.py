@@ -1,4 +1,8 @@
-"""Answers to what is open, in the forms that programs of before ask for."""
+"""Deprecated helpers that interpret a typed sentence as a reply to an open trade or bid.
+
+The current implementation is in `node/nlu/`. This module preserves the older functions and types
+for programs that import them.
+"""
 
 from __future__ import annotations
 
@@ -29,15 +33,15 @@ _TELLING: Final = known.YES | known.NO | known.SORRY | known.THANKS
 
 
 class HeardAnswer(NamedTuple):
-    """A sentence, and what it says.
+    """A reply typed by the user, with the words, prices and times extracted from it.
 
     Attributes:
-        said: its words.
-        bare: the same as `plain` has them.
-        opening: words of yes, no, sorry and thanks with which it begins.
-        prices: in minor units, as they are named.
-        numbers: in minor units, what may be a price where one has been spoken of.
-        times: words of a time, each.
+        said: the words as typed.
+        bare: the same words normalised by `plain` (no case, accents or punctuation).
+        opening: the words for yes, no, sorry and thanks with which the reply begins.
+        prices: the prices stated in the reply, in minor currency units.
+        numbers: bare numbers that could be prices if a price is under discussion, in minor units.
+        times: the date and time phrases in the reply.
     """
 
     said: list[str]
@@ -49,16 +53,16 @@ class HeardAnswer(NamedTuple):
 
     @property
     def figures(self) -> set[int]:
-        """All that may be a price."""
+        """All amounts in the reply that could be a price, in minor currency units."""
         return {*self.prices, *self.numbers}
 
     @property
     def text(self) -> str:
-        """The whole sentence, as it is sent."""
+        """The reply's words joined into the text that would be sent."""
         return " ".join(self.said)
 
     def has(self, phrases: Iterable[str]) -> bool:
-        """Tell whether one of these stands in it."""
+        """Return whether the normalised reply contains any of `phrases` as whole words."""
         text = f" {' '.join(self.bare)} "
         return any(f" {one} " in text for one in phrases)
 
@@ -73,12 +77,12 @@ class HeardAnswer(NamedTuple):
 
     @property
     def is_sorry(self) -> bool:
-        """Whether it begins with a regret, which may come before a no."""
+        """Whether the reply begins with an apology, which may precede a refusal."""
         return bool(self.opening & known.SORRY)
 
     @property
     def is_denied(self) -> bool:
-        """Whether it says no to something, wherever that stands."""
+        """Whether the reply is a refusal or contains a negation anywhere."""
         return self.is_no or bool(set(self.bare) & known.DENYING)
 
     @property
@@ -89,19 +93,19 @@ class HeardAnswer(NamedTuple):
 
     @property
     def is_grant(self) -> bool:
-        """Whether it says that somebody can have something: "it's yours", "bo can take it"."""
+        """Whether the reply says that someone may have an item: "it's yours", "bo can take it"."""
         may = next((at for at, word in enumerate(self.bare) if word in known.MAY and at), None)
         grants = may is not None and bool(set(self.bare[may:]) & known.HAVING)
         return not self.is_denied and (grants or bool(set(self.bare) & known.YOURS))
 
     @property
     def is_giving(self) -> bool:
-        """Whether it lets somebody have something, also by a bare yes."""
+        """Whether the reply agrees to give an item, explicitly or with a plain yes."""
         return self.is_yes or self.is_grant
 
     @property
     def is_taking(self) -> bool:
-        """Whether it takes something: "I'll have it"."""
+        """Whether the reply agrees to take an item, with a yes or a phrase like "I'll have it"."""
         return self.is_yes or (not self.is_denied and self.has(known.TAKING))
 
     @property
@@ -110,7 +114,7 @@ class HeardAnswer(NamedTuple):
 
     @property
     def is_paid(self) -> bool:
-        """Whether somebody says that they have paid."""
+        """Whether the reply says that its writer has paid."""
         is_mine = bool(set(self.bare[:4]) & known.MINE)
         about = self.prices or set(self.bare) & known.MONEY or not self.bare[-1:]
         pays = set(self.bare) & known.PAYING
@@ -118,18 +122,18 @@ class HeardAnswer(NamedTuple):
 
 
 def begins_as_answer(words: Sequence[str]) -> bool:
-    """Tell whether a sentence begins with yes, no, sorry or thanks, or gives stars."""
+    """Return whether a sentence begins with yes, no, sorry or thanks, or mentions stars."""
     bare = [plain(word) for word in " ".join(words).split()]
     return bool(_opening(bare, ())) or bool(set(bare) & known.STARS)
 
 
 def heard(session: Session, said: list[str], names: Collection[str]) -> HeardAnswer:
-    """Return what a sentence says.
+    """Parse a reply into its normalised words, opening words, prices and times.
 
     Args:
-        session: this call.
-        said: its words.
-        names: of the people who may be spoken to, as `plain` has them.
+        session: the current CLI session.
+        said: the words of the reply.
+        names: the names of the people who may be addressed, normalised by `plain`.
     """
     from passby.node.nlu.keyword_intents import times_in
 
@@ -148,7 +152,7 @@ def heard(session: Session, said: list[str], names: Collection[str]) -> HeardAns
 
 
 def _opening(bare: Sequence[str], names: Collection[str]) -> frozenset[str]:
-    """Return the words of yes, no, sorry and thanks at the beginning."""
+    """Return the leading words for yes, no, sorry and thanks, skipping fillers and names."""
     found = set()
     for word in bare:
         if word in _TELLING:
@@ -159,7 +163,7 @@ def _opening(bare: Sequence[str], names: Collection[str]) -> frozenset[str]:
 
 
 def _prices(session: Session, said: Sequence[str]) -> tuple[list[int], list[int]]:
-    """Return all prices that are named, and the bare numbers that may be one."""
+    """Return the stated prices and the bare numbers that could be prices, in minor units."""
     from passby.node.cli.options import price_in
     from passby.node.parsing.prices import parse_price
 
@@ -175,27 +179,27 @@ def _prices(session: Session, said: Sequence[str]) -> tuple[list[int], list[int]
     return found, numbers
 
 
-# What is open with neighbours: trades, and prices that wait for an answer.
+# Open matters: trades in progress, and bids or quotes that are waiting for a reply.
 
 
 class MatterStage(StrEnum):
-    """How far something has come, from the reader's side."""
+    """The stage of an open trade or price negotiation, from the user's point of view."""
 
     WANTED = "wanted"
-    """They ask for something of the reader's, who has not said yes or no."""
+    """The other party proposed a trade, and the user has not accepted or declined it yet."""
     ASKED = "asked"
-    """The reader asks for something of theirs."""
+    """The user proposed a trade and is waiting for the other party's response."""
     AGREED = "agreed"
     UNDER_WAY = "under way"
-    """It is handed over, and not all has been confirmed."""
+    """The goods were handed over, but not all receipts have been written."""
     LENT = "lent"
-    """It is to come back."""
+    """The goods are on loan and have yet to be returned."""
     BID = "bid"
-    """They offer the reader a price."""
+    """The other party has sent the user a bid."""
     REFUSED = "refused"
-    """They offered the reader a price, who said no and may still name another."""
+    """The user refused the other party's bid and may still name another price."""
     PRICED = "priced"
-    """They ask the reader for a price."""
+    """The other party has sent the user a quote."""
 
 
 _STAGES: Final = {
@@ -209,17 +213,17 @@ _NAMED_PRICES: Final = frozenset({MatterStage.BID, MatterStage.REFUSED, MatterSt
 
 
 class Matter(NamedTuple):
-    """One thing that is open.
+    """An open trade, bid or quote that the user may want to reply to.
 
     Attributes:
-        stage: see above.
-        id: of the trade, or of the message with the price.
-        name: of the thing.
-        who: the other person's name.
-        key: the other person's key.
-        gives: the reader gives it.
-        said: the trade or the message as the API has it.
-        spoken_ms: when something was last said about a trade; 0 for a price.
+        stage: how far the trade or negotiation has progressed.
+        id: the ID of the trade, or of the message that contains the price.
+        name: the name of the listing.
+        who: the other party's display name.
+        key: the other party's public key.
+        gives: whether the user is the party who gives the goods.
+        said: the API's JSON for the trade or the message.
+        spoken_ms: the time of the latest message about a trade, or 0 for a bid or quote.
     """
 
     stage: MatterStage
@@ -233,40 +237,40 @@ class Matter(NamedTuple):
 
     @property
     def minor(self) -> int | None:
-        """The price that somebody has named, and that waits for an answer."""
+        """The total of a bid or quote in minor currency units, or None for a trade."""
         return int(self.said["total_minor"]) if self.stage in _NAMED_PRICES else None
 
     @property
     def sums(self) -> set[int]:
-        """What is to be paid, or may be, in minor units."""
+        """The amounts that are agreed or proposed for payment, in minor currency units."""
         if self.minor is not None:
             return {self.minor}
         return {leg["total_minor"] for leg in self.said["legs"] if leg["total_minor"]}
 
     @property
     def at_ms(self) -> int:
-        """When it was last spoken of."""
+        """When the matter was created or last discussed, in Unix milliseconds."""
         return max(int(self.said["at_ms"]), self.spoken_ms)
 
     @property
     def is_waiting(self) -> bool:
-        """Whether the other side waits for an answer."""
+        """Whether the other party is waiting for the user's response."""
         waiting = {MatterStage.BID, MatterStage.PRICED, MatterStage.WANTED}
         return self.stage in waiting or bool(self.day_asked_ms)
 
     @property
     def day_asked_ms(self) -> int | None:
-        """Another day to meet that the other side asks for, and waits for a yes to."""
+        """The new handover time that the other party asked the user to agree to, or None."""
         return None if self.stage in _NAMED_PRICES else day_to_agree(self.said)
 
     def is_turn(self, step: str) -> bool:
-        """Tell whether a step of this name is the reader's to take."""
+        """Return whether it is the user's turn to take the trade step named `step`."""
         turns = [] if self.stage in _NAMED_PRICES else self.said["your_turn"]
         return any(turn["command"].split()[1:2] == [step] for turn in turns)
 
 
 def open_matters(session: Session) -> list[Matter]:
-    """Return all that is open, the newest trades first."""
+    """Return all open bids and quotes, followed by the open trades, newest first."""
     prices = session.get("/v1/quotes")
     trades = session.get("/v1/trades", state="open")["trades"]
     threads = session.get("/v1/threads")["threads"]
@@ -284,7 +288,11 @@ def open_matters(session: Session) -> list[Matter]:
 
 
 def spoken_of(text: str, among: Sequence[Matter]) -> list[Matter]:
-    """Return the matters whose thing or person a text names; none if it names nothing of them."""
+    """Return the matters whose listing or other party is mentioned in `text`.
+
+    Matters that match on both are preferred, then those that match on the person. The result is
+    empty if `text` mentions neither.
+    """
     from passby.node.api.resolve_matching import Candidate, mentioned
 
     by_id = {one.id: one for one in among}
@@ -315,7 +323,7 @@ def _traded(trade: dict[str, Any]) -> Matter:
 
 
 def is_day(answer: HeardAnswer, moment_ms: int, *, to_hour: bool = False) -> bool:
-    """Tell whether a sentence names the day of a moment, or its hour, too."""
+    """Return whether a reply names the day of `moment_ms`, and its time too if `to_hour`."""
     size = None if to_hour else len("2026-12-24")
     for when in answer.times:
         with suppress(UsageError):
@@ -325,7 +333,7 @@ def is_day(answer: HeardAnswer, moment_ms: int, *, to_hour: bool = False) -> boo
 
 
 def said_in(session: Session, one: Matter, text: str) -> list[str]:
-    """Return the line that says something to the other person of a matter."""
+    """Return the command line that sends `text` to the other party of the matter `one`."""
     if one.stage not in _NAMED_PRICES:
         threads = session.get("/v1/threads", text=one.id)["threads"]
         return ["say", threads[0]["id"] if threads else one.id, text]
@@ -336,15 +344,21 @@ def said_in(session: Session, one: Matter, text: str) -> list[str]:
 
 
 def _lines(session: Session, words: Sequence[str], *commands: str) -> list[list[str]]:
-    """Return the lines that a sentence may mean where something is open; of some commands only."""
+    """Return the command lines that a sentence could mean, given the open matters.
+
+    If `commands` are given, only lines that run one of those commands are returned.
+    """
     parts = read_words(session, words, steps=True).get("steps", ())
     lines = [one["line"] for part in parts[:1] for one in part["choices"] if one["line"]]
     return [line for line in lines if not commands or line[0] in commands]
 
 
 def reply(session: Session, words: Sequence[str], meant: str | None = None) -> list[str] | None:
-    """Return the command line that a sentence means as an answer; None if it answers nothing."""
-    del meant  # the node reads that itself
+    """Translate a reply into a command line, or return None if it replies to nothing.
+
+    If the reply is ambiguous, the user is asked to choose.
+    """
+    del meant  # the node infers the intent itself
     for part in read_words(session, words, steps=True).get("steps", ())[:1]:
         found = [(one["about"], one["line"]) for one in part["choices"] if one["line"]]
         if found:
@@ -355,7 +369,10 @@ def reply(session: Session, words: Sequence[str], meant: str | None = None) -> l
 
 
 def answered_line(ctx: click.Context, args: list[str], end: int) -> list[str] | None:
-    """Return what `reply` does for the words before `end`, with the options behind them."""
+    """Translate `args[:end]` with `reply`, and append the remaining options to the result.
+
+    Returns None if the words are not a reply.
+    """
     told = args[args.index("--home") + 1 :][:1] if "--home" in args else []
     home = Path(told[0]) if told else ctx.params.get("home_path")
     line = reply(Session(home, as_json="--json" in args), args[:end])
@@ -363,23 +380,26 @@ def answered_line(ctx: click.Context, args: list[str], end: int) -> list[str] | 
 
 
 def said_to(session: Session, words: Sequence[str]) -> list[list[str]]:
-    """Return the lines that say a sentence to whom it may be for."""
+    """Return the `say` and `ask` command lines that send a sentence to each likely recipient."""
     return _lines(session, words, "say", "ask")
 
 
 def asked_last(session: Session, words: Sequence[str]) -> list[str] | None:
-    """Return the line that answers who asked last, if a sentence is only words."""
+    """Return the `say` command line for a sentence that is best read as a chat message.
+
+    Returns None if the sentence most likely means another command, or nothing.
+    """
     lines = _lines(session, words)
     return lines[0] if lines and lines[0][0] == "say" else None
 
 
 def rating(session: Session, answer: HeardAnswer) -> list[str] | None:
-    """Return the rating that a sentence gives: "thanks Bo, all in order, 4 stars"."""
+    """Return the `rate` command line for a reply such as "thanks Bo, 4 stars", or None."""
     return next(iter(_lines(session, answer.said, "rate")), None)
 
 
 Reading = Callable[[Session, HeardAnswer, Matter], "list[str] | None"]
-"""Returns the command line that a sentence means for a matter; None if it says nothing of it."""
+"""A function that maps a reply about a matter to a command line, or None if it does not apply."""
 
 
 def _step(session: Session, answer: HeardAnswer, one: Matter) -> list[str] | None:
@@ -393,21 +413,22 @@ def _words(session: Session, answer: HeardAnswer, one: Matter) -> list[str] | No
 
 
 ALL: Final[tuple[Reading, ...]] = (_step, _words)
-"""All readings; the last says only that the words are for the other person."""
+"""All reply interpreters, in order. The last treats the reply as a plain chat message."""
 INSTEAD: Final[dict[str, tuple[Reading, ...]]] = dict.fromkeys(
     words_in(
         "accept ask bid buy cancel close dispute handover later pay quote receive resume return say"
     ),
     (_step,),
 )
-"""What may be said, where something is open, instead of what a sentence means by itself."""
+"""For each command, the reply interpreters that may override it when a matter is open."""
 
 
-# Command lines and what people say for them, by the kind of command, from the texts of today.
+# Tables that map command lines to natural-language phrases, grouped by topic. They are built from
+# the current phrase list.
 
 
 def _said(commands: str) -> Mapping[str, tuple[str, ...]]:
-    """Return the phrases for each line that begins with one of these commands."""
+    """Map each command line that runs one of the space-separated `commands` to its phrases."""
     found: dict[str, tuple[str, ...]] = {}
     for line, phrase in _phrases():
         if line.split()[0] in commands.split():

@@ -1,4 +1,4 @@
-"""Making the HTML and the SVG of reports by calls, in which nobody's text can become markup."""
+"""Deprecated functions that build the HTML and SVG of reports, escaping all untrusted text."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from passby.node.features.audit.diagram_selection import GapKind
 from passby.node.features.audit.report_templates import template
 
 POLICY: Final = "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'"
-"""Forbids scripts and any connection, in case something should slip through the escaping."""
+"""The Content Security Policy of reports. Blocks scripts and connections in case escaping fails."""
 RADIUS_PX: Final = 12
 GAP_CLASS: Final = {kind: kind.name.lower() for kind in GapKind} | {GapKind.ELSEWHERE: "undrawn"}
 SEVERITY_CLASS: Final = {one: one.name.lower() for one in Severity}
@@ -26,15 +26,16 @@ def _rules(name: str) -> str:
 
 
 AUDIT_RULES: Final = _rules("report_audit.html")
-"""The style rules of an audit's report."""
+"""The CSS rules of the HTML audit report."""
 RECEIPT_RULES: Final = _rules("report_paper.html")
 
 
 def tag(name: str, /, *children: object, **attributes: object) -> Markup:
-    """Return an element; children that are not markup are escaped, None is left out.
+    """Return an HTML element, escaping children that are not `Markup` and omitting None.
 
-    An attribute is named as in Python (`class_`, `aria_label`); one that is None is left out.
-    Names of elements and attributes are the program's own, never anybody's text.
+    Attribute names are written as Python identifiers (`class_`, `aria_label`), and attributes whose
+    value is None are omitted. Element and attribute names are not escaped, so they must never come
+    from untrusted text.
     """
     given = "".join(
         f' {key.rstrip("_").replace("_", "-")}="{escape(clean(str(value)))}"'
@@ -42,12 +43,12 @@ def tag(name: str, /, *children: object, **attributes: object) -> Markup:
         if value is not None
     )
     end = "" if name in _VOID else f"{join(*children)}</{name}>"
-    return Markup(f"<{name}{given}>{end}")  # noqa: S704 - all in it is escaped
+    return Markup(f"<{name}{given}>{end}")  # noqa: S704 - all values are escaped
 
 
 def join(*parts: object) -> Markup:
-    """Return parts one after the other; those that are not markup are escaped."""
-    return Markup(  # noqa: S704 - the same
+    """Concatenate `parts`, escaping those that are not `Markup` and omitting None."""
+    return Markup(  # noqa: S704 - all values are escaped
         "".join(
             part if isinstance(part, Markup) else escape(clean(str(part)))
             for part in parts
@@ -57,15 +58,15 @@ def join(*parts: object) -> Markup:
 
 
 def style(rules: str) -> Markup:
-    """Return a style element of the program's own rules.
+    """Return a `<style>` element that contains the CSS `rules`.
 
-    Nothing in it is escaped, so `rules` must not contain anybody's text.
+    Nothing is escaped, so `rules` must not contain untrusted text.
     """
-    return Markup(f"<style>{rules}</style>")  # noqa: S704 - the caller's own
+    return Markup(f"<style>{rules}</style>")  # noqa: S704 - trusted CSS from the caller
 
 
 def document(title: str, rules: str, body: Markup) -> str:
-    """Return a whole HTML file that needs nothing else: no script, no network, no font."""
+    """Return a self-contained HTML document that needs no scripts, network access or fonts."""
     head = tag(
         "head",
         tag("meta", charset="utf-8"),
@@ -79,7 +80,7 @@ def document(title: str, rules: str, body: Markup) -> str:
 
 
 def shape(x: int, y: int, family: str) -> Markup:
-    """Return the outline of a mark of a family, around a place."""
+    """Return the SVG shape, centred on (x, y), that marks an entry type family in a diagram."""
     match family:
         case "market":
             return tag("rect", x=x - 11, y=y - 11, width=22, height=22, rx=5)

@@ -1,17 +1,19 @@
-"""Calls of before, made into those of today. passby's own commands never load this.
+"""Translate calls that use deprecated signatures into calls to the current functions.
 
-A line of `[calls]` or `[answers]` in `data/former_names.txt` names what is called, and then its
-parameters of before:
+passby's own commands never import this module. Each line of the `[calls]` and `[answers]` tables in
+`node/data/former_names.txt` names a callable, followed by its old parameters and any markers:
 
-    lot             as it was; left out where nothing takes it any more
-    lot>id          called `id` today
-    stock:Garage    a call with a `Garage` there is one of before, though it fits today's, too
-    body:Struct     a record, whose fields are parameters today
-    steps=open      `steps` is new: `open` of `made.py` returns it from those of before
-    then=more       `more` there returns the answer, from those of before and today's answer
-    instead=other   `other` there does it, and not today's
-    +plain          it answered at once, and is awaited today; +awaited the other way round
-    +method         it is gone, and `made.py` has it; +value likewise, for an attribute
+    lot             an unchanged parameter, dropped if the function no longer takes it
+    lot>id          a parameter that is now called `id`
+    stock:Garage    a `Garage` here marks an old call, even if it fits the new signature too
+    body:Struct     a struct whose fields are now separate parameters
+    steps=open      a new parameter `steps`, computed from the old ones by the adapter `open`
+    then=more       the adapter `more` computes the result from the old arguments and new result
+    instead=other   the adapter `other` runs instead of the current function
+    +plain          it was synchronous and is now async (`+awaited` means the reverse)
+    +method         a removed method, implemented by an adapter (`+value` for an attribute)
+
+The adapters are the functions in `call_adapters.py`.
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ def _made(name: str) -> Any:
 
 
 class _FormerCall:
-    """A line of the table."""
+    """A deprecated signature, parsed from one table line, that forwards to the current function."""
 
     def __init__(self, name: str, line: str, now: Callable[..., Any]) -> None:
         words = line.split()
@@ -45,7 +47,7 @@ class _FormerCall:
         self.kinds = {said.split(">")[0]: kind.split("|") for said, _, kind in before if kind}
 
     def is_meant(self, given: tuple[Any, ...], named: dict[str, Any]) -> bool:
-        """Tell whether these arguments are of before."""
+        """Return whether a call with these arguments uses the deprecated signature."""
         if len(given) > len(self.renamed) or named.keys() - self.renamed.keys():
             return False
         said = dict(zip(self.renamed, given, strict=False)) | named
@@ -78,7 +80,11 @@ class _FormerCall:
 
 
 def at_once(answer: Coroutine[Any, Any, Any]) -> Any:
-    """Return the answer of an ability that waits for nothing."""
+    """Run a coroutine that never suspends, and return its result.
+
+    Raises:
+        TypeError: the coroutine suspended, so it must be awaited instead.
+    """
     try:
         answer.send(None)
     except StopIteration as done:
@@ -88,7 +94,7 @@ def at_once(answer: Coroutine[Any, Any, Any]) -> Any:
 
 
 def _also_awaited(found: Any) -> Any:
-    """Return a text or a dict that may be awaited, too: so it serves calls of then and of today."""
+    """Return an awaitable copy of a str or dict, so that it suits both sync and async callers."""
 
     async def itself() -> Any:
         return found
@@ -98,24 +104,24 @@ def _also_awaited(found: Any) -> Any:
 
 
 def _either(former: _FormerCall) -> Callable[..., Any]:
-    """Return a function that takes the calls of today, and those of before."""
+    """Return a wrapper that accepts both the current and the deprecated signature."""
 
     @wraps(former.now)
     def either(*given: Any, **named: Any) -> Any:
-        # Nothing in its arguments tells whether a call is awaited.
-        caller = sys._getframe(1).f_globals.get("__name__", "")  # noqa: SLF001 - as warnings does
+        # The arguments do not reveal whether a call will be awaited, so check the calling module.
+        caller = sys._getframe(1).f_globals.get("__name__", "")  # noqa: SLF001 - as `warnings` does
         is_foreign = not caller.startswith("passby.") and named.keys() <= former.renamed.keys()
         if (former.marks and is_foreign) or former.is_meant(given, named):
             return former(*given, **named)
         return former.now(*given, **named)
 
     found: Any = either
-    found.__kwdefaults__ = former.now.__kwdefaults__  # which `route` reads
+    found.__kwdefaults__ = former.now.__kwdefaults__  # read by `route`
     return either
 
 
 class _GoneMember:
-    """An attribute or a method that is gone."""
+    """A descriptor that provides a removed attribute or method, with a deprecation warning."""
 
     def __init__(self, name: str, *, is_method: bool) -> None:
         self._name, self._is_method = name, is_method
@@ -129,7 +135,7 @@ class _GoneMember:
 
 
 def take_former_calls(module: ModuleType) -> None:
-    """Have what a module holds take the calls of before, too."""
+    """Patch the functions and classes of `module` to accept their deprecated signatures too."""
     for place, line in CALLS.items():
         path, _, name = place.partition(":")
         if module.__name__ != f"passby.{path}":
@@ -146,9 +152,10 @@ def take_former_calls(module: ModuleType) -> None:
 
 
 class FormerPart:
-    """A feature, asked as the part of the API was that it has replaced.
+    """A proxy that presents a feature under the interface of the API class that it replaced.
 
-    It is that of the running node which one of the arguments is, or belongs to.
+    The feature is taken from the running node that one of the constructor's arguments is or belongs
+    to.
     """
 
     def __init__(self, *given: Any, **named: Any) -> None:
@@ -173,7 +180,7 @@ class FormerPart:
 
 
 def __getattr__(name: str) -> type[FormerPart]:
-    """Return the class of a former part of the API."""
+    """Create the proxy class for the removed API class `name` on first access."""
     if name not in ANSWERS:
         raise AttributeError(name)
     found = globals()[name] = type(name, (FormerPart,), {"__module__": __name__})

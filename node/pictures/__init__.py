@@ -1,1 +1,1 @@
-"""Photos of offers: made small and plain, kept, and given to neighbours and taken from them."""
+"""Listing photos: resizing, metadata removal, storage and exchange with peers."""

@@ -1,8 +1,8 @@
-"""Reads the bar codes in a photo: the program that `codes.py` starts for each one.
+"""Decode the barcodes in a photo, as a subprocess that is started once per photo.
 
-photo on the standard input -> a JSON list of what its codes say, the one in the middle first
-
-`confined.py` says why it is a program of its own.
+The program reads the photo from stdin and writes a JSON list of the decoded texts to stdout, with
+the most central barcode first. `features/items/qr_links.py` starts it, and `sandbox.py` explains
+why it runs in a separate process.
 """
 
 from __future__ import annotations
@@ -19,17 +19,21 @@ from PIL import Image, ImageOps
 from passby.node.pictures.sandbox import FORMATS, PHOTO_PIXELS_MAX, read_confined
 
 CODES_MAX: Final = 16
-"""Bar codes taken from one photo: those of a shelf."""
+"""Maximum number of barcodes returned for one photo. Enough for a photo of a shelf."""
 
 _SIDES: Final = (1600, 4000)
-"""Most codes are read in a smaller picture, ten times as fast; small print needs a larger one."""
+"""Image sizes to try in turn, in pixels along the longer side.
+
+Most barcodes can be read at the smaller size, which is ten times faster. Small print needs the
+larger size.
+"""
 
 
 def read_codes(data: bytes) -> list[str]:
-    """Return what the bar codes in a photo say.
+    """Return the distinct texts of the barcodes in a photo, most central first.
 
     Raises:
-        ValueError, OSError: it is no picture that is read here, or too large a one.
+        ValueError, OSError: the data is not a supported image, or the image has too many pixels.
     """
     for side in _SIDES:
         with Image.open(io.BytesIO(data), formats=FORMATS) as opened:
@@ -47,7 +51,10 @@ def read_codes(data: bytes) -> list[str]:
 
 
 def _is_half(code: zxingcpp.Barcode) -> bool:
-    """Tell whether a line has left a slanted EAN-13 at its middle, which reads as a UPC-E."""
+    """Return whether a result is probably half of a slanted EAN-13, misread as a UPC-E.
+
+    This happens when a scan line leaves the barcode at its centre.
+    """
     at = code.position
     corner, right, below = ((one.x, one.y) for one in (at.top_left, at.top_right, at.bottom_left))
     is_thin = 16 * math.dist(corner, below) < math.dist(corner, right)
