@@ -34,8 +34,10 @@ from passby.protocol.i18n import use_catalogue
 
 def feature(service: Any, path: str) -> Any:
     """Return a feature of `service`, given a path such as "package.ClassName"."""
-    folder, kind = path.split(".")
-    return service.feature(getattr(import_module(f"passby.node.features.{folder}.api"), kind))
+    package, class_name = path.split(".")
+    return service.feature(
+        getattr(import_module(f"passby.node.features.{package}.api"), class_name)
+    )
 
 
 # --- Removed `Participant` members: taken from its service, or created on first access ---------
@@ -44,13 +46,13 @@ def feature(service: Any, path: str) -> Any:
 def things(node: Participant) -> Any:
     if service := getattr(node, "service", None):
         return feature(service, "things.Keeping").things
-    own = OwnThings(node.private.things_path, node.chains)
-    node.add("things", own)
-    hands = ChangingHands(own, node)
-    node.add("changing_hands", hands, hands.run)
+    inventory = OwnThings(node.private.things_path, node.chains)
+    node.add("things", inventory)
+    transfers = ChangingHands(inventory, node)
+    node.add("changing_hands", transfers, transfers.run)
     for trade in node.desk.trades():
-        hands.see_trade(trade)
-    return own
+        transfers.see_trade(trade)
+    return inventory
 
 
 def changing_hands(node: Participant) -> Any:
@@ -137,13 +139,13 @@ def api(visit: Any) -> FormerLocalApi:
 def running(said: Any) -> Any:
     """Return the participant's `Service`, or a stand-in built from the old arguments."""
     node = getattr(said, "participant", None) or (getattr(said, "lots", None) and said.lots._node)
-    given = vars(said)
-    home = getattr(given.get("home"), "path", given.get("home"))
-    found = {"participant": node, "home": home and Path(home), "notices": given.get("book")}
-    daily = given.get("daily") or given.get("backups")
-    found["daily_backup"] = getattr(getattr(daily, "_running", None), "daily_backup", daily)
-    known = {name: one for name, one in (given | found).items() if one is not None}
-    return getattr(node, "service", None) or SimpleNamespace(**{"participant": None} | known)
+    arguments = vars(said)
+    home = getattr(arguments.get("home"), "path", arguments.get("home"))
+    derived = {"participant": node, "home": home and Path(home), "notices": arguments.get("book")}
+    backups = arguments.get("daily") or arguments.get("backups")
+    derived["daily_backup"] = getattr(getattr(backups, "_running", None), "daily_backup", backups)
+    attributes = {name: value for name, value in (arguments | derived).items() if value is not None}
+    return getattr(node, "service", None) or SimpleNamespace(**{"participant": None} | attributes)
 
 
 def service(said: Any) -> Any:
@@ -182,13 +184,15 @@ def buying_node(said: Any) -> Any:
     async def is_warned_of(_lot: bytes) -> bool:
         return False
 
-    parts = {"messenger": said.talk, "quotes": said.quoting, "is_warned_of": is_warned_of}
-    return SimpleNamespace(**vars(said), **parts)
+    components = {"messenger": said.talk, "quotes": said.quoting, "is_warned_of": is_warned_of}
+    return SimpleNamespace(**vars(said), **components)
 
 
 def giving_node(said: Any) -> Any:
-    desk = SimpleNamespace(on_trade=lambda _see: None)  # the caller has already subscribed
-    return SimpleNamespace(part={Histories: said.histories}.get, chains=said.chains, desk=desk)
+    trade_service = SimpleNamespace(on_trade=lambda _see: None)  # the caller has already subscribed
+    return SimpleNamespace(
+        part={Histories: said.histories}.get, chains=said.chains, desk=trade_service
+    )
 
 
 def open_steps(said: Any) -> OpenSteps:

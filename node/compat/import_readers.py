@@ -59,10 +59,10 @@ class Parsed(NamedTuple):
         Raises:
             UsageError: a field is out of range, or the whole listing is too large.
         """
-        said = self._asdict()
-        last_ms, carry_to = said.pop("last_ms"), said.pop("carry_to")
-        said["carriage"] = None if carry_to is None else Carriage(carry_to)
-        return draft_lot(**said, best_before_ms=last_ms, needed_until_ms=last_ms)
+        fields = self._asdict()
+        last_ms, carry_to = fields.pop("last_ms"), fields.pop("carry_to")
+        fields["carriage"] = None if carry_to is None else Carriage(carry_to)
+        return draft_lot(**fields, best_before_ms=last_ms, needed_until_ms=last_ms)
 
 
 def carry_to_of(text: str, cell_of: Callable[[str], int] | None = None) -> int | None:

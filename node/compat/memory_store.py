@@ -74,12 +74,12 @@ class HeldChain:
 
     def cut(self, after_seq: int) -> list[Record]:
         """Remove and return all records after `after_seq`."""
-        gone = [record for record in self.records[after_seq:] if record is not None]
+        removed = [record for record in self.records[after_seq:] if record is not None]
         del self.records[after_seq:]
         self.checked = {seq for seq in self.checked if seq <= after_seq}
         self.checked_to = min(self.checked_to, after_seq)
         self.garbled = {seq for seq in self.garbled if seq <= after_seq}
-        return gone
+        return removed
 
     # --- Reading -----------------------------------------------------------------------
     def held(self) -> Iterator[Record]:
@@ -102,36 +102,42 @@ class HeldChain:
 
     def run(self, from_seq: int, to_seq: int, max_bytes: int) -> list[Record]:
         start = max(from_seq, 1) - 1
-        found = (
+        rows = (
             (record, record.entry.seq, record.size, record.entry.seq in self.checked)
             for record in self.in_a_row(start, start + RUN_MAX)
         )
-        return bounded_run(found, to_seq, max_bytes)
+        return bounded_run(rows, to_seq, max_bytes)
 
     def stored(self, from_seq: int, most: int) -> list[Stored]:
-        found: list[Stored] = []
-        row = self.in_a_row(from_seq - 1, from_seq - 1 + most)
-        for seq, record in enumerate(row, from_seq):
-            carried = record.salt + record.payload if record.salt and record.payload else None
+        rows: list[Stored] = []
+        records = self.in_a_row(from_seq - 1, from_seq - 1 + most)
+        for seq, record in enumerate(records, from_seq):
+            salted_payload = (
+                record.salt + record.payload if record.salt and record.payload else None
+            )
             entry = record.entry
-            found.append((seq, entry.raw, carried, id8(entry.id), seq in self.checked))
-        return found
+            rows.append((seq, entry.raw, salted_payload, id8(entry.id), seq in self.checked))
+        return rows
 
     def log(self, before_seq: int | None, limit: int) -> list[Record]:
-        below = self.records if before_seq is None else self.records[: max(before_seq - 1, 0)]
-        return [record for record in below[::-1] if record is not None][:limit]
+        earlier = self.records if before_seq is None else self.records[: max(before_seq - 1, 0)]
+        return [record for record in earlier[::-1] if record is not None][:limit]
 
     def stretch(self, from_seq: int, most: int) -> list[tuple[Entry, bool]]:
-        found = self.records[from_seq - 1 :][:most]
-        return [(one.entry, one.entry.seq in self.checked) for one in found if one is not None]
+        records = self.records[from_seq - 1 :][:most]
+        return [
+            (record.entry, record.entry.seq in self.checked)
+            for record in records
+            if record is not None
+        ]
 
     def tree(self) -> HashReader:
         return chain_rows(
             lambda start, end: [record.entry.id for record in self.in_a_row(start, end)],
             lambda start, end: {
-                at: self.blocks[last]
-                for at in range(start, end)
-                if (last := (at + 1) * BLOCK) in self.blocks
+                block: self.blocks[last]
+                for block in range(start, end)
+                if (last := (block + 1) * BLOCK) in self.blocks
             },
             len(self.records),
         )
@@ -150,13 +156,13 @@ class MemoryNotes:
         self._number = 0
 
     def change(self, changes: NoteChanges) -> None:
-        for place, row in changes.rows.items():
+        for row_key, row in changes.rows.items():
             if row is None:
-                self.rows.pop(place, None)
+                self.rows.pop(row_key, None)
             else:
-                self.rows[place] = row
-        for place in [at for at, row in self.rows.items() if row.until_ms < changes.ended_ms]:
-            del self.rows[place]
+                self.rows[row_key] = row
+        for row_key in [key for key, row in self.rows.items() if row.until_ms < changes.ended_ms]:
+            del self.rows[row_key]
         for step in changes.steps:
             self._number += 1
             self.steps[self._number] = (changes.run, step)
@@ -200,22 +206,24 @@ class SpokenCells:
                 self._number += 1
                 self._numbers[author, cell] = self._number
             cells[cell] = max(at_ms, cells.get(cell, 0))
-        latest = sorted(cells, key=lambda cell: (cells[cell], cell), reverse=True)
-        for cell in latest[SPOKEN_CELLS_MAX:]:
+        newest_first = sorted(cells, key=lambda cell: (cells[cell], cell), reverse=True)
+        for cell in newest_first[SPOKEN_CELLS_MAX:]:
             del cells[cell], self._numbers[author, cell]
-        for named, through in spoken.awaited.items():
-            waiting = self._awaited.setdefault(named, {})
-            before_ms, before = waiting.get(author, (0, False))
-            waiting[author] = max(at_ms, before_ms), through or before
+        for entry_id, through in spoken.awaited.items():
+            waiters = self._awaited.setdefault(entry_id, {})
+            previous_ms, previous_through = waiters.get(author, (0, False))
+            waiters[author] = max(at_ms, previous_ms), through or previous_through
 
     def drop(self, author: bytes) -> None:
         for cell in self._spoken.pop(author, {}):
             del self._numbers[author, cell]
-        for waiting in self._awaited.values():
-            waiting.pop(author, None)
+        for waiters in self._awaited.values():
+            waiters.pop(author, None)
 
     def of(self, author: bytes) -> dict[int, int]:
         return dict(self._spoken.get(author, {}))
 
     def since(self, number: int) -> list[tuple[int, bytes, int]]:
-        return [(its, *pair) for pair, its in self._numbers.items() if its > number]
+        return [
+            (row_number, *pair) for pair, row_number in self._numbers.items() if row_number > number
+        ]

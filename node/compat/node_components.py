@@ -77,8 +77,8 @@ class OwnDevices:
 
 
 async def _awaited(found: Any) -> Json:
-    answer: Json = await found if isawaitable(found) else found
-    return answer
+    result: Json = await found if isawaitable(found) else found
+    return result
 
 
 class SensingParts(NamedTuple):
@@ -92,9 +92,9 @@ class SensingParts(NamedTuple):
 
 def make_sensing(home: Home, config: Config, node: Participant, rides: Rides) -> SensingParts:
     """Create the node's sensor components without starting their tasks."""
-    things = OwnThings(home.things_path, node.chains)
+    inventory = OwnThings(home.things_path, node.chains)
     features = {
-        ItemsFeature: SimpleNamespace(things=things),
+        ItemsFeature: SimpleNamespace(things=inventory),
         RidesFeature: SimpleNamespace(rides=rides),
     }
     service = SimpleNamespace(
@@ -135,15 +135,15 @@ def tell_mailbox(book: NoticeStore, node: Participant, gone: str, now_at: str | 
 
     `now_at` is the peer that replaces it, or None if there is no replacement.
     """
-    who, other = (_name(node, peer) for peer in (gone, now_at))
-    text = _("{who} no longer keeps your messages while you are away.", who=who)
-    then = (
-        _("{other} does now.", other=other)
+    old_name, new_name = (_name(node, peer) for peer in (gone, now_at))
+    text = _("{who} no longer keeps your messages while you are away.", who=old_name)
+    follow_up = (
+        _("{other} does now.", other=new_name)
         if now_at
         else _("Ask another neighbour: `passby mailbox use NAME`")
     )
-    named = notice_id("mailbox", gone, now_at or "", str(node.clock() // 86_400_000))
-    book.add(Notice(named, "mailbox", shortened(f"{text} {then}"), node.clock()))
+    notification_id = notice_id("mailbox", gone, now_at or "", str(node.clock() // 86_400_000))
+    book.add(Notice(notification_id, "mailbox", shortened(f"{text} {follow_up}"), node.clock()))
 
 
 def _name(node: Participant, peer: str | None) -> str:

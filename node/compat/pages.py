@@ -55,32 +55,35 @@ def words_about(
 ) -> list[MakerWord]:
     """Return display rows for the maker notices about an inventory item, most urgent first."""
     return [
-        _word(visit, one, about)
-        for one in notices
-        for about in one["things"]
-        if about["id"] == thing
+        _word(visit, notice, item)
+        for notice in notices
+        for item in notice["things"]
+        if item["id"] == thing
     ]
 
 
 async def recalled(visit: RequestContext) -> list[tuple[dict[str, Any], MakerWord]]:
     """Return an (item, notice) pair for each recall that the user has not responded to."""
     notices = await _notices(visit)
-    found = [(about, _word(visit, one, about)) for one in notices for about in one["things"]]
-    things = visit.node.feature(ItemsFeature)
-    return [(await things.get(about["id"]), word) for about, word in found if word.is_open]
+    pairs = [(item, _word(visit, notice, item)) for notice in notices for item in notice["things"]]
+    items_feature = visit.node.feature(ItemsFeature)
+    return [(await items_feature.get(item["id"]), row) for item, row in pairs if row.is_open]
 
 
 def recalls_in(notices: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
     """Return the recalls among `notices`, excluding those from makers that the user muted."""
-    return [one for one in notices if one["kind"] == "recall" and not one["muted"]]
+    return [notice for notice in notices if notice["kind"] == "recall" and not notice["muted"]]
 
 
 async def suited(visit: RequestContext, most: int) -> list[dict[str, Any]]:
     """Return up to `most` suggested offers, each as a view and the reason for suggesting it."""
-    found = await visit.node.feature(LearningFeature).suited()
+    suggestions = await visit.node.feature(LearningFeature).suited()
     return [
-        {"thing": thing_view(one["lot"], visit.now_ms, visit.zone), "because": reason_words(one)}
-        for one in found["offers"][:most]
+        {
+            "thing": thing_view(suggestion["lot"], visit.now_ms, visit.zone),
+            "because": reason_words(suggestion),
+        }
+        for suggestion in suggestions["offers"][:most]
     ]
 
 

@@ -64,7 +64,7 @@ class HeardAnswer(NamedTuple):
     def has(self, phrases: Iterable[str]) -> bool:
         """Return whether the normalised reply contains any of `phrases` as whole words."""
         text = f" {' '.join(self.bare)} "
-        return any(f" {one} " in text for one in phrases)
+        return any(f" {phrase} " in text for phrase in phrases)
 
     @property
     def is_no(self) -> bool:
@@ -94,8 +94,10 @@ class HeardAnswer(NamedTuple):
     @property
     def is_grant(self) -> bool:
         """Whether the reply says that someone may have an item: "it's yours", "bo can take it"."""
-        may = next((at for at, word in enumerate(self.bare) if word in known.MAY and at), None)
-        grants = may is not None and bool(set(self.bare[may:]) & known.HAVING)
+        may_index = next(
+            (index for index, word in enumerate(self.bare) if word in known.MAY and index), None
+        )
+        grants = may_index is not None and bool(set(self.bare[may_index:]) & known.HAVING)
         return not self.is_denied and (grants or bool(set(self.bare) & known.YOURS))
 
     @property
@@ -116,9 +118,9 @@ class HeardAnswer(NamedTuple):
     def is_paid(self) -> bool:
         """Whether the reply says that its writer has paid."""
         is_mine = bool(set(self.bare[:4]) & known.MINE)
-        about = self.prices or set(self.bare) & known.MONEY or not self.bare[-1:]
-        pays = set(self.bare) & known.PAYING
-        return is_mine and bool(pays - known.HANDING or (pays and about))
+        mentions_money = self.prices or set(self.bare) & known.MONEY or not self.bare[-1:]
+        payment_words = set(self.bare) & known.PAYING
+        return is_mine and bool(payment_words - known.HANDING or (payment_words and mentions_money))
 
 
 def begins_as_answer(words: Sequence[str]) -> bool:
@@ -139,8 +141,10 @@ def heard(session: Session, said: list[str], names: Collection[str]) -> HeardAns
 
     bare = [plain(word) for word in said]
     times = [(start, end) for start, end in times_in(said)]
-    in_time = {at for start, end in times for at in range(start, end)}
-    prices, numbers = _prices(session, [w for at, w in enumerate(said) if at not in in_time])
+    time_indices = {index for start, end in times for index in range(start, end)}
+    prices, numbers = _prices(
+        session, [token for index, token in enumerate(said) if index not in time_indices]
+    )
     return HeardAnswer(
         said,
         bare,
@@ -153,13 +157,13 @@ def heard(session: Session, said: list[str], names: Collection[str]) -> HeardAns
 
 def _opening(bare: Sequence[str], names: Collection[str]) -> frozenset[str]:
     """Return the leading words for yes, no, sorry and thanks, skipping fillers and names."""
-    found = set()
+    opening = set()
     for word in bare:
         if word in _TELLING:
-            found.add(word)
+            opening.add(word)
         elif word and word not in known.BESIDE and word not in names:
             break
-    return frozenset(found)
+    return frozenset(opening)
 
 
 def _prices(session: Session, said: Sequence[str]) -> tuple[list[int], list[int]]:
@@ -167,16 +171,16 @@ def _prices(session: Session, said: Sequence[str]) -> tuple[list[int], list[int]
     from passby.node.cli.options import price_in
     from passby.node.parsing.prices import parse_price
 
-    found, numbers, rest = [], [], tuple(said)
-    while (one := price_in(session, rest)).price is not None:
-        found.append(one.price.minor)
-        rest = one.rest
+    prices, numbers, rest = [], [], tuple(said)
+    while (parsed := price_in(session, rest)).price is not None:
+        prices.append(parsed.price.minor)
+        rest = parsed.rest
     currency = session.home.config().currency
     for word in map(plain, rest):
         if word.replace(".", "").isdecimal():
             with suppress(UsageError):
                 numbers.append(parse_price(word, currency).minor)
-    return found, numbers
+    return prices, numbers
 
 
 # Open matters: trades in progress, and bids or quotes that are waiting for a reply.
@@ -274,15 +278,15 @@ def open_matters(session: Session) -> list[Matter]:
     prices = session.get("/v1/quotes")
     trades = session.get("/v1/trades", state="open")["trades"]
     threads = session.get("/v1/threads")["threads"]
-    spoken = {one["trade"]: one["last"]["at_ms"] for one in threads}
+    last_message_ms = {thread["trade"]: thread["last"]["at_ms"] for thread in threads}
     return [
-        *(_priced(MatterStage.BID, one) for one in prices["bids"] if not one["answered"]),
-        *(_priced(MatterStage.REFUSED, one) for one in prices["bids"] if one["refused"]),
-        *(_priced(MatterStage.PRICED, one) for one in prices["quotes"]),
+        *(_priced(MatterStage.BID, bid) for bid in prices["bids"] if not bid["answered"]),
+        *(_priced(MatterStage.REFUSED, bid) for bid in prices["bids"] if bid["refused"]),
+        *(_priced(MatterStage.PRICED, quote) for quote in prices["quotes"]),
         *(
-            _traded(one)._replace(spoken_ms=spoken.get(one["id"], 0))
-            for one in trades
-            if one["role"] != "observer"
+            _traded(trade)._replace(spoken_ms=last_message_ms.get(trade["id"], 0))
+            for trade in trades
+            if trade["role"] != "observer"
         ),
     ]
 
@@ -295,19 +299,19 @@ def spoken_of(text: str, among: Sequence[Matter]) -> list[Matter]:
     """
     from passby.node.api.resolve_matching import Candidate, mentioned
 
-    by_id = {one.id: one for one in among}
-    there = [Candidate(one.id, "trade", one.name, one.who) for one in among]
-    people = mentioned(text, [one._replace(name="") for one in there])
-    things = mentioned(text, [one._replace(who="") for one in there])
-    both = {one.id for one in people} & {one.id for one in things}
-    found = both or {one.id for one in people or things}
-    return [by_id[one] for one in by_id if one in found]
+    by_id = {matter.id: matter for matter in among}
+    candidates = [Candidate(matter.id, "trade", matter.name, matter.who) for matter in among]
+    people = mentioned(text, [candidate._replace(name="") for candidate in candidates])
+    things = mentioned(text, [candidate._replace(who="") for candidate in candidates])
+    both = {candidate.id for candidate in people} & {candidate.id for candidate in things}
+    matched_ids = both or {candidate.id for candidate in people or things}
+    return [by_id[matter_id] for matter_id in by_id if matter_id in matched_ids]
 
 
 def _priced(stage: MatterStage, said: dict[str, Any]) -> Matter:
-    who = said["other_name"] or said["other"][:8]
+    other_name = said["other_name"] or said["other"][:8]
     is_bid = stage is not MatterStage.PRICED
-    return Matter(stage, said["id"], said["name"] or "?", who, said["other"], is_bid, said)
+    return Matter(stage, said["id"], said["name"] or "?", other_name, said["other"], is_bid, said)
 
 
 def _traded(trade: dict[str, Any]) -> Matter:
@@ -324,10 +328,10 @@ def _traded(trade: dict[str, Any]) -> Matter:
 
 def is_day(answer: HeardAnswer, moment_ms: int, *, to_hour: bool = False) -> bool:
     """Return whether a reply names the day of `moment_ms`, and its time too if `to_hour`."""
-    size = None if to_hour else len("2026-12-24")
-    for when in answer.times:
+    prefix_length = None if to_hour else len("2026-12-24")
+    for phrase in answer.times:
         with suppress(UsageError):
-            if day(moment_option(when))[:size] == day(moment_ms)[:size]:
+            if day(moment_option(phrase))[:prefix_length] == day(moment_ms)[:prefix_length]:
                 return True
     return False
 
@@ -338,9 +342,9 @@ def said_in(session: Session, one: Matter, text: str) -> list[str]:
         threads = session.get("/v1/threads", text=one.id)["threads"]
         return ["say", threads[0]["id"] if threads else one.id, text]
     threads = session.get("/v1/threads", text=one.who.casefold())["threads"]
-    fitting = [each for each in threads if each["other"] == one.key]
-    same = [each for each in fitting if each["name"] == one.name] or fitting
-    return ["say", same[0]["id"] if same else one.who, text]
+    with_person = [thread for thread in threads if thread["other"] == one.key]
+    best = [thread for thread in with_person if thread["name"] == one.name] or with_person
+    return ["say", best[0]["id"] if best else one.who, text]
 
 
 def _lines(session: Session, words: Sequence[str], *commands: str) -> list[list[str]]:
@@ -348,8 +352,8 @@ def _lines(session: Session, words: Sequence[str], *commands: str) -> list[list[
 
     If `commands` are given, only lines that run one of those commands are returned.
     """
-    parts = read_words(session, words, steps=True).get("steps", ())
-    lines = [one["line"] for part in parts[:1] for one in part["choices"] if one["line"]]
+    steps = read_words(session, words, steps=True).get("steps", ())
+    lines = [choice["line"] for step in steps[:1] for choice in step["choices"] if choice["line"]]
     return [line for line in lines if not commands or line[0] in commands]
 
 
@@ -359,11 +363,15 @@ def reply(session: Session, words: Sequence[str], meant: str | None = None) -> l
     If the reply is ambiguous, the user is asked to choose.
     """
     del meant  # the node infers the intent itself
-    for part in read_words(session, words, steps=True).get("steps", ())[:1]:
-        found = [(one["about"], one["line"]) for one in part["choices"] if one["line"]]
-        if found:
+    for step in read_words(session, words, steps=True).get("steps", ())[:1]:
+        choices = [
+            (choice["about"], choice["line"]) for choice in step["choices"] if choice["line"]
+        ]
+        if choices:
             return (
-                found[0][1] if part["sure"] else chosen_line(session, _("What do you mean?"), found)
+                choices[0][1]
+                if step["sure"]
+                else chosen_line(session, _("What do you mean?"), choices)
             )
     return None
 
@@ -373,8 +381,8 @@ def answered_line(ctx: click.Context, args: list[str], end: int) -> list[str] | 
 
     Returns None if the words are not a reply.
     """
-    told = args[args.index("--home") + 1 :][:1] if "--home" in args else []
-    home = Path(told[0]) if told else ctx.params.get("home_path")
+    home_option = args[args.index("--home") + 1 :][:1] if "--home" in args else []
+    home = Path(home_option[0]) if home_option else ctx.params.get("home_path")
     line = reply(Session(home, as_json="--json" in args), args[:end])
     return None if line is None else [*line, *args[end:]]
 
@@ -429,11 +437,11 @@ INSTEAD: Final[dict[str, tuple[Reading, ...]]] = dict.fromkeys(
 
 def _said(commands: str) -> Mapping[str, tuple[str, ...]]:
     """Map each command line that runs one of the space-separated `commands` to its phrases."""
-    found: dict[str, tuple[str, ...]] = {}
+    phrases_by_line: dict[str, tuple[str, ...]] = {}
     for line, phrase in _phrases():
         if line.split()[0] in commands.split():
-            found[line] = (*found.get(line, ()), phrase)
-    return found
+            phrases_by_line[line] = (*phrases_by_line.get(line, ()), phrase)
+    return phrases_by_line
 
 
 ANSWERS: Final = _said("accept bid buy cancel later messages quote rate remind trade")

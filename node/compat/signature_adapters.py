@@ -42,41 +42,52 @@ class _FormerCall:
         self.name, self.now = name, now
         self.marks = {word for word in words if word[0] == "+"}
         self.new = dict(word.split("=") for word in words if "=" in word)
-        before = [word.partition(":") for word in words if word[0] != "+" and "=" not in word]
-        self.renamed = {said.split(">")[0]: said.split(">")[-1] for said, _, _ in before}
-        self.kinds = {said.split(">")[0]: kind.split("|") for said, _, kind in before if kind}
+        old_params = [word.partition(":") for word in words if word[0] != "+" and "=" not in word]
+        self.renamed = {spec.split(">")[0]: spec.split(">")[-1] for spec, _, _ in old_params}
+        self.kinds = {
+            spec.split(">")[0]: type_names.split("|")
+            for spec, _, type_names in old_params
+            if type_names
+        }
 
     def is_meant(self, given: tuple[Any, ...], named: dict[str, Any]) -> bool:
         """Return whether a call with these arguments uses the deprecated signature."""
         if len(given) > len(self.renamed) or named.keys() - self.renamed.keys():
             return False
-        said = dict(zip(self.renamed, given, strict=False)) | named
+        arguments = dict(zip(self.renamed, given, strict=False)) | named
         try:
             signature(self.now).bind(*given, **named)
         except TypeError:
             return True
         return any(
-            one.__name__ in self.kinds[name]
-            for name in self.kinds.keys() & said.keys()
-            for one in type(said[name]).__mro__
+            cls.__name__ in self.kinds[name]
+            for name in self.kinds.keys() & arguments.keys()
+            for cls in type(arguments[name]).__mro__
         )
 
     def __call__(self, /, *given: Any, **named: Any) -> Any:
         warnings.warn(f"{self.name} is called otherwise today", DeprecationWarning, stacklevel=3)
-        said = dict(zip(self.renamed, given, strict=False)) | named
-        asked = {self.renamed[name]: one for name, one in said.items()}
+        old_arguments = dict(zip(self.renamed, given, strict=False)) | named
+        new_arguments = {self.renamed[name]: value for name, value in old_arguments.items()}
         if "body" in self.kinds:
-            asked |= {name: getattr(said["body"], name) for name in said["body"].__struct_fields__}
-        before, taken = SimpleNamespace(**said), signature(self.now).parameters
+            new_arguments |= {
+                name: getattr(old_arguments["body"], name)
+                for name in old_arguments["body"].__struct_fields__
+            }
+        old_call, accepted = SimpleNamespace(**old_arguments), signature(self.now).parameters
         if "instead" in self.new:
-            return _made(self.new["instead"])(before)
-        asked |= {name: _made(make)(before) for name, make in self.new.items() if name in taken}
-        found = self.now(**{name: one for name, one in asked.items() if name in taken})
+            return _made(self.new["instead"])(old_call)
+        new_arguments |= {
+            name: _made(adapter)(old_call) for name, adapter in self.new.items() if name in accepted
+        }
+        result = self.now(
+            **{name: value for name, value in new_arguments.items() if name in accepted}
+        )
         if "then" in self.new:
-            found = _made(self.new["then"])(before, found)
+            result = _made(self.new["then"])(old_call, result)
         if "+plain" in self.marks:
-            found = at_once(found)
-        return _also_awaited(found) if self.marks else found
+            result = at_once(result)
+        return _also_awaited(result) if self.marks else result
 
 
 def at_once(answer: Coroutine[Any, Any, Any]) -> Any:
@@ -99,8 +110,10 @@ def _also_awaited(found: Any) -> Any:
     async def itself() -> Any:
         return found
 
-    kind: Any = type(found)
-    return type(kind.__name__, (kind,), {"__await__": lambda _: itself().__await__()})(found)
+    result_type: Any = type(found)
+    return type(
+        result_type.__name__, (result_type,), {"__await__": lambda _: itself().__await__()}
+    )(found)
 
 
 def _either(former: _FormerCall) -> Callable[..., Any]:
@@ -115,8 +128,8 @@ def _either(former: _FormerCall) -> Callable[..., Any]:
             return former(*given, **named)
         return former.now(*given, **named)
 
-    found: Any = either
-    found.__kwdefaults__ = former.now.__kwdefaults__  # read by `route`
+    wrapper: Any = either
+    wrapper.__kwdefaults__ = former.now.__kwdefaults__  # read by `route`
     return either
 
 
@@ -130,24 +143,26 @@ class _GoneMember:
         if owner is None:
             return self
         warnings.warn(f"nothing has {self._name} today", DeprecationWarning, stacklevel=2)
-        found = _made(self._name)
-        return MethodType(found, owner) if self._is_method else found(owner)
+        adapter = _made(self._name)
+        return MethodType(adapter, owner) if self._is_method else adapter(owner)
 
 
 def take_former_calls(module: ModuleType) -> None:
     """Patch the functions and classes of `module` to accept their deprecated signatures too."""
-    for place, line in CALLS.items():
-        path, _, name = place.partition(":")
+    for target, line in CALLS.items():
+        path, _, name = target.partition(":")
         if module.__name__ != f"passby.{path}":
             continue
-        kind, _, member = name.rpartition(".")
-        owner = getattr(module, kind) if kind else module
+        class_name, _, member = name.rpartition(".")
+        owner = getattr(module, class_name) if class_name else module
         if line in ("+method", "+value"):
             setattr(owner, member, _GoneMember(member, is_method=line == "+method"))
         else:
-            now = getattr(owner, member)
+            current = getattr(owner, member)
             setattr(
-                owner, member, _either(_FormerCall(name, f"self {line}" if kind else line, now))
+                owner,
+                member,
+                _either(_FormerCall(name, f"self {line}" if class_name else line, current)),
             )
 
 
@@ -159,29 +174,29 @@ class FormerPart:
     """
 
     def __init__(self, *given: Any, **named: Any) -> None:
-        nodes = (getattr(one, "_node", one) for one in (*given, *named.values()))
+        nodes = (getattr(argument, "_node", argument) for argument in (*given, *named.values()))
         services = (getattr(node, "participant", node) for node in nodes)
         self._service = next(
-            filter(None, (getattr(one, "service", None) for one in services)), None
+            filter(None, (getattr(candidate, "service", None) for candidate in services)), None
         )
         if self._service is None:
             raise TypeError(f"a {type(self).__name__} is a part of a running node's Service")
 
     def __getattr__(self, name: str) -> Any:
-        kind = type(self).__name__
-        line = ANSWERS.get(f"{kind}.{name}", "")
+        class_name = type(self).__name__
+        line = ANSWERS.get(f"{class_name}.{name}", "")
         if line.startswith(">"):
-            there, _, line = line[1:].partition(" ")
-            feature, _, method = there.rpartition(".")
+            target, _, line = line[1:].partition(" ")
+            feature, _, method = target.rpartition(".")
         else:
-            feature, method = ANSWERS[kind], name
-        found = getattr(_made("feature")(self._service, feature), method)
-        return _FormerCall(f"{kind}.{name}", line, found) if line else found
+            feature, method = ANSWERS[class_name], name
+        attribute = getattr(_made("feature")(self._service, feature), method)
+        return _FormerCall(f"{class_name}.{name}", line, attribute) if line else attribute
 
 
 def __getattr__(name: str) -> type[FormerPart]:
     """Create the proxy class for the removed API class `name` on first access."""
     if name not in ANSWERS:
         raise AttributeError(name)
-    found = globals()[name] = type(name, (FormerPart,), {"__module__": __name__})
-    return found
+    proxy_class = globals()[name] = type(name, (FormerPart,), {"__module__": __name__})
+    return proxy_class

@@ -21,7 +21,7 @@ from passby.node.pictures.sandbox import FORMATS, PHOTO_PIXELS_MAX, read_confine
 CODES_MAX: Final = 16
 """Maximum number of barcodes returned for one photo. Enough for a photo of a shelf."""
 
-_SIDES: Final = (1600, 4000)
+_SCAN_SIZES_PX: Final = (1600, 4000)
 """Image sizes to try in turn, in pixels along the longer side.
 
 Most barcodes can be read at the smaller size, which is ten times faster. Small print needs the
@@ -35,36 +35,39 @@ def read_codes(data: bytes) -> list[str]:
     Raises:
         ValueError, OSError: the data is not a supported image, or the image has too many pixels.
     """
-    for side in _SIDES:
-        with Image.open(io.BytesIO(data), formats=FORMATS) as opened:
-            if opened.width * opened.height > PHOTO_PIXELS_MAX:
+    for side in _SCAN_SIZES_PX:
+        with Image.open(io.BytesIO(data), formats=FORMATS) as image:
+            if image.width * image.height > PHOTO_PIXELS_MAX:
                 raise ValueError("too many pixels")
-            opened.draft("L", (side, side))
-            grey = ImageOps.exif_transpose(opened).convert("L")
+            image.draft("L", (side, side))
+            grey = ImageOps.exif_transpose(image).convert("L")
         grey.thumbnail((side, side), Image.Resampling.BOX)
-        found = [code for code in zxingcpp.read_barcodes(grey) if not _is_half(code)]
-        if found:
-            middle = grey.width / 2, grey.height / 2
-            found = sorted(found, key=lambda code: _distance(code, middle))
-            return list(dict.fromkeys(code.text for code in found))[:CODES_MAX]
+        barcodes = [code for code in zxingcpp.read_barcodes(grey) if not _is_half_ean13(code)]
+        if barcodes:
+            centre = grey.width / 2, grey.height / 2
+            barcodes = sorted(barcodes, key=lambda code: _squared_distance(code, centre))
+            return list(dict.fromkeys(code.text for code in barcodes))[:CODES_MAX]
     return []
 
 
-def _is_half(code: zxingcpp.Barcode) -> bool:
+def _is_half_ean13(code: zxingcpp.Barcode) -> bool:
     """Return whether a result is probably half of a slanted EAN-13, misread as a UPC-E.
 
     This happens when a scan line leaves the barcode at its centre.
     """
-    at = code.position
-    corner, right, below = ((one.x, one.y) for one in (at.top_left, at.top_right, at.bottom_left))
+    position = code.position
+    corner, right, below = (
+        (point.x, point.y)
+        for point in (position.top_left, position.top_right, position.bottom_left)
+    )
     is_thin = 16 * math.dist(corner, below) < math.dist(corner, right)
     return is_thin and code.format == zxingcpp.BarcodeFormat.UPCE
 
 
-def _distance(code: zxingcpp.Barcode, middle: tuple[float, float]) -> float:
+def _squared_distance(code: zxingcpp.Barcode, centre: tuple[float, float]) -> float:
     corners = code.position.top_left, code.position.bottom_right
     x, y = (sum(getattr(corner, axis) for corner in corners) / 2 for axis in "xy")
-    return float((x - middle[0]) ** 2 + (y - middle[1]) ** 2)
+    return float((x - centre[0]) ** 2 + (y - centre[1]) ** 2)
 
 
 if __name__ == "__main__":
