@@ -1,8 +1,9 @@
-"""Photos of offers between neighbours: shown to who asks, and fetched when somebody looks.
+"""Serve listing photos to peers, and fetch photos on demand when the user views them.
 
-Offers travel to everybody, photos only to who sees them: the small ones with a list, the large ones
-with a look. The lister is asked first, then neighbours who may have looked before. If none of them
-has it they ask theirs: few listers are neighbours of all who can read their offers.
+Offers are replicated to every node, but photos are transferred only to nodes that display them: the
+small size for lists, and the large size for a listing's own page. The seller is asked first, then
+other peers that may have cached the photo. If none of them has it, they are asked to forward the
+request to their own peers, because a seller is rarely connected to everyone who can see the offer.
 """
 
 from __future__ import annotations
@@ -50,42 +51,59 @@ from passby.protocol.picture import (
 )
 
 PHOTOS_KNOWN_MAX: Final = 4096
-"""Files of which it is remembered what became of them, 150 bytes each: those of a shop's table,
-which is imported again and again."""
+"""Maximum number of source files whose resized photo is remembered, at 150 bytes each.
+
+Sized for the photos of a shop's spreadsheet, which is imported repeatedly.
+"""
 PICTURE_KEPT_S: Final = 30 * 24 * 3600
-"""How long a photo stays after its offer has ended: a trade may still be under way."""
+"""Seconds to retain a photo after its offer has ended, since a trade may still be in progress."""
 PICTURE_AHEAD_MAX_S: Final = 366 * 24 * 3600
-"""The furthest end that is noted, as the time of a file: some disks know none after 2038. That of
-an offer that is still shown then is noted again."""
+"""Maximum number of seconds that a photo's expiry time may lie in the future.
+
+The expiry is stored as the file's modification time, and some file systems cannot represent times
+after 2038. The expiry is extended if the offer is still being shown by then.
+"""
 PICTURE_UNUSED_S: Final = 24 * 3600
-"""How long an own photo waits for its offer: a form that is left open overnight."""
+"""Seconds to retain an uploaded photo that no offer uses yet. Covers a form left open overnight."""
 LISTERS_NOTED_MAX: Final = 8192
-"""Photos of which it is known who has listed them, 200 bytes each: the offers of some lists."""
+"""Maximum number of photos whose seller is remembered, at 200 bytes each.
+
+Enough for the offers in several result lists.
+"""
 PICTURES_ASKED_AT_ONCE: Final = 8
-"""Photos that come at the same time: a line's worth, and two megabytes."""
+"""Maximum number of concurrent photo downloads. Enough to fill a connection, using up to 2 MB."""
 PICTURES_COMING_MAX: Final = 256
-"""Photos that are awaited, most of them in line: a few pages full."""
+"""Maximum number of pending photo downloads, most of them queued. Enough for a few pages."""
 PICTURE_PEERS_ASKED: Final = 4
-"""Neighbours asked for a photo one after the other, its lister first."""
+"""Maximum number of peers asked for one photo. They are asked in turn, starting with the seller."""
 PICTURE_AWAITED_S: Final = 4
-"""How long a page waits for a photo; browsers hold six requests open, and then none for a click.
-The photo goes on coming, and is there for the next look."""
+"""Seconds that a page request waits for a photo to download.
+
+Browsers open at most six connections, so waiting longer would block the user's next click. The
+download continues in the background, and the photo is available the next time it is requested.
+"""
 PICTURE_PASSED_ON_S: Final = 3
-"""How long a neighbour waits for what others have, for each time that the question may go on."""
+"""Seconds to wait for a forwarded photo request, per hop that the request may still travel."""
 PICTURE_PEER_PASSED_PER_S: Final = 1.0
-"""Questions of a peer that are passed on, on average: each costs up to eight."""
+"""Average number of photo requests forwarded per second for one peer.
+
+Each forwarded request causes up to eight outgoing requests.
+"""
 PICTURE_PEER_PASSED_BURST: Final = 64
-"""And at once: a list of things."""
+"""Maximum burst of photo requests forwarded for one peer. Enough for one list of offers."""
 PICTURE_ASKED_AGAIN_S: Final = 5
-"""Until a photo is asked for again that nobody had: a page asks whenever it is opened."""
+"""Seconds before retrying a photo that no peer had. Pages request their photos on every load."""
 PICTURES_MISSED_MAX: Final = 4096
-"""Photos of which that is remembered; the oldest is forgotten first."""
+"""Maximum number of failed photo downloads remembered. The oldest is evicted first."""
 PICTURE_PEER_BYTES_PER_S: Final = 64 * 1024
-"""Bytes that one peer is given on average: photos must not take the line of whoever shows them."""
+"""Average rate at which photos are sent to one peer, so that they cannot saturate the uplink."""
 PICTURE_PEER_BURST: Final = 8 * 2**20
-"""And at once: some lists, and thirty looks."""
+"""Maximum burst of photo bytes sent to one peer. Enough for several lists and 30 large photos."""
 PICTURE_PEERS_METERED_MAX: Final = 1024
-"""Peers whose rate is remembered; the oldest is forgotten first, and begins anew."""
+"""Maximum number of peers tracked by each photo rate limiter.
+
+The oldest peer is evicted first, which resets its allowance.
+"""
 
 PICTURE_PROTOCOL: Final = "/passby/picture/1"
 _Key = tuple[bytes, PictureSize]
@@ -93,13 +111,13 @@ log = logging.getLogger(__name__)
 
 
 class Pictures:
-    """Takes photos of this person, gives them to neighbours, and fetches theirs.
+    """Stores the user's photos, serves photos to peers, and fetches other people's photos.
 
     Args:
-        network: carries them; the handler is set at once.
-        chains: tells of own offers, which keep their photos.
-        identities: tells which neighbour is a lister.
-        store: where they are kept.
+        network: the peer-to-peer network. The protocol handler is registered immediately.
+        chains: reports the user's new offers, so that their photos are retained.
+        identities: maps peers to authors, to find the seller among the connected peers.
+        store: the on-disk photo store.
     """
 
     def __init__(
@@ -111,9 +129,9 @@ class Pictures:
         self.store = store
         self._shrinking = Shrinking()
         self._known: OrderedDict[bytes, bytes] = OrderedDict()
-        """What became of a file, by its SHA-256."""
+        """The photo reference produced from each source file, keyed by the file's SHA-256."""
         self._listers: OrderedDict[bytes, tuple[bytes, int]] = OrderedDict()
-        """Who has listed a photo, and until when it is kept, by its hash."""
+        """The seller and the expiry time (Unix milliseconds) of each photo, keyed by its hash."""
         self._nursery: trio.Nursery | None = None
         self._coming: dict[_Key, _Coming] = {}
         self._missed: OrderedDict[_Key, float] = OrderedDict()
@@ -127,10 +145,13 @@ class Pictures:
         chains.on_records(self._keep_own)
         network.handle(PICTURE_PROTOCOL, self._serve)
 
-    # --- own photos ------------------------------------------------------------------------
+    # --- The user's photos -----------------------------------------------------------------
 
     async def add(self, data: bytes) -> bytes:
-        """Make the photo in a person's file small and plain; return what an offer says of it."""
+        """Resize an image file, strip its metadata, store it, and return its photo reference.
+
+        The reference is the hash and colour sketch that an offer contains.
+        """
         file = sha256(data).digest()
         until_ms = self._chains.now_ms() + PICTURE_UNUSED_S * 1000
         known = self._known.get(file, b"")
@@ -150,12 +171,12 @@ class Pictures:
         return photo.named
 
     async def forget_unused(self, named: bytes) -> None:
-        """Let go of an own photo, as `add` has returned it, if nothing that is kept shows it."""
+        """Delete a photo returned by `add`, unless an offer or an inventory item uses it."""
         unused_ms = self._chains.now_ms() + PICTURE_UNUSED_S * 1000
         await self.store.forget_short(named[:HASH_BYTES], unused_ms)
 
     def _keep_own(self, records: Sequence[Record]) -> None:
-        """Keep the photos of own offers as long as these, however they were listed."""
+        """Extend the retention of the photos in the user's new offers, however they were listed."""
         for record in records:
             body = record.entry.body
             if body.type == EntryType.OFFER and body.author == self._chains.author:
@@ -164,11 +185,11 @@ class Pictures:
                     self.note(offer.pictures, body.author, body.facts[1])
 
     async def erase(self, pictures: Iterable[bytes], open_own: Iterable[bytes]) -> None:
-        """Forget the photos of an offer whose words were erased, but for those in `open_own`.
+        """Delete the photos of an offer whose payload was erased, unless they are still in use.
 
         Args:
-            pictures: as the offer named them.
-            open_own: ids of own offers that go on.
+            pictures: the photo references from the erased offer.
+            open_own: the IDs of the user's open offers, whose photos are retained.
         """
         gone = {named[:HASH_BYTES] for named in pictures}
         for lot in open_own if gone else ():
@@ -177,15 +198,15 @@ class Pictures:
                 gone -= {named[:HASH_BYTES] for named in said.pictures}
         await self.store.erase(gone.difference(self.store.stay()))
 
-    # --- others' photos --------------------------------------------------------------------
+    # --- Other people's photos -------------------------------------------------------------
 
     def note(self, pictures: Iterable[bytes], lister: bytes, until_ms: int) -> None:
-        """Remember whose photos these are, and keep them until their offer has long ended.
+        """Record the seller of some photos, and retain them until 30 days after the offer ends.
 
         Args:
-            pictures: as an offer names them.
-            lister: its author.
-            until_ms: the offer's end.
+            pictures: the photo references from the offer.
+            lister: the author of the offer.
+            until_ms: when the offer ends, in Unix milliseconds.
         """
         latest_ms = self._chains.now_ms() + PICTURE_AHEAD_MAX_S * 1000
         kept_ms = min(until_ms + PICTURE_KEPT_S * 1000, latest_ms)
@@ -198,13 +219,13 @@ class Pictures:
             self._listers.popitem(last=False)
 
     async def run(self) -> None:
-        """Fetch photos, and let go of old ones, for ever."""
+        """Host background downloads and periodically delete expired photos, until cancelled."""
         async with trio.open_nursery() as nursery:
             self._nursery = nursery
             await self.store.run()
 
     async def get(self, picture: bytes, size: PictureSize) -> bytes | None:
-        """Return a photo's JPEG, from here or from a neighbour; None if nobody has it now."""
+        """Return a photo's JPEG from the store or a peer, or None if it is not available in time."""
         key = picture, size
         answer = await self.store.read(picture, size)
         if answer is None and not self._is_missed(key):
@@ -216,7 +237,10 @@ class Pictures:
         return trio.current_time() - self._missed.get(key, -1e9) < PICTURE_ASKED_AGAIN_S
 
     def _begin(self, key: _Key, hops: int, asker: PeerId | None = None) -> _Coming:
-        """Have a photo come, unless so many do already; see `_fetch`."""
+        """Start downloading a photo in the background with `_fetch`.
+
+        The download fails immediately if too many are pending or `run` has not started.
+        """
         coming = _Coming()
         if self._nursery is None or len(self._coming) >= PICTURES_COMING_MAX:
             coming.end(None)
@@ -234,12 +258,15 @@ class Pictures:
             self._coming.pop(key).end(answer)
 
     async def _fetch(self, key: _Key, hops: int, asker: PeerId | None) -> bytes | None:
-        """Ask the lister, then others, and then have them ask on; keep what one of them has.
+        """Request a photo from peers, then store and return the first response that has it.
+
+        The seller is asked first, then other peers. If none has the photo, they are asked again
+        with permission to forward the request. Returns None if that fails too.
 
         Args:
-            key: the photo, and in which size.
-            hops: how often the question may be passed on.
-            asker: for whom it is, if it is not for this person.
+            key: the photo's hash and size.
+            hops: how many times the request may be forwarded.
+            asker: the peer whose request is being forwarded, or None if the user wants the photo.
         """
         lister, until_ms = self._listers.get(
             key[0], (b"", self._chains.now_ms() + PICTURE_KEPT_S * 1000)
@@ -265,7 +292,11 @@ class Pictures:
         return None
 
     async def _ask(self, peer: PeerId, asked: PictureAsked) -> bytes | None:
-        """Return a peer's answer: nothing if it has none, None if it need not be asked again."""
+        """Request a photo from one peer and return the validated response.
+
+        Returns empty bytes if the peer lacks the photo, or None if the request failed and the peer
+        should not be asked again.
+        """
         question = encode_picture_asked(asked)
         framed = encode_uvarint(len(question)) + question
         try:
@@ -291,9 +322,10 @@ class Pictures:
             await stream.send_all(encode_uvarint(len(said)) + said)
 
     async def _passed_on(self, asked: PictureAsked, asker: PeerId) -> bytes | None:
-        """Return what other neighbours have."""
+        """Forward a peer's photo request to other peers. Return their response, or None."""
         key = asked.picture, asked.size
-        # Whoever waited here for a photo that is coming might wait for itself.
+        # Do not join a pending download: the request may have looped back, and would then wait for
+        # itself.
         if key in self._coming or self._is_missed(key):
             return None
         if not self._passed.take(asker, trio.current_time()):
@@ -303,37 +335,39 @@ class Pictures:
 
 
 class _Coming:
-    """A photo that is on its way."""
+    """A pending photo download that several tasks can wait for."""
 
     def __init__(self) -> None:
         self._ended = trio.Event()
         self._answer: bytes | None = None
 
     def end(self, answer: bytes | None) -> None:
-        """Give it to all who wait; None if nobody has it."""
+        """Complete the download and wake all waiters. `answer` is None if no peer had the photo."""
         self._answer = answer
         self._ended.set()
 
     async def wait(self, within_s: float) -> bytes | None:
-        """Return the answer of a neighbour, None if there is none in time."""
+        """Wait up to `within_s` seconds and return the response, or None on failure or timeout."""
         with trio.move_on_after(within_s):
             await self._ended.wait()
         return self._answer
 
 
-# A photo as a person gives it, and what becomes of it before anybody sees it.
+# Processing of uploaded photos before they are published.
 #
-# A browser with script makes it small itself, and sends what `shrink.py` would make of it behind a
-# line that says so. Either way both JPEGs lose all that is no pixel, and are checked like a peer's.
+# A browser with JavaScript resizes the photo itself and sends the output format of `resize.py`,
+# preceded by a marker line. In both cases, all metadata is stripped from the two JPEGs, and they
+# are validated in the same way as a peer's photos.
 
 SHRUNK: Final = b"passby photo 1\n"
-"""Stands before a photo that is small already."""
+"""The prefix that marks an upload as a photo that the browser has already resized."""
 _SHRUNK_MAX: Final = len(SHRUNK) + SKETCH_BYTES + 4 + SMALL_PICTURE_MAX + PICTURE_MAX + 2**16
-"""With room for what a browser adds, which is taken away here."""
+"""Maximum size of a browser-resized upload in bytes, allowing for metadata that is stripped here.
+"""
 
 
 class Photo(NamedTuple):
-    """A photo as others may have it: both JPEGs, and the sketch of its colours."""
+    """A photo ready for publication: a four-colour placeholder sketch and both JPEG sizes."""
 
     sketch: bytes
     small: bytes
@@ -341,18 +375,22 @@ class Photo(NamedTuple):
 
     @property
     def named(self) -> bytes:
-        """Its hash and sketch, as in an offer."""
+        """The reference to this photo that an offer contains: its hash followed by its sketch."""
         return picture_hash(self.small, self.large) + self.sketch
 
 
 class Shrinking:
-    """Makes photos small, one after the other."""
+    """Resizes uploaded photos in a subprocess, one at a time."""
 
     def __init__(self) -> None:
         self._turn = trio.CapacityLimiter(SHRUNK_AT_ONCE)
 
     async def photo(self, data: bytes) -> Photo:
-        """Return the photo in a file of a person's."""
+        """Convert an uploaded image file into a publishable `Photo`.
+
+        Raises:
+            UsageError: the file is too large or cannot be read as an image.
+        """
         if len(data) > PHOTO_MAX:
             raise UsageError(
                 _("A photo may have {size} MB.", size=PHOTO_MAX // 2**20), "Choose a smaller one."
@@ -364,7 +402,13 @@ class Shrinking:
 
 
 async def ask_reader(module: str, photo: bytes) -> bytes | None:
-    """Return what a program of this package says of a photo, None if it fails or takes too long."""
+    """Run a module of this package as a subprocess, with `photo` on stdin, and return stdout.
+
+    Returns None if the subprocess fails or times out.
+
+    Raises:
+        CodeReplacedError: the subprocess failed, and passby was upgraded while running.
+    """
     with trio.move_on_after(SHRINK_WITHIN_S):
         done = await trio.run_process(
             [sys.executable, "-m", f"passby.node.pictures.{module}"],
@@ -375,7 +419,7 @@ async def ask_reader(module: str, photo: bytes) -> bytes | None:
             env=installation.child_environment(),
         )
         if done.returncode and installation.is_replaced():
-            raise installation.CodeReplacedError  # the photo is not at fault
+            raise installation.CodeReplacedError  # the upgrade caused the failure, not the photo
         return done.stdout if done.returncode == 0 else None
     return None
 

@@ -1,8 +1,9 @@
-"""Makes a photo small and plain: the program that `pictures.py` starts for each one.
+"""Resize a photo and strip its metadata, as a subprocess that is started once per photo.
 
-    photo on the standard input -> sketch b12 ‖ length of the small JPEG u32 ‖ small ‖ large
+    stdin:  the image file
+    stdout: sketch b12 ‖ length of the small JPEG u32 ‖ small JPEG ‖ large JPEG
 
-What it gives back is checked.
+`exchange.py` starts this program and validates its output.
 """
 
 from __future__ import annotations
@@ -26,20 +27,20 @@ _WHITE: Final = (255, 255, 255)
 
 
 def shrink(data: bytes) -> bytes:
-    """Return what a photo becomes.
+    """Convert an image file into a colour sketch and two JPEGs, in this module's output format.
 
     Raises:
-        ValueError, OSError: it is no picture that is read here, or too large a one.
+        ValueError, OSError: the data is not a supported image, or the image has too many pixels.
     """
     with Image.open(io.BytesIO(data), formats=FORMATS) as opened:
         if opened.width * opened.height > PHOTO_PIXELS_MAX:
             raise ValueError("too many pixels")
-        # Of a JPEG, only as many pixels are made as are needed.
+        # For a JPEG, decode only as many pixels as are needed.
         opened.draft("RGB", (PICTURE_SIDE_MAX, PICTURE_SIDE_MAX))
         opened.load()
         upright = ImageOps.exif_transpose(opened)
         upright.thumbnail((PICTURE_SIDE_MAX, PICTURE_SIDE_MAX), Image.Resampling.LANCZOS)
-        # What shines through is white paper; a new picture has none of the old one's notes.
+        # Make transparent areas white. Copying into a new image also drops all metadata.
         plain = Image.new("RGB", upright.size, _WHITE)
         shown = upright.convert("RGBA")
         plain.paste(shown, mask=shown)
@@ -49,7 +50,10 @@ def shrink(data: bytes) -> bytes:
 
 
 def _jpeg(picture: Image.Image, side: int, most: int) -> bytes:
-    """Return a JPEG of at most `side` pixels and `most` bytes: rather coarse than small."""
+    """Encode a JPEG of at most `side` pixels per side and `most` bytes.
+
+    The quality is lowered first, and the dimensions only if that is not enough.
+    """
     while True:
         sized = picture.copy()
         sized.thumbnail((side, side), Image.Resampling.LANCZOS)

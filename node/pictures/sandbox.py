@@ -1,7 +1,7 @@
-"""How photos that may be hostile are held in bounds, and read in a process with little at hand.
+"""Limits for untrusted photos, and the restricted process in which they are decoded.
 
-Decoders of pictures are where hostile files break in. So the process opens no file, and has so much
-memory and time and no more.
+Image decoders are a common target for malicious files. The decoding process therefore cannot open
+files, and its memory and CPU time are limited.
 """
 
 from __future__ import annotations
@@ -15,23 +15,24 @@ from typing import Final
 from PIL import Image
 
 SHRINK_MEMORY_MAX: Final = 1024**3
-"""Memory of the process that makes a photo small: all pixels at once, and a copy."""
+"""Memory limit of the image decoding process in bytes. Fits all pixels of a photo, plus a copy."""
 
 FORMATS: Final = ("JPEG", "PNG", "WEBP", "GIF", "AVIF")
 
 
 def read_confined(read: Callable[[bytes], bytes]) -> int:
-    """Write what `read` makes of the photo on the standard input; return the exit code.
+    """Apply resource limits, pass stdin through `read` to stdout, and return the exit code.
 
-    That is 1 if `read` raises what Pillow does for a file that is no picture.
+    The exit code is 1 if `read` raises one of Pillow's errors for an invalid image, and 0 on
+    success.
     """
     resource.setrlimit(resource.RLIMIT_CPU, (SHRINK_WITHIN_S, SHRINK_WITHIN_S))
-    if sys.platform == "linux":  # elsewhere it counts what was never used
+    if sys.platform == "linux":  # other systems also count memory that was never used
         resource.setrlimit(resource.RLIMIT_AS, (SHRINK_MEMORY_MAX, SHRINK_MEMORY_MAX))
     data = sys.stdin.buffer.read()
     Image.init()
     Image.MAX_IMAGE_PIXELS = None
-    # A picture of each kind imports all modules, before no file can be opened.
+    # Decode a sample of each format to trigger all imports while files can still be opened.
     for kind in FORMATS:
         made = io.BytesIO()
         Image.new("RGB", (2, 2)).save(made, kind)
@@ -45,16 +46,16 @@ def read_confined(read: Callable[[bytes], bytes]) -> int:
     return 0
 
 
-# How large photos may be that a person gives, how many are kept, and how fast they travel.
-#
-# Sizes are bytes, times carry their unit in the name.
+# Limits on uploaded photos. Sizes are in bytes, and durations have their unit in the name.
 
-# --- a photo as a person gives it ---------------------------------------------------------
 PHOTO_MAX: Final = 32 * 2**20
-"""The file of a camera or a phone; few are over 12 MB."""
+"""Maximum size of an uploaded image file in bytes. Few camera or phone photos exceed 12 MB."""
 PHOTO_PIXELS_MAX: Final = 120_000_000
-"""The most that phones take; more would need more memory than SHRINK_MEMORY_MAX."""
+"""Maximum number of pixels in an uploaded photo, which covers the largest that phones take.
+
+More pixels would need more memory than `SHRINK_MEMORY_MAX`.
+"""
 SHRINK_WITHIN_S: Final = 30
-"""A small computer needs three seconds for a large photo."""
+"""Timeout in seconds for processing one photo. A small computer needs 3 s for a large photo."""
 SHRUNK_AT_ONCE: Final = 1
-"""Photos made small at the same time: each takes a core, and up to SHRINK_MEMORY_MAX."""
+"""Maximum number of photos resized concurrently. Each uses a core and up to `SHRINK_MEMORY_MAX`."""

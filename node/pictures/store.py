@@ -1,11 +1,14 @@
-"""Photos on disk, each size of each a file: what a neighbour would be answered.
+"""On-disk photo storage, with one file per photo and size.
 
-    PICTURES/HASH.small, HASH.large            of others
-    PICTURES/HASH.small.own, HASH.large.own    of this device's offers
-    the time of a file                         when it is let go of
+Each file contains the photo protocol's response: the hash of the other size, followed by the JPEG.
 
-A photo is checked whenever it is read. So a file that a crash has cut short is none, and those of
-others need not be synced to the disk.
+    PICTURES/HASH.small, HASH.large            other people's photos
+    PICTURES/HASH.small.own, HASH.large.own    photos of this device's offers
+
+A file's modification time is its expiry time.
+
+A photo is verified against its hash on every read. A file truncated by a crash is therefore treated
+as missing, and other people's photos do not need an fsync.
 """
 
 from __future__ import annotations
@@ -27,10 +30,13 @@ from passby.protocol.errors import RefusedError, RemoteError
 from passby.protocol.picture import PictureSize, jpeg_in
 
 PICTURES_BYTES_MAX: Final = 256 * 2**20
-"""Bytes of all photos: some 1,200 that were looked at, or 13,000 small ones. Of the others' that
-were looked at the longest ago goes first, and of the own ones none for another's."""
+"""Maximum total size of stored photos in bytes: about 1,200 in both sizes, or 13,000 small ones.
+
+Other people's photos are evicted least recently used first. The user's own photos are never evicted
+to make room.
+"""
 FORGET_EVERY_S: Final = 3600
-"""How often photos are let go of whose time is over."""
+"""Seconds between sweeps that delete expired photos."""
 
 _NAME: Final = re.compile(r"([0-9a-f]{64})\.(small|large)(\.own)?")
 _Key = tuple[bytes, PictureSize]
@@ -39,7 +45,7 @@ log = logging.getLogger(__name__)
 
 @dataclass(slots=True)
 class _Kept:
-    """A file: its bytes, when it is let go of (Unix milliseconds), and whether it is own."""
+    """Index record of a photo file: size in bytes, expiry (Unix ms) and whether it is the user's."""
 
     size: int
     until_ms: int
@@ -47,26 +53,26 @@ class _Kept:
 
 
 class PictureStore:
-    """The photos of one home, within a bound of bytes.
+    """A size-limited on-disk store for the user's own photos and cached photos from peers.
 
     Args:
-        path: the folder; made when something is kept.
-        clock: tells whose time is over.
+        path: the directory for the files, which is created on the first write.
+        clock: the current time, used to find expired photos.
     """
 
     def __init__(self, path: Path, clock: Clock) -> None:
         self._path = path
         self._clock = clock
         self._kept: OrderedDict[_Key, _Kept] = OrderedDict()
-        """Whoever was looked at last stands last."""
+        """The index of stored files, least recently used first."""
         self._bytes = 0
         self._writing = trio.Lock()
         self.stay: Callable[[], Collection[bytes]] = frozenset
-        """Returns the photos that are kept whatever the time, by their hashes."""
+        """Returns the hashes of pinned photos, which neither expire nor get evicted."""
         files = [
             (found.name, found.stat()) for found in files_in(path) if _NAME.fullmatch(found.name)
         ]
-        # Own ones last: where a crash has left a photo both ways, the own file is the one to keep.
+        # Own files sort last, so that they win if a crash has left a photo stored in both forms.
         files.sort(key=lambda file: (file[0].endswith(".own"), file[1].st_mtime_ns))
         for name, found in files:
             picture, size, *own = name.split(".")
@@ -79,14 +85,17 @@ class PictureStore:
 
     @property
     def size(self) -> int:
-        """How many bytes are kept."""
+        """The total size of the stored photos in bytes."""
         return self._bytes
 
     def _file(self, key: _Key, *, is_own: bool) -> Path:
         return self._path / f"{key[0].hex()}.{key[1].name.lower()}{'.own' if is_own else ''}"
 
     async def read(self, picture: bytes, size: PictureSize) -> bytes | None:
-        """Return what a neighbour is answered; None if the photo is not here."""
+        """Return a photo as a protocol response (the other size's hash, then the JPEG).
+
+        Returns None if the photo is not stored. A corrupt file is deleted and treated as missing.
+        """
         key = picture, size
         kept = self._kept.get(key)
         if kept is None:
@@ -105,10 +114,10 @@ class PictureStore:
     async def put(
         self, picture: bytes, size: PictureSize, answer: bytes, until_ms: int, *, is_own: bool
     ) -> None:
-        """Keep a photo that was checked.
+        """Store a photo that the caller has validated, evicting other people's photos if needed.
 
         Raises:
-            RefusedError: the own ones leave no room.
+            RefusedError: the user's own photos and pinned photos leave no room.
         """
         key = picture, size
         async with self._writing:
@@ -136,7 +145,7 @@ class PictureStore:
         _set_end(file, kept.until_ms)
 
     def _in_the_way(self, more: int, *, is_own: bool) -> list[_Key]:
-        """Return what makes room for so many bytes more."""
+        """Return the photos to evict so that `more` additional bytes fit in the store."""
         free, gone = PICTURES_BYTES_MAX - self._bytes, list[_Key]()
         stay = self.stay() if free < more else ()
         for key, kept in self._kept.items():
@@ -155,7 +164,7 @@ class PictureStore:
         return gone
 
     def keep_until(self, picture: bytes, until_ms: int) -> None:
-        """Keep both sizes of a photo at least until then."""
+        """Extend the expiry time of both sizes of a photo to at least `until_ms`."""
         for size in PictureSize:
             kept = self._kept.get((picture, size))
             if kept is not None and kept.until_ms < until_ms:
@@ -166,13 +175,13 @@ class PictureStore:
                     log.warning("a photo may be let go of early: %s", error)
 
     async def run(self) -> None:
-        """Let go of photos whose time is over, for ever."""
+        """Delete expired photos periodically, until cancelled."""
         while True:
             await self.forget()
             await trio.sleep(FORGET_EVERY_S)
 
     async def forget(self) -> None:
-        """Let go of photos whose time is over."""
+        """Delete all expired photos that are not pinned."""
         now_ms = self._clock()
         async with self._writing:
             over = [key for key, kept in self._kept.items() if kept.until_ms < now_ms]
@@ -180,7 +189,7 @@ class PictureStore:
             await self._let_go([key for key in over if key[0] not in stay])
 
     async def forget_short(self, picture: bytes, until_ms: int) -> None:
-        """Let go of a photo that is not to be kept for longer than until then."""
+        """Delete a photo unless it is pinned or expires later than `until_ms`."""
         async with self._writing:
             keys = [(picture, size) for size in PictureSize]
             kept = [self._kept[key] for key in keys if key in self._kept]
@@ -188,7 +197,7 @@ class PictureStore:
                 await self._let_go(keys)
 
     async def erase(self, pictures: Iterable[bytes]) -> None:
-        """Let go of both sizes of these photos."""
+        """Delete both sizes of each photo in `pictures`."""
         async with self._writing:
             await self._let_go([(each, size) for each in pictures for size in PictureSize])
 

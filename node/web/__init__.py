@@ -1,1 +1,1 @@
-"""The pages that a neighbour keeps open: HTML for browsers of this home."""
+"""The web app: server-rendered HTML pages that the node serves to the user's browsers."""

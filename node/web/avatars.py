@@ -1,7 +1,7 @@
-"""A small house for each neighbour, always the same for a key, and streets of them, as SVG.
+"""SVG avatars: a small house for each person, derived from their key, and rows of houses.
 
-Width, storeys, roof, colours, windows and door are read from a digest of the key, which makes some
-40,000 houses. Whoever can be reached has light in the windows.
+The width, storeys, roof, colours, windows and door are chosen by a hash of the key, which gives
+about 40,000 different houses. In a row, the windows are lit for people who are online.
 """
 
 from __future__ import annotations
@@ -11,12 +11,12 @@ from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
 STREET_MAX: Final = 20
-"""Houses in one picture: as many as a wide screen shows in a row."""
+"""Maximum number of houses in one image: as many as fit in a row on a wide screen."""
 _STOREY: Final = 24
 _GROUND: Final = 118
 _FREE_WIDTH: Final = 54
 _SIZES: Final = ((40, 2), (34, 3), (40, 3), (52, 2), (52, 3), (52, 4))
-"""Width and storeys."""
+"""The possible house sizes, as (width, number of storeys)."""
 _THREE_COLUMNS_FROM: Final = 44
 _WALLS: Final = (
     "#b4573f",
@@ -59,7 +59,7 @@ class _Facade(NamedTuple):
 
 
 def house(key: bytes) -> str:
-    """Return the house of a neighbour. Give the picture a height; its width follows."""
+    """Return the SVG avatar for a key. Set the image's height, and the width will follow."""
     built = _house_of(key)
     ground = built.height + 22
     return _svg(
@@ -68,11 +68,11 @@ def house(key: bytes) -> str:
 
 
 def street(keys: Sequence[bytes | None], lit: Collection[bytes]) -> str:
-    """Return houses in a row.
+    """Return an SVG image of house avatars in a row.
 
     Args:
-        keys: of those who live there; None is a place that is still free.
-        lit: keys of those who can be reached.
+        keys: the key of each resident. None draws the outline of a vacant house.
+        lit: the keys of the residents who are online, whose windows are lit.
     """
     x, row, wall_beside = 6, "", ""
     for key in keys[:STREET_MAX]:
@@ -104,7 +104,7 @@ def _svg(view: str, body: str) -> str:
 
 
 def _house_of(key: bytes) -> _Facade:
-    """Read a house from a key: each trait takes its share of one number."""
+    """Derive a house's appearance from a key. Each trait consumes a part of the key's hash."""
     number = int.from_bytes(hashlib.blake2b(key, digest_size=16).digest(), "big")
 
     def pick(count: int) -> int:
@@ -126,7 +126,7 @@ def _house_of(key: bytes) -> _Facade:
 
 
 def _drawn(built: _Facade, *, is_lit: bool, x: int, ground: int) -> str:
-    """Return a house whose left wall is at `x`."""
+    """Return the SVG elements of a house whose left wall is at `x`."""
     top = ground - built.height
     outline = _roof(built.roof, built.width, x, top)
     columns = 2 if built.width < _THREE_COLUMNS_FROM else 3
@@ -158,7 +158,7 @@ def _drawn(built: _Facade, *, is_lit: bool, x: int, ground: int) -> str:
 
 
 def _roof(kind: str, width: int, x: int, y: int) -> str:
-    """Return the outline above a wall whose top left corner is at `x`, `y`."""
+    """Return the SVG path data of a roof on a wall whose top left corner is at (x, y)."""
 
     def part(percent: int) -> str:
         return f"{width * percent / 100:.1f}"
@@ -190,7 +190,7 @@ def _roof(kind: str, width: int, x: int, y: int) -> str:
 
 
 def _pane(kind: str, x: float, y: float) -> str:
-    """Return a window; `x` is its middle, `y` its top."""
+    """Return the SVG path data of a window whose centre is at `x` and whose top is at `y`."""
     if kind == "arch":
         return f"M{x - 4.5:.1f} {y + 12}v-8q4.5-7 9 0v8z"
     if kind == "round":

@@ -1,4 +1,4 @@
-"""A backup and 24 words, as somebody gives them to a page."""
+"""Open a backup from the restore form, and parse the recovery phrase entered with it."""
 
 from __future__ import annotations
 
@@ -25,11 +25,12 @@ from passby.protocol.keys import SigningKey, root_from_words
 
 
 class UploadedBackup(NamedTuple):
-    """A backup that is open.
+    """A decrypted backup from the restore form, with the root key that decrypted it.
 
     Attributes:
-        words: the 24 that have opened it.
-        unwritten: the same if the file or this home had them, as on no paper yet; else "".
+        words: the recovery phrase that decrypted the backup.
+        unwritten: the same phrase if it came from the backup file or this data directory, which
+            means that the user has not written it down yet. Otherwise "".
     """
 
     backup: Backup
@@ -38,7 +39,7 @@ class UploadedBackup(NamedTuple):
     unwritten: str
 
     def told(self, now_ms: int) -> dict[str, str]:
-        """Return what the page says of it once it is back."""
+        """Return the template values that describe this backup on the page shown after a restore."""
         return {
             "name": self.backup.config.name,
             "when": formatting.ago(self.backup.made_at_ms, now_ms, local_zone()),
@@ -48,10 +49,10 @@ class UploadedBackup(NamedTuple):
 
 
 def typed_words(text: str) -> str:
-    """Return 24 words as they are copied from paper: with numbers, commas or capitals, too.
+    """Normalise a typed recovery phrase, ignoring numbering, punctuation and capitals.
 
     Raises:
-        UsageError: how many there are instead, or which one is misspelt.
+        UsageError: the phrase does not have 24 words, or a word is not in the BIP-39 list.
     """
     found = re.findall(r"[^\W\d_]+", text.lower())
     if len(found) != WORDS:
@@ -70,15 +71,17 @@ def typed_words(text: str) -> str:
 
 
 async def opened(file: bytes, form: Mapping[str, str], kept: str = "") -> UploadedBackup:
-    """Open the backup that the form of `restore_fields.html` brings, or says who keeps.
+    """Decrypt the backup uploaded with the form in `restore_fields.html`.
+
+    If no file was uploaded, the backup is fetched from the neighbour whose link is in the form.
 
     Args:
-        file: as it was sent; empty for none.
-        form: the other fields.
-        kept: the words that this home still has, for whoever types none.
+        file: the uploaded file, or empty bytes if there is none.
+        form: the other form fields.
+        kept: the recovery phrase still stored in this data directory, used if none was typed.
 
     Raises:
-        LocalError: what is wrong with the file, the words or the neighbour.
+        LocalError: the file or the phrase is invalid, or the neighbour cannot supply the backup.
     """
     within, raw = parted(file)
     keeper = "" if file else Invite.link_in(form.get("keeper", ""))
@@ -100,7 +103,7 @@ async def opened(file: bytes, form: Mapping[str, str], kept: str = "") -> Upload
     backup = await trio.to_thread.run_sync(Backup.open, raw, root)
     backup = replace(backup, peers=(*peers, *backup.peers))
     backup = apply_restore_hooks(backup)
-    if within:  # it needs no words, so anybody may have sent it
+    if within:  # the file opens without the user's phrase, so anyone could have made it
         config = msgspec.structs.replace(backup.config, notify_command=None, stock_folder=None)
         backup = replace(backup, config=config)
     return UploadedBackup(backup, root, said, said if within or said == kept else "")

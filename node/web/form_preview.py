@@ -1,6 +1,7 @@
-"""What the fields of a form say about a thing, before neighbours hear of it.
+"""Parse the listing form into a draft listing and a preview, before anything is published.
 
-Browsers send the form while somebody types, and again with its button. Both read it here.
+The browser submits the form while the user types, and again when the user presses its button. Both
+kinds of request are parsed here.
 """
 
 from __future__ import annotations
@@ -21,21 +22,22 @@ from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 _READ: Final = ("amount", "price", "until", "window", "place", "measure")
-"""Fields that the local API reads beside the words."""
+"""The form fields that are passed to the parsing API in addition to the free-text description."""
 
 
 class Understood(NamedTuple):
-    """What a form says.
+    """The result of parsing the listing form: a draft listing, its preview and any errors.
 
     Attributes:
-        lot: for the local API, None where the words cannot be read or mean two things.
-        view: as a neighbour sees it.
-        said: the same in a few words.
-        much, price, until, meeting: what is taken where the field of that name is empty.
-        every_s: after how many seconds it comes again.
-        notes: what was guessed.
-        readings: what the words may mean, to choose from.
-        faults: what is wrong, by the name of the field.
+        lot: the draft listing as API JSON, or None if the text is empty, unreadable or ambiguous.
+        view: the listing as a neighbour would see it.
+        said: a short text summary of the listing.
+        much, price, until, meeting: the amount, price, end and pickup window, as display text.
+        These apply when the corresponding field is left empty.
+        every_s: the interval in seconds at which the listing repeats, or None.
+        notes: the assumptions that the parser made.
+        readings: the possible interpretations of ambiguous text, for the user to choose from.
+        faults: the validation errors, keyed by field name.
     """
 
     lot: dict[str, Any] | None = None
@@ -54,7 +56,7 @@ class Understood(NamedTuple):
 async def understood(
     visit: RequestContext, typed: Mapping[str, str], side: str, *, lend: bool | None = None
 ) -> Understood:
-    """Return what the fields of a form say."""
+    """Parse the listing form's fields into a draft listing, a preview and validation errors."""
     body = {key: typed[key] for key in _READ if typed.get(key, "").strip()}
     usual = formatting.until(visit.now_ms + LISTED_FOR_S * 1000, visit.now_ms, visit.zone)
     if not (said := typed.get("what", "").strip()):
@@ -72,13 +74,13 @@ async def understood(
         lot["pictures"] = pictures
     if side == "offer":
         faults = {**faults, **_bounded(lot, typed)}
-    if lot["name"].partition(" ")[0].islower():  # and no "iPhone"
+    if lot["name"].partition(" ")[0].islower():  # capitalise the name, but leave "iPhone" alone
         lot["name"] = lot["name"][:1].upper() + lot["name"][1:]
     return _shown(visit, typed, lot, found, faults, usual)
 
 
 def _bounded(lot: dict[str, Any], typed: Mapping[str, str]) -> dict[str, dict[str, Any]]:
-    """Put into an offer how much one person gets, and for how long; return what is wrong."""
+    """Set an offer's per-person limit and loan period from the form. Return errors by field."""
     faults = {}
     if share := typed.get("share", "").strip():
         lot["per_person"] = None
@@ -107,12 +109,12 @@ def _shown(
     now_ms, zone = visit.now_ms, visit.zone
     seen = seen_by_others(lot, now_ms) | {"category": found["category"]}
     if "price" not in lot and typed.get("way") == "sell":
-        seen["price"] = {**seen["price"], "minor": ANY_PRICE_MINOR}  # not said yet
+        seen["price"] = {**seen["price"], "minor": ANY_PRICE_MINOR}  # no price has been entered yet
     view = thing_view(seen, now_ms, zone)
     much = "" if lot["amount"] == 1 else formatting.amount(lot["amount"], lot["unit"])
     said = found["understood"][1]
     if much and not typed.get("amount", "").strip() and said.startswith(f"{much} "):
-        much = said.removesuffix(" pc")  # "3 jars" says more than "3"
+        much = said.removesuffix(" pc")  # "3 jars" is more informative than "3"
     is_any = lot.get("price", {}).get("minor") == ANY_PRICE_MINOR
     price = formatting.price_tag(seen, now_ms) if "price" in lot and not is_any else ""
     until = formatting.until(lot["until_ms"], now_ms, zone) if "until_ms" in lot else usual
@@ -135,7 +137,7 @@ def _shown(
 
 
 def _hint(field: str) -> str:
-    """Return how to fill in a field that cannot be read."""
+    """Return a hint on how to fill in a field that could not be parsed, or ""."""
     hints = {
         "amount": _("Write it like this: 3, a dozen, 200 ml"),
         "price": _("Write it like this: 4 euro, 2 euro each, 5 euro for all"),
@@ -148,7 +150,7 @@ def _hint(field: str) -> str:
 
 
 def seen_by_others(lot: dict[str, Any], now_ms: int) -> dict[str, Any]:
-    """Return a lot that is not listed yet as the local API shows one of a neighbour."""
+    """Add defaults to a draft listing so that it looks like a neighbour's listing in the API."""
     free = {"minor": 0, "per_amount": lot["amount"] or 1, "currency": "EUR"}
     return {
         **UNSAID,
