@@ -127,22 +127,22 @@ class Pictures:
         self._chains = chains
         self._identities = identities
         self.store = store
-        self._shrinking = Shrinking()
-        self._known: OrderedDict[bytes, bytes] = OrderedDict()
+        self._resizer = Shrinking()
+        self._reference_by_file: OrderedDict[bytes, bytes] = OrderedDict()
         """The photo reference produced from each source file, keyed by the file's SHA-256."""
         self._listers: OrderedDict[bytes, tuple[bytes, int]] = OrderedDict()
         """The seller and the expiry time (Unix milliseconds) of each photo, keyed by its hash."""
         self._nursery: trio.Nursery | None = None
-        self._coming: dict[_Key, _Coming] = {}
+        self._downloads: dict[_Key, _Download] = {}
         self._missed: OrderedDict[_Key, float] = OrderedDict()
-        self._asking = trio.CapacityLimiter(PICTURES_ASKED_AT_ONCE)
-        self._given = Buckets[PeerId](
+        self._download_limiter = trio.CapacityLimiter(PICTURES_ASKED_AT_ONCE)
+        self._upload_buckets = Buckets[PeerId](
             PICTURE_PEER_BYTES_PER_S, PICTURE_PEER_BURST, PICTURE_PEERS_METERED_MAX
         )
-        self._passed = Buckets[PeerId](
+        self._forward_buckets = Buckets[PeerId](
             PICTURE_PEER_PASSED_PER_S, PICTURE_PEER_PASSED_BURST, PICTURE_PEERS_METERED_MAX
         )
-        chains.on_records(self._keep_own)
+        chains.on_records(self._retain_own_photos)
         network.handle(PICTURE_PROTOCOL, self._serve)
 
     # --- The user's photos -----------------------------------------------------------------
@@ -152,22 +152,22 @@ class Pictures:
 
         The reference is the hash and colour sketch that an offer contains.
         """
-        file = sha256(data).digest()
+        file_hash = sha256(data).digest()
         until_ms = self._chains.now_ms() + PICTURE_UNUSED_S * 1000
-        known = self._known.get(file, b"")
-        if all((known[:HASH_BYTES], size) in self.store for size in PictureSize):
-            self.store.keep_until(known[:HASH_BYTES], until_ms)
-            return known
-        photo = await self._shrinking.photo(data)
+        reference = self._reference_by_file.get(file_hash, b"")
+        if all((reference[:HASH_BYTES], size) in self.store for size in PictureSize):
+            self.store.keep_until(reference[:HASH_BYTES], until_ms)
+            return reference
+        photo = await self._resizer.photo(data)
         picture = photo.named[:HASH_BYTES]
-        for size, answer in (
+        for size, response in (
             (PictureSize.SMALL, encode_answer(photo.small, photo.large)),
             (PictureSize.LARGE, encode_answer(photo.large, photo.small)),
         ):
-            await self.store.put(picture, size, answer, until_ms, is_own=True)
-        self._known[file] = photo.named
-        if len(self._known) > PHOTOS_KNOWN_MAX:
-            self._known.popitem(last=False)
+            await self.store.put(picture, size, response, until_ms, is_own=True)
+        self._reference_by_file[file_hash] = photo.named
+        if len(self._reference_by_file) > PHOTOS_KNOWN_MAX:
+            self._reference_by_file.popitem(last=False)
         return photo.named
 
     async def forget_unused(self, named: bytes) -> None:
@@ -175,7 +175,7 @@ class Pictures:
         unused_ms = self._chains.now_ms() + PICTURE_UNUSED_S * 1000
         await self.store.forget_short(named[:HASH_BYTES], unused_ms)
 
-    def _keep_own(self, records: Sequence[Record]) -> None:
+    def _retain_own_photos(self, records: Sequence[Record]) -> None:
         """Extend the retention of the photos in the user's new offers, however they were listed."""
         for record in records:
             body = record.entry.body
@@ -191,12 +191,12 @@ class Pictures:
             pictures: the photo references from the erased offer.
             open_own: the IDs of the user's open offers, whose photos are retained.
         """
-        gone = {named[:HASH_BYTES] for named in pictures}
-        for lot in open_own if gone else ():
-            said = said_in(self._chains.reader.record(lot))
-            if isinstance(said, Offer):
-                gone -= {named[:HASH_BYTES] for named in said.pictures}
-        await self.store.erase(gone.difference(self.store.stay()))
+        to_delete = {reference[:HASH_BYTES] for reference in pictures}
+        for lot in open_own if to_delete else ():
+            payload = said_in(self._chains.reader.record(lot))
+            if isinstance(payload, Offer):
+                to_delete -= {reference[:HASH_BYTES] for reference in payload.pictures}
+        await self.store.erase(to_delete.difference(self.store.stay()))
 
     # --- Other people's photos -------------------------------------------------------------
 
@@ -209,12 +209,12 @@ class Pictures:
             until_ms: when the offer ends, in Unix milliseconds.
         """
         latest_ms = self._chains.now_ms() + PICTURE_AHEAD_MAX_S * 1000
-        kept_ms = min(until_ms + PICTURE_KEPT_S * 1000, latest_ms)
-        for named in pictures:
-            picture = named[:HASH_BYTES]
-            self._listers[picture] = lister, kept_ms
+        expiry_ms = min(until_ms + PICTURE_KEPT_S * 1000, latest_ms)
+        for reference in pictures:
+            picture = reference[:HASH_BYTES]
+            self._listers[picture] = lister, expiry_ms
             self._listers.move_to_end(picture)
-            self.store.keep_until(picture, kept_ms)
+            self.store.keep_until(picture, expiry_ms)
         while len(self._listers) > LISTERS_NOTED_MAX:
             self._listers.popitem(last=False)
 
@@ -227,35 +227,35 @@ class Pictures:
     async def get(self, picture: bytes, size: PictureSize) -> bytes | None:
         """Return a photo's JPEG from the store or a peer, or None if it is not available in time."""
         key = picture, size
-        answer = await self.store.read(picture, size)
-        if answer is None and not self._is_missed(key):
-            coming = self._coming.get(key) or self._begin(key, PICTURE_HOPS_MAX)
-            answer = await coming.wait(PICTURE_AWAITED_S)
-        return None if answer is None else answer[HASH_BYTES:]
+        response = await self.store.read(picture, size)
+        if response is None and not self._recently_missed(key):
+            download = self._downloads.get(key) or self._start_download(key, PICTURE_HOPS_MAX)
+            response = await download.wait(PICTURE_AWAITED_S)
+        return None if response is None else response[HASH_BYTES:]
 
-    def _is_missed(self, key: _Key) -> bool:
+    def _recently_missed(self, key: _Key) -> bool:
         return trio.current_time() - self._missed.get(key, -1e9) < PICTURE_ASKED_AGAIN_S
 
-    def _begin(self, key: _Key, hops: int, asker: PeerId | None = None) -> _Coming:
+    def _start_download(self, key: _Key, hops: int, requester: PeerId | None = None) -> _Download:
         """Start downloading a photo in the background with `_fetch`.
 
         The download fails immediately if too many are pending or `run` has not started.
         """
-        coming = _Coming()
-        if self._nursery is None or len(self._coming) >= PICTURES_COMING_MAX:
-            coming.end(None)
+        download = _Download()
+        if self._nursery is None or len(self._downloads) >= PICTURES_COMING_MAX:
+            download.end(None)
         else:
-            self._coming[key] = coming
-            self._nursery.start_soon(self._bring, key, hops, asker)
-        return coming
+            self._downloads[key] = download
+            self._nursery.start_soon(self._run_download, key, hops, requester)
+        return download
 
-    async def _bring(self, key: _Key, hops: int, asker: PeerId | None) -> None:
-        answer = None
+    async def _run_download(self, key: _Key, hops: int, requester: PeerId | None) -> None:
+        response = None
         try:
-            async with self._asking:
-                answer = await self._fetch(key, hops, asker)
+            async with self._download_limiter:
+                response = await self._fetch(key, hops, requester)
         finally:
-            self._coming.pop(key).end(answer)
+            self._downloads.pop(key).end(response)
 
     async def _fetch(self, key: _Key, hops: int, asker: PeerId | None) -> bytes | None:
         """Request a photo from peers, then store and return the first response that has it.
@@ -271,86 +271,86 @@ class Pictures:
         lister, until_ms = self._listers.get(
             key[0], (b"", self._chains.now_ms() + PICTURE_KEPT_S * 1000)
         )
-        here = [peer for peer in self._network.connected_since() if peer != asker]
-        here.sort(key=lambda peer: self._identities.of(peer) != lister)
-        del here[PICTURE_PEERS_ASKED:]
-        for further in (0, hops) if hops else (0,):
-            for peer in list(here):
-                answer = await self._ask(peer, PictureAsked(*key, further))
-                if answer is None:
-                    here.remove(peer)
-                elif answer:
+        peers = [peer for peer in self._network.connected_since() if peer != asker]
+        peers.sort(key=lambda peer: self._identities.of(peer) != lister)
+        del peers[PICTURE_PEERS_ASKED:]
+        for allowed_hops in (0, hops) if hops else (0,):
+            for peer in list(peers):
+                response = await self._request_from_peer(peer, PictureAsked(*key, allowed_hops))
+                if response is None:
+                    peers.remove(peer)
+                elif response:
                     try:
-                        await self.store.put(*key, answer, until_ms, is_own=False)
+                        await self.store.put(*key, response, until_ms, is_own=False)
                     except LocalError as error:
                         log.info("a photo is shown, and not kept: %s", error)
-                    return answer
+                    return response
         self._missed[key] = trio.current_time()
         self._missed.move_to_end(key)
         if len(self._missed) > PICTURES_MISSED_MAX:
             self._missed.popitem(last=False)
         return None
 
-    async def _ask(self, peer: PeerId, asked: PictureAsked) -> bytes | None:
+    async def _request_from_peer(self, peer: PeerId, request: PictureAsked) -> bytes | None:
         """Request a photo from one peer and return the validated response.
 
         Returns empty bytes if the peer lacks the photo, or None if the request failed and the peer
         should not be asked again.
         """
-        question = encode_picture_asked(asked)
-        framed = encode_uvarint(len(question)) + question
+        encoded = encode_picture_asked(request)
+        framed = encode_uvarint(len(encoded)) + encoded
         try:
-            answer = await ask(self._network, peer, PICTURE_PROTOCOL, framed, ANSWER_MAX)
-            if answer:
-                jpeg_in(answer, asked.picture, asked.size)
+            response = await ask(self._network, peer, PICTURE_PROTOCOL, framed, ANSWER_MAX)
+            if response:
+                jpeg_in(response, request.picture, request.size)
         except RemoteError as error:
             log.debug("%s gives no photo: %s", peer, error)
             if error.penalty:
                 self._network.penalise(peer, error.penalty)
             return None
-        return answer
+        return response
 
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S):
-            asked = parse_picture_asked(await read_framed(stream, QUESTION_BYTES))
-            answer = await self.store.read(asked.picture, asked.size)
-            if answer is None and asked.hops:
-                answer = await self._passed_on(asked, stream.peer)
-            said = answer or b""
-            if not self._given.take(stream.peer, trio.current_time(), 1 + len(said)):
-                said = b""
-            await stream.send_all(encode_uvarint(len(said)) + said)
+            request = parse_picture_asked(await read_framed(stream, QUESTION_BYTES))
+            response = await self.store.read(request.picture, request.size)
+            if response is None and request.hops:
+                response = await self._forward_request(request, stream.peer)
+            payload = response or b""
+            if not self._upload_buckets.take(stream.peer, trio.current_time(), 1 + len(payload)):
+                payload = b""
+            await stream.send_all(encode_uvarint(len(payload)) + payload)
 
-    async def _passed_on(self, asked: PictureAsked, asker: PeerId) -> bytes | None:
+    async def _forward_request(self, request: PictureAsked, requester: PeerId) -> bytes | None:
         """Forward a peer's photo request to other peers. Return their response, or None."""
-        key = asked.picture, asked.size
+        key = request.picture, request.size
         # Do not join a pending download: the request may have looped back, and would then wait for
         # itself.
-        if key in self._coming or self._is_missed(key):
+        if key in self._downloads or self._recently_missed(key):
             return None
-        if not self._passed.take(asker, trio.current_time()):
+        if not self._forward_buckets.take(requester, trio.current_time()):
             return None
-        coming = self._begin(key, asked.hops - 1, asker)
-        return await coming.wait(asked.hops * PICTURE_PASSED_ON_S)
+        download = self._start_download(key, request.hops - 1, requester)
+        return await download.wait(request.hops * PICTURE_PASSED_ON_S)
 
 
-class _Coming:
+class _Download:
     """A pending photo download that several tasks can wait for."""
 
     def __init__(self) -> None:
         self._ended = trio.Event()
-        self._answer: bytes | None = None
+        self._response: bytes | None = None
 
     def end(self, answer: bytes | None) -> None:
         """Complete the download and wake all waiters. `answer` is None if no peer had the photo."""
-        self._answer = answer
+        self._response = answer
         self._ended.set()
 
     async def wait(self, within_s: float) -> bytes | None:
         """Wait up to `within_s` seconds and return the response, or None on failure or timeout."""
         with trio.move_on_after(within_s):
             await self._ended.wait()
-        return self._answer
+        return self._response
 
 
 # Processing of uploaded photos before they are published.
@@ -383,7 +383,7 @@ class Shrinking:
     """Resizes uploaded photos in a subprocess, one at a time."""
 
     def __init__(self) -> None:
-        self._turn = trio.CapacityLimiter(SHRUNK_AT_ONCE)
+        self._limiter = trio.CapacityLimiter(SHRUNK_AT_ONCE)
 
     async def photo(self, data: bytes) -> Photo:
         """Convert an uploaded image file into a publishable `Photo`.
@@ -396,9 +396,9 @@ class Shrinking:
                 _("A photo may have {size} MB.", size=PHOTO_MAX // 2**20), "Choose a smaller one."
             )
         if data.startswith(SHRUNK) and len(data) <= _SHRUNK_MAX:
-            return _checked(data[len(SHRUNK) :])
-        async with self._turn:
-            return _checked(await ask_reader("resize", data) or b"")
+            return _parse_resized(data[len(SHRUNK) :])
+        async with self._limiter:
+            return _parse_resized(await ask_reader("resize", data) or b"")
 
 
 async def ask_reader(module: str, photo: bytes) -> bytes | None:
@@ -410,7 +410,7 @@ async def ask_reader(module: str, photo: bytes) -> bytes | None:
         CodeReplacedError: the subprocess failed, and passby was upgraded while running.
     """
     with trio.move_on_after(SHRINK_WITHIN_S):
-        done = await trio.run_process(
+        process = await trio.run_process(
             [sys.executable, "-m", f"passby.node.pictures.{module}"],
             stdin=photo,
             capture_stdout=True,
@@ -418,21 +418,25 @@ async def ask_reader(module: str, photo: bytes) -> bytes | None:
             check=False,
             env=installation.child_environment(),
         )
-        if done.returncode and installation.is_replaced():
+        if process.returncode and installation.is_replaced():
             raise installation.CodeReplacedError  # the upgrade caused the failure, not the photo
-        return done.stdout if done.returncode == 0 else None
+        return process.stdout if process.returncode == 0 else None
     return None
 
 
-def _checked(made: bytes) -> Photo:
-    at = SKETCH_BYTES + 4
-    end = at + int.from_bytes(made[SKETCH_BYTES:at])
+def _parse_resized(resized: bytes) -> Photo:
+    small_start = SKETCH_BYTES + 4
+    small_end = small_start + int.from_bytes(resized[SKETCH_BYTES:small_start])
     try:
-        found = Photo(made[:SKETCH_BYTES], plain_jpeg(made[at:end]), plain_jpeg(made[end:]))
-        check_jpeg(found.small, PictureSize.SMALL)
-        check_jpeg(found.large, PictureSize.LARGE)
+        photo = Photo(
+            resized[:SKETCH_BYTES],
+            plain_jpeg(resized[small_start:small_end]),
+            plain_jpeg(resized[small_end:]),
+        )
+        check_jpeg(photo.small, PictureSize.SMALL)
+        check_jpeg(photo.large, PictureSize.LARGE)
     except RemoteError:
         raise UsageError(
             "This photo cannot be read.", "Photos are JPEG, PNG, WebP, GIF or AVIF."
         ) from None
-    return found
+    return photo

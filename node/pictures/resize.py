@@ -32,36 +32,41 @@ def shrink(data: bytes) -> bytes:
     Raises:
         ValueError, OSError: the data is not a supported image, or the image has too many pixels.
     """
-    with Image.open(io.BytesIO(data), formats=FORMATS) as opened:
-        if opened.width * opened.height > PHOTO_PIXELS_MAX:
+    with Image.open(io.BytesIO(data), formats=FORMATS) as image:
+        if image.width * image.height > PHOTO_PIXELS_MAX:
             raise ValueError("too many pixels")
         # For a JPEG, decode only as many pixels as are needed.
-        opened.draft("RGB", (PICTURE_SIDE_MAX, PICTURE_SIDE_MAX))
-        opened.load()
-        upright = ImageOps.exif_transpose(opened)
+        image.draft("RGB", (PICTURE_SIDE_MAX, PICTURE_SIDE_MAX))
+        image.load()
+        upright = ImageOps.exif_transpose(image)
         upright.thumbnail((PICTURE_SIDE_MAX, PICTURE_SIDE_MAX), Image.Resampling.LANCZOS)
         # Make transparent areas white. Copying into a new image also drops all metadata.
-        plain = Image.new("RGB", upright.size, _WHITE)
-        shown = upright.convert("RGBA")
-        plain.paste(shown, mask=shown)
-    colours = plain.resize((2, 2), Image.Resampling.BOX).tobytes()
-    small = _jpeg(plain, SMALL_PICTURE_SIDE_MAX, SMALL_PICTURE_MAX)
-    return colours + len(small).to_bytes(4) + small + _jpeg(plain, PICTURE_SIDE_MAX, PICTURE_MAX)
+        flattened = Image.new("RGB", upright.size, _WHITE)
+        rgba = upright.convert("RGBA")
+        flattened.paste(rgba, mask=rgba)
+    sketch = flattened.resize((2, 2), Image.Resampling.BOX).tobytes()
+    small = _encode_jpeg(flattened, SMALL_PICTURE_SIDE_MAX, SMALL_PICTURE_MAX)
+    return (
+        sketch
+        + len(small).to_bytes(4)
+        + small
+        + _encode_jpeg(flattened, PICTURE_SIDE_MAX, PICTURE_MAX)
+    )
 
 
-def _jpeg(picture: Image.Image, side: int, most: int) -> bytes:
+def _encode_jpeg(picture: Image.Image, side: int, most: int) -> bytes:
     """Encode a JPEG of at most `side` pixels per side and `most` bytes.
 
     The quality is lowered first, and the dimensions only if that is not enough.
     """
     while True:
-        sized = picture.copy()
-        sized.thumbnail((side, side), Image.Resampling.LANCZOS)
+        resized = picture.copy()
+        resized.thumbnail((side, side), Image.Resampling.LANCZOS)
         for quality in _QUALITIES:
-            made = io.BytesIO()
-            sized.save(made, "JPEG", quality=quality, optimize=True)
-            if made.tell() <= most:
-                return made.getvalue()
+            buffer = io.BytesIO()
+            resized.save(buffer, "JPEG", quality=quality, optimize=True)
+            if buffer.tell() <= most:
+                return buffer.getvalue()
         side = side * 3 // 4
 
 

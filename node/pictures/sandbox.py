@@ -33,16 +33,16 @@ def read_confined(read: Callable[[bytes], bytes]) -> int:
     Image.init()
     Image.MAX_IMAGE_PIXELS = None
     # Decode a sample of each format to trigger all imports while files can still be opened.
-    for kind in FORMATS:
-        made = io.BytesIO()
-        Image.new("RGB", (2, 2)).save(made, kind)
-        read(made.getvalue())
+    for image_format in FORMATS:
+        sample = io.BytesIO()
+        Image.new("RGB", (2, 2)).save(sample, image_format)
+        read(sample.getvalue())
     resource.setrlimit(resource.RLIMIT_NOFILE, (0, 0))
     try:
-        found = read(data)
+        output = read(data)
     except (ValueError, OSError, MemoryError, SyntaxError):
         return 1
-    sys.stdout.buffer.write(found)
+    sys.stdout.buffer.write(output)
     return 0
 
 

@@ -38,13 +38,13 @@ to make room.
 FORGET_EVERY_S: Final = 3600
 """Seconds between sweeps that delete expired photos."""
 
-_NAME: Final = re.compile(r"([0-9a-f]{64})\.(small|large)(\.own)?")
+_FILE_NAME: Final = re.compile(r"([0-9a-f]{64})\.(small|large)(\.own)?")
 _Key = tuple[bytes, PictureSize]
 log = logging.getLogger(__name__)
 
 
 @dataclass(slots=True)
-class _Kept:
+class _StoredFile:
     """Index record of a photo file: size in bytes, expiry (Unix ms) and whether it is the user's."""
 
     size: int
@@ -63,22 +63,26 @@ class PictureStore:
     def __init__(self, path: Path, clock: Clock) -> None:
         self._path = path
         self._clock = clock
-        self._kept: OrderedDict[_Key, _Kept] = OrderedDict()
+        self._kept: OrderedDict[_Key, _StoredFile] = OrderedDict()
         """The index of stored files, least recently used first."""
-        self._bytes = 0
-        self._writing = trio.Lock()
+        self._total_bytes = 0
+        self._write_lock = trio.Lock()
         self.stay: Callable[[], Collection[bytes]] = frozenset
         """Returns the hashes of pinned photos, which neither expire nor get evicted."""
         files = [
-            (found.name, found.stat()) for found in files_in(path) if _NAME.fullmatch(found.name)
+            (entry.name, entry.stat())
+            for entry in files_in(path)
+            if _FILE_NAME.fullmatch(entry.name)
         ]
         # Own files sort last, so that they win if a crash has left a photo stored in both forms.
         files.sort(key=lambda file: (file[0].endswith(".own"), file[1].st_mtime_ns))
-        for name, found in files:
+        for name, status in files:
             picture, size, *own = name.split(".")
             key = bytes.fromhex(picture), PictureSize[size.upper()]
-            self._kept[key] = _Kept(found.st_size, found.st_mtime_ns // 1_000_000, bool(own))
-        self._bytes = sum(kept.size for kept in self._kept.values())
+            self._kept[key] = _StoredFile(
+                status.st_size, status.st_mtime_ns // 1_000_000, bool(own)
+            )
+        self._total_bytes = sum(kept.size for kept in self._kept.values())
 
     def __contains__(self, key: _Key) -> bool:
         return key in self._kept
@@ -86,7 +90,7 @@ class PictureStore:
     @property
     def size(self) -> int:
         """The total size of the stored photos in bytes."""
-        return self._bytes
+        return self._total_bytes
 
     def _file(self, key: _Key, *, is_own: bool) -> Path:
         return self._path / f"{key[0].hex()}.{key[1].name.lower()}{'.own' if is_own else ''}"
@@ -97,19 +101,21 @@ class PictureStore:
         Returns None if the photo is not stored. A corrupt file is deleted and treated as missing.
         """
         key = picture, size
-        kept = self._kept.get(key)
-        if kept is None:
+        stored = self._kept.get(key)
+        if stored is None:
             return None
         self._kept.move_to_end(key)
         try:
-            answer = await trio.to_thread.run_sync(self._file(key, is_own=kept.is_own).read_bytes)
-            jpeg_in(answer, picture, size)
+            response = await trio.to_thread.run_sync(
+                self._file(key, is_own=stored.is_own).read_bytes
+            )
+            jpeg_in(response, picture, size)
         except (OSError, RemoteError) as error:
             log.warning("a photo is damaged, and fetched again: %s", error)
-            async with self._writing:
-                await self._let_go([key])
+            async with self._write_lock:
+                await self._delete([key])
             return None
-        return answer
+        return response
 
     async def put(
         self, picture: bytes, size: PictureSize, answer: bytes, until_ms: int, *, is_own: bool
@@ -120,40 +126,40 @@ class PictureStore:
             RefusedError: the user's own photos and pinned photos leave no room.
         """
         key = picture, size
-        async with self._writing:
+        async with self._write_lock:
             if key in self._kept and (self._kept[key].is_own or not is_own):
                 self.keep_until(picture, until_ms)
                 return
-            await self._let_go([key])
-            await self._let_go(self._in_the_way(len(answer), is_own=is_own))
-            kept = _Kept(len(answer), until_ms, is_own)
+            await self._delete([key])
+            await self._delete(self._eviction_candidates(len(answer), is_own=is_own))
+            stored = _StoredFile(len(answer), until_ms, is_own)
             try:
-                await in_thread(self._write, self._file(key, is_own=is_own), answer, kept)
+                await in_thread(self._write, self._file(key, is_own=is_own), answer, stored)
             except OSError as error:
                 raise unwritable(self._path, error, "Make room on the disk.") from error
-            self._kept[key] = kept
-            self._bytes += kept.size
+            self._kept[key] = stored
+            self._total_bytes += stored.size
 
-    def _write(self, file: Path, answer: bytes, kept: _Kept) -> None:
+    def _write(self, file: Path, response: bytes, stored: _StoredFile) -> None:
         self._path.mkdir(mode=0o700, exist_ok=True)
-        if kept.is_own:
-            replace_private(file, answer)
+        if stored.is_own:
+            replace_private(file, response)
         else:
-            handle = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-            with os.fdopen(handle, "wb") as opened:
-                opened.write(answer)
-        _set_end(file, kept.until_ms)
+            descriptor = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+            with os.fdopen(descriptor, "wb") as stream:
+                stream.write(response)
+        _set_expiry(file, stored.until_ms)
 
-    def _in_the_way(self, more: int, *, is_own: bool) -> list[_Key]:
+    def _eviction_candidates(self, more: int, *, is_own: bool) -> list[_Key]:
         """Return the photos to evict so that `more` additional bytes fit in the store."""
-        free, gone = PICTURES_BYTES_MAX - self._bytes, list[_Key]()
-        stay = self.stay() if free < more else ()
-        for key, kept in self._kept.items():
+        free, victims = PICTURES_BYTES_MAX - self._total_bytes, list[_Key]()
+        pinned = self.stay() if free < more else ()
+        for key, stored in self._kept.items():
             if free >= more:
                 break
-            if not kept.is_own and key[0] not in stay:
-                gone.append(key)
-                free += kept.size
+            if not stored.is_own and key[0] not in pinned:
+                victims.append(key)
+                free += stored.size
         if free < more:
             if is_own:
                 raise RefusedError(
@@ -161,16 +167,16 @@ class PictureStore:
                     "Those of offers that have ended go by themselves after 30 days.",
                 )
             raise RefusedError("There is no room for others' photos.")
-        return gone
+        return victims
 
     def keep_until(self, picture: bytes, until_ms: int) -> None:
         """Extend the expiry time of both sizes of a photo to at least `until_ms`."""
         for size in PictureSize:
-            kept = self._kept.get((picture, size))
-            if kept is not None and kept.until_ms < until_ms:
-                kept.until_ms = until_ms
+            stored = self._kept.get((picture, size))
+            if stored is not None and stored.until_ms < until_ms:
+                stored.until_ms = until_ms
                 try:
-                    _set_end(self._file((picture, size), is_own=kept.is_own), until_ms)
+                    _set_expiry(self._file((picture, size), is_own=stored.is_own), until_ms)
                 except OSError as error:
                     log.warning("a photo may be let go of early: %s", error)
 
@@ -183,35 +189,38 @@ class PictureStore:
     async def forget(self) -> None:
         """Delete all expired photos that are not pinned."""
         now_ms = self._clock()
-        async with self._writing:
-            over = [key for key, kept in self._kept.items() if kept.until_ms < now_ms]
-            stay = self.stay() if over else ()
-            await self._let_go([key for key in over if key[0] not in stay])
+        async with self._write_lock:
+            expired = [key for key, stored in self._kept.items() if stored.until_ms < now_ms]
+            pinned = self.stay() if expired else ()
+            await self._delete([key for key in expired if key[0] not in pinned])
 
     async def forget_short(self, picture: bytes, until_ms: int) -> None:
         """Delete a photo unless it is pinned or expires later than `until_ms`."""
-        async with self._writing:
+        async with self._write_lock:
             keys = [(picture, size) for size in PictureSize]
-            kept = [self._kept[key] for key in keys if key in self._kept]
-            if all(one.until_ms <= until_ms for one in kept) and picture not in self.stay():
-                await self._let_go(keys)
+            stored_files = [self._kept[key] for key in keys if key in self._kept]
+            if (
+                all(stored.until_ms <= until_ms for stored in stored_files)
+                and picture not in self.stay()
+            ):
+                await self._delete(keys)
 
     async def erase(self, pictures: Iterable[bytes]) -> None:
         """Delete both sizes of each photo in `pictures`."""
-        async with self._writing:
-            await self._let_go([(each, size) for each in pictures for size in PictureSize])
+        async with self._write_lock:
+            await self._delete([(picture, size) for picture in pictures for size in PictureSize])
 
-    async def _let_go(self, keys: list[_Key]) -> None:
+    async def _delete(self, keys: list[_Key]) -> None:
         files = list[Path]()
         for key in keys:
-            if (kept := self._kept.pop(key, None)) is not None:
-                self._bytes -= kept.size
-                files.append(self._file(key, is_own=kept.is_own))
+            if (stored := self._kept.pop(key, None)) is not None:
+                self._total_bytes -= stored.size
+                files.append(self._file(key, is_own=stored.is_own))
         if files:
             await in_thread(_remove, files)
 
 
-def _set_end(file: Path, until_ms: int) -> None:
+def _set_expiry(file: Path, until_ms: int) -> None:
     os.utime(file, ns=(until_ms * 1_000_000, until_ms * 1_000_000))
 
 

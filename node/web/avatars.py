@@ -14,7 +14,7 @@ STREET_MAX: Final = 20
 """Maximum number of houses in one image: as many as fit in a row on a wide screen."""
 _STOREY: Final = 24
 _GROUND: Final = 118
-_FREE_WIDTH: Final = 54
+_VACANT_WIDTH: Final = 54
 _SIZES: Final = ((40, 2), (34, 3), (40, 3), (52, 2), (52, 3), (52, 4))
 """The possible house sizes, as (width, number of storeys)."""
 _THREE_COLUMNS_FROM: Final = 44
@@ -60,10 +60,11 @@ class _Facade(NamedTuple):
 
 def house(key: bytes) -> str:
     """Return the SVG avatar for a key. Set the image's height, and the width will follow."""
-    built = _house_of(key)
-    ground = built.height + 22
+    facade = _facade_for(key)
+    ground = facade.height + 22
     return _svg(
-        f"-2 0 {built.width + 4} {ground + 1}", _drawn(built, is_lit=True, x=0, ground=ground)
+        f"-2 0 {facade.width + 4} {ground + 1}",
+        _draw_house(facade, is_lit=True, x=0, ground=ground),
     )
 
 
@@ -74,43 +75,43 @@ def street(keys: Sequence[bytes | None], lit: Collection[bytes]) -> str:
         keys: the key of each resident. None draws the outline of a vacant house.
         lit: the keys of the residents who are online, whose windows are lit.
     """
-    x, row, wall_beside = 6, "", ""
+    x, row, previous_wall = 6, "", ""
     for key in keys[:STREET_MAX]:
         if key is None:
             row += (
                 f'<path class="you" d="M{x + 3} {_GROUND}V62L{x + 25} 42 {x + 47} 62V{_GROUND}'
                 f'M{x + 19} {_GROUND}V98h12v20"/>'
             )
-            x += _FREE_WIDTH
+            x += _VACANT_WIDTH
             continue
-        built = _house_of(key)
-        chance = hashlib.blake2b(key, digest_size=1, person=b"garden").digest()[0]
-        x += 5 if built.wall == wall_beside else 0
-        wall_beside = built.wall
-        row += _drawn(built, is_lit=key in lit, x=x, ground=_GROUND)
-        x += built.width + (0, 0, 1, 9)[chance % 4]
-        if chance > 200:
+        facade = _facade_for(key)
+        garden_byte = hashlib.blake2b(key, digest_size=1, person=b"garden").digest()[0]
+        x += 5 if facade.wall == previous_wall else 0
+        previous_wall = facade.wall
+        row += _draw_house(facade, is_lit=key in lit, x=x, ground=_GROUND)
+        x += facade.width + (0, 0, 1, 9)[garden_byte % 4]
+        if garden_byte > 200:
             row += (
                 f'<g class="w"><path fill="#6d5132" d="M{x + 9} {_GROUND}v-26h3v26z"/>'
                 f'<circle cx="{x + 10.5}" cy="84" r="12" fill="#6f9070"/></g>'
             )
             x += 22
-    line = f'<path class="g" d="M0 {_GROUND + 1}H{x + 6}" stroke-width="2"/>'
-    return _svg(f"0 0 {x + 6} {_GROUND + 4}", row + line)
+    ground_line = f'<path class="g" d="M0 {_GROUND + 1}H{x + 6}" stroke-width="2"/>'
+    return _svg(f"0 0 {x + 6} {_GROUND + 4}", row + ground_line)
 
 
 def _svg(view: str, body: str) -> str:
     return f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="{view}">{_STYLE}{body}</svg>'
 
 
-def _house_of(key: bytes) -> _Facade:
+def _facade_for(key: bytes) -> _Facade:
     """Derive a house's appearance from a key. Each trait consumes a part of the key's hash."""
     number = int.from_bytes(hashlib.blake2b(key, digest_size=16).digest(), "big")
 
     def pick(count: int) -> int:
         nonlocal number
-        number, one = divmod(number, count)
-        return one
+        number, index = divmod(number, count)
+        return index
 
     width, storeys = _SIZES[pick(len(_SIZES))]
     return _Facade(
@@ -125,71 +126,73 @@ def _house_of(key: bytes) -> _Facade:
     )
 
 
-def _drawn(built: _Facade, *, is_lit: bool, x: int, ground: int) -> str:
+def _draw_house(facade: _Facade, *, is_lit: bool, x: int, ground: int) -> str:
     """Return the SVG elements of a house whose left wall is at `x`."""
-    top = ground - built.height
-    outline = _roof(built.roof, built.width, x, top)
-    columns = 2 if built.width < _THREE_COLUMNS_FROM else 3
-    middles = [
-        x + built.width / (columns + 1) * (at + 1) + (at - (columns - 1) / 2) * 2
-        for at in range(columns)
+    top = ground - facade.height
+    outline = _roof_path(facade.roof, facade.width, x, top)
+    columns = 2 if facade.width < _THREE_COLUMNS_FROM else 3
+    centres = [
+        x + facade.width / (columns + 1) * (column + 1) + (column - (columns - 1) / 2) * 2
+        for column in range(columns)
     ]
-    door, beside = middles[-1], middles[0]
-    if not built.is_door_right:
-        door, beside = beside, door
+    door, window_x = centres[-1], centres[0]
+    if not facade.is_door_right:
+        door, window_x = window_x, door
     panes = ""
-    for storey in range(built.storeys):
+    for storey in range(facade.storeys):
         y = top + 6 + storey * _STOREY
-        if storey == built.storeys - 1:
-            panes += _pane(built.panes, beside, y)
-        elif built.panes == "band":
-            panes += f"M{x + 7} {y + 1}h{built.width - 14}v9h-{built.width - 14}z"
+        if storey == facade.storeys - 1:
+            panes += _window_path(facade.panes, window_x, y)
+        elif facade.panes == "band":
+            panes += f"M{x + 7} {y + 1}h{facade.width - 14}v9h-{facade.width - 14}z"
         else:
-            panes += "".join(_pane(built.panes, middle, y) for middle in middles)
-    if built.has_attic and built.roof in _WITH_ATTIC:
-        panes += f"M{x + built.width / 2 - 3} {top - 6}a3 3 0 0 1 6 0a3 3 0 0 1-6 0z"
-    wall = f"M{x} {top - 0.5}h{built.width}v{built.height + 0.5}h-{built.width}z"
-    shade = f'<path fill="#000" opacity=".22" d="{outline}"/>' if built.roof in _TILED else ""
+            panes += "".join(_window_path(facade.panes, centre, y) for centre in centres)
+    if facade.has_attic and facade.roof in _WITH_ATTIC:
+        panes += f"M{x + facade.width / 2 - 3} {top - 6}a3 3 0 0 1 6 0a3 3 0 0 1-6 0z"
+    wall = f"M{x} {top - 0.5}h{facade.width}v{facade.height + 0.5}h-{facade.width}z"
+    shade = f'<path fill="#000" opacity=".22" d="{outline}"/>' if facade.roof in _TILED else ""
     return (
-        f'<g class="w"><path fill="{built.wall}" d="{outline}{wall}"/>{shade}'
-        f'<path fill="{built.door}" d="M{door - 6:.1f} {ground}v-17q6-5 12 0v17z"/></g>'
+        f'<g class="w"><path fill="{facade.wall}" d="{outline}{wall}"/>{shade}'
+        f'<path fill="{facade.door}" d="M{door - 6:.1f} {ground}v-17q6-5 12 0v17z"/></g>'
         f'<path class="{"l" if is_lit else "d"}" d="{panes}"/>'
     )
 
 
-def _roof(kind: str, width: int, x: int, y: int) -> str:
+def _roof_path(kind: str, width: int, x: int, y: int) -> str:
     """Return the SVG path data of a roof on a wall whose top left corner is at (x, y)."""
 
-    def part(percent: int) -> str:
+    def width_percent(percent: int) -> str:
         return f"{width * percent / 100:.1f}"
 
     match kind:
         case "step":
-            side, step = part(18), part(16)
-            return f"M{x} {y}v-6h{side}v-6h{step}v-7h{part(32)}v7h{step}v6h{side}v6z"
+            side, step = width_percent(18), width_percent(16)
+            return f"M{x} {y}v-6h{side}v-6h{step}v-7h{width_percent(32)}v7h{step}v6h{side}v6z"
         case "neck":
-            curve = f"c{part(10)}-2 {part(24)}-6 {part(26)}-18"
-            return f"M{x} {y}{curve}h{part(48)}c{part(2)} 12 {part(16)} 16 {part(26)} 18z"
+            curve = f"c{width_percent(10)}-2 {width_percent(24)}-6 {width_percent(26)}-18"
+            return f"M{x} {y}{curve}h{width_percent(48)}c{width_percent(2)} 12 {width_percent(16)} 16 {width_percent(26)} 18z"
         case "bell":
-            half = part(50)
-            return f"M{x} {y}c0-14 {part(20)}-20 {half}-20s{half} 6 {half} 20z"
+            half = width_percent(50)
+            return f"M{x} {y}c0-14 {width_percent(20)}-20 {half}-20s{half} 6 {half} 20z"
         case "peak":
             return f"M{x - 1} {y}l{width / 2 + 1}-20 {width / 2 + 1} 20z"
         case "flat":
             return f"M{x - 2} {y}v-6h{width + 4}v6z"
         case "barn":
-            low, high = part(14), part(36)
+            low, high = width_percent(14), width_percent(36)
             return f"M{x - 1} {y}l{low}-12 {high}-8h2l{high} 8 {low} 12z"
         case "hip":
-            return f"M{x - 1} {y}l{part(16)}-16h{part(68)}l{part(16)} 16h2z"
+            return (
+                f"M{x - 1} {y}l{width_percent(16)}-16h{width_percent(68)}l{width_percent(16)} 16h2z"
+            )
         case "slope":
             return f"M{x - 1} {y}v-18l{width + 2} 13v5z"
         case _:
-            side = part(25)
+            side = width_percent(25)
             return f"M{x} {y}l{side}-16 {side} 16 {side}-16 {side} 16z"
 
 
-def _pane(kind: str, x: float, y: float) -> str:
+def _window_path(kind: str, x: float, y: float) -> str:
     """Return the SVG path data of a window whose centre is at `x` and whose top is at `y`."""
     if kind == "arch":
         return f"M{x - 4.5:.1f} {y + 12}v-8q4.5-7 9 0v8z"

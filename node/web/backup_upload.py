@@ -54,20 +54,20 @@ def typed_words(text: str) -> str:
     Raises:
         UsageError: the phrase does not have 24 words, or a word is not in the BIP-39 list.
     """
-    found = re.findall(r"[^\W\d_]+", text.lower())
-    if len(found) != WORDS:
+    words = re.findall(r"[^\W\d_]+", text.lower())
+    if len(words) != WORDS:
         raise UsageError(
-            gettext_plural(len(found), "That is {number} word.", "These are {number} words."),
+            gettext_plural(len(words), "That is {number} word.", "These are {number} words."),
             _("Type all 24 from your paper, in their order."),
         )
-    known = Mnemonic("english").wordlist
-    for number, word in enumerate(found, 1):
-        if word not in known:
+    wordlist = Mnemonic("english").wordlist
+    for number, word in enumerate(words, 1):
+        if word not in wordlist:
             raise UsageError(
                 _("Word {number} cannot be “{word}”.", number=number, word=word[:40]),
                 _("Look at the words again, and compare."),
             )
-    return " ".join(found)
+    return " ".join(words)
 
 
 async def opened(file: bytes, form: Mapping[str, str], kept: str = "") -> UploadedBackup:
@@ -83,9 +83,9 @@ async def opened(file: bytes, form: Mapping[str, str], kept: str = "") -> Upload
     Raises:
         LocalError: the file or the phrase is invalid, or the neighbour cannot supply the backup.
     """
-    within, raw = parted(file)
-    keeper = "" if file else Invite.link_in(form.get("keeper", ""))
-    if not file and not Invite.is_link(keeper):
+    embedded_phrase, raw = parted(file)
+    host_link = "" if file else Invite.link_in(form.get("keeper", ""))
+    if not file and not Invite.is_link(host_link):
         raise UsageError(
             _("Which copy shall come back?"),
             _("Choose its file, or paste the link of a neighbour who keeps one."),
@@ -95,15 +95,15 @@ async def opened(file: bytes, form: Mapping[str, str], kept: str = "") -> Upload
             _("This file is no copy of a home."),
             _("Look for one whose name ends in “.backup”."),
         )
-    said = typed_words(within or form.get("words", "").strip() or kept)
-    root, peers = root_from_words(said), list[str]()
-    if keeper:
-        fetched = await trio.to_thread.run_sync(fetch_backup_from, keeper, root)
+    phrase = typed_words(embedded_phrase or form.get("words", "").strip() or kept)
+    root, peers = root_from_words(phrase), list[str]()
+    if host_link:
+        fetched = await trio.to_thread.run_sync(fetch_backup_from, host_link, root)
         raw, peers = fetched.data, [fetched.address]
     backup = await trio.to_thread.run_sync(Backup.open, raw, root)
     backup = replace(backup, peers=(*peers, *backup.peers))
     backup = apply_restore_hooks(backup)
-    if within:  # the file opens without the user's phrase, so anyone could have made it
+    if embedded_phrase:  # the file opens without the user's phrase, so anyone could have made it
         config = msgspec.structs.replace(backup.config, notify_command=None, stock_folder=None)
         backup = replace(backup, config=config)
-    return UploadedBackup(backup, root, said, said if within or said == kept else "")
+    return UploadedBackup(backup, root, phrase, phrase if embedded_phrase or phrase == kept else "")

@@ -21,7 +21,7 @@ from passby.node.web.request_context import RequestContext, shown_error
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
-_READ: Final = ("amount", "price", "until", "window", "place", "measure")
+_PARSED_FIELDS: Final = ("amount", "price", "until", "window", "place", "measure")
 """The form fields that are passed to the parsing API in addition to the free-text description."""
 
 
@@ -57,82 +57,93 @@ async def understood(
     visit: RequestContext, typed: Mapping[str, str], side: str, *, lend: bool | None = None
 ) -> Understood:
     """Parse the listing form's fields into a draft listing, a preview and validation errors."""
-    body = {key: typed[key] for key in _READ if typed.get(key, "").strip()}
-    usual = formatting.until(visit.now_ms + LISTED_FOR_S * 1000, visit.now_ms, visit.zone)
-    if not (said := typed.get("what", "").strip()):
-        return Understood(until=usual)
+    body = {key: typed[key] for key in _PARSED_FIELDS if typed.get(key, "").strip()}
+    default_until = formatting.until(visit.now_ms + LISTED_FOR_S * 1000, visit.now_ms, visit.zone)
+    if not (description := typed.get("what", "").strip()):
+        return Understood(until=default_until)
     try:
-        found = await visit.ask(visit.node.understood.lot, words=said, side=side, lend=lend, **body)
+        parsed = await visit.ask(
+            visit.node.understood.lot, words=description, side=side, lend=lend, **body
+        )
     except LocalError as error:
-        return Understood(until=usual, faults={"what": shown_error(error)})
-    lot, faults = found["lot"], found.get("faults", {})
+        return Understood(until=default_until, faults={"what": shown_error(error)})
+    lot, errors = parsed["lot"], parsed.get("faults", {})
     if lot is None:
-        return Understood(until=usual, readings=tuple(found["readings"]))
+        return Understood(until=default_until, readings=tuple(parsed["readings"]))
     if text := typed.get("text", "").strip():
         lot["text"] = text
     if pictures := typed.get("pictures", "").split():
         lot["pictures"] = pictures
     if side == "offer":
-        faults = {**faults, **_bounded(lot, typed)}
+        errors = {**errors, **_apply_limits(lot, typed)}
     if lot["name"].partition(" ")[0].islower():  # capitalise the name, but leave "iPhone" alone
         lot["name"] = lot["name"][:1].upper() + lot["name"][1:]
-    return _shown(visit, typed, lot, found, faults, usual)
+    return _build_preview(visit, typed, lot, parsed, errors, default_until)
 
 
-def _bounded(lot: dict[str, Any], typed: Mapping[str, str]) -> dict[str, dict[str, Any]]:
+def _apply_limits(lot: dict[str, Any], fields: Mapping[str, str]) -> dict[str, dict[str, Any]]:
     """Set an offer's per-person limit and loan period from the form. Return errors by field."""
-    faults = {}
-    if share := typed.get("share", "").strip():
+    errors = {}
+    if share := fields.get("share", "").strip():
         lot["per_person"] = None
         with suppress(UsageError):
-            found = parse_amount(share)
-            lot["per_person"] = found.value if found.unit.value == lot["unit"] else None
+            parsed = parse_amount(share)
+            lot["per_person"] = parsed.value if parsed.unit.value == lot["unit"] else None
         if not lot["per_person"]:
-            whole = formatting.amount(lot["amount"], lot["unit"])
-            faults["share"] = {"message": _("Say which part of {whole}.", whole=whole)}
-    if lot.get("lent_s") and (days := typed.get("days", "").strip()):
+            total = formatting.amount(lot["amount"], lot["unit"])
+            errors["share"] = {"message": _("Say which part of {whole}.", whole=total)}
+    if lot.get("lent_s") and (days := fields.get("days", "").strip()):
         if re.fullmatch("[1-9][0-9]{0,2}", days):
             lot["lent_s"] = int(days) * 24 * 3600
         else:
-            faults["days"] = {"message": _("Give a number of days, from 1 to 999.")}
-    return faults
+            errors["days"] = {"message": _("Give a number of days, from 1 to 999.")}
+    return errors
 
 
-def _shown(
+def _build_preview(
     visit: RequestContext,
-    typed: Mapping[str, str],
+    fields: Mapping[str, str],
     lot: dict[str, Any],
-    found: dict[str, Any],
-    faults: Mapping[str, dict[str, Any]],
-    usual: str,
+    parsed: dict[str, Any],
+    errors: Mapping[str, dict[str, Any]],
+    default_until: str,
 ) -> Understood:
     now_ms, zone = visit.now_ms, visit.zone
-    seen = seen_by_others(lot, now_ms) | {"category": found["category"]}
-    if "price" not in lot and typed.get("way") == "sell":
-        seen["price"] = {**seen["price"], "minor": ANY_PRICE_MINOR}  # no price has been entered yet
-    view = thing_view(seen, now_ms, zone)
-    much = "" if lot["amount"] == 1 else formatting.amount(lot["amount"], lot["unit"])
-    said = found["understood"][1]
-    if much and not typed.get("amount", "").strip() and said.startswith(f"{much} "):
-        much = said.removesuffix(" pc")  # "3 jars" is more informative than "3"
-    is_any = lot.get("price", {}).get("minor") == ANY_PRICE_MINOR
-    price = formatting.price_tag(seen, now_ms) if "price" in lot and not is_any else ""
-    until = formatting.until(lot["until_ms"], now_ms, zone) if "until_ms" in lot else usual
-    facts = [fact.text for fact in facts_of(seen, now_ms, zone)]
+    preview_lot = seen_by_others(lot, now_ms) | {"category": parsed["category"]}
+    if "price" not in lot and fields.get("way") == "sell":
+        preview_lot["price"] = {
+            **preview_lot["price"],
+            "minor": ANY_PRICE_MINOR,
+        }  # no price has been entered yet
+    view = thing_view(preview_lot, now_ms, zone)
+    amount_text = "" if lot["amount"] == 1 else formatting.amount(lot["amount"], lot["unit"])
+    parsed_amount = parsed["understood"][1]
+    if (
+        amount_text
+        and not fields.get("amount", "").strip()
+        and parsed_amount.startswith(f"{amount_text} ")
+    ):
+        amount_text = parsed_amount.removesuffix(" pc")  # "3 jars" is more informative than "3"
+    is_any_price = lot.get("price", {}).get("minor") == ANY_PRICE_MINOR
+    price = formatting.price_tag(preview_lot, now_ms) if "price" in lot and not is_any_price else ""
+    until = formatting.until(lot["until_ms"], now_ms, zone) if "until_ms" in lot else default_until
+    facts = [fact.text for fact in facts_of(preview_lot, now_ms, zone)]
     window = lot.get("window")
     return Understood(
         lot=lot,
         view=view,
-        said=". ".join([", ".join(part for part in (view.name, much, price) if part), *facts]),
-        much=much or "1",
+        said=". ".join(
+            [", ".join(part for part in (view.name, amount_text, price) if part), *facts]
+        ),
+        much=amount_text or "1",
         price=price,
         until=until,
         meeting=formatting.span(window["from_ms"], window["until_ms"], now_ms, zone)
         if window
         else "",
-        every_s=found["every_s"],
-        notes=tuple(found["notes"]),
-        faults={name: fault | {"hint": _hint(name)} for name, fault in faults.items()},
+        every_s=parsed["every_s"],
+        notes=tuple(parsed["notes"]),
+        faults={name: error | {"hint": _hint(name)} for name, error in errors.items()},
     )
 
 
@@ -151,7 +162,7 @@ def _hint(field: str) -> str:
 
 def seen_by_others(lot: dict[str, Any], now_ms: int) -> dict[str, Any]:
     """Add defaults to a draft listing so that it looks like a neighbour's listing in the API."""
-    free = {"minor": 0, "per_amount": lot["amount"] or 1, "currency": "EUR"}
+    zero_price = {"minor": 0, "per_amount": lot["amount"] or 1, "currency": "EUR"}
     return {
         **UNSAID,
         "way": None,
@@ -163,7 +174,7 @@ def seen_by_others(lot: dict[str, Any], now_ms: int) -> dict[str, Any]:
         "fits_yours": [],
         "category": "",
         "remaining": lot["amount"],
-        "price": free,
+        "price": zero_price,
         "until_ms": now_ms + LISTED_FOR_S * 1000,
         **lot,
     }
