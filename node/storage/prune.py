@@ -1,12 +1,12 @@
-"""Pruning: once a day, old entries of others' chains are deleted that nobody needs any longer.
+"""Pruning: deletes old entries of other people's chains, daily or on request.
 
-Only what a checkpoint covers is deleted, and only if as many witnesses have cosigned that as the
-policy asks for; a policy that names none allows nothing. Where the checkpoint held does not cover
-all that is old, a newer one, and cosignatures for it, are asked for first.
+An entry is deleted only if it is covered by a checkpoint that has the cosignatures required by the
+witness policy. A policy without witnesses allows no pruning. If the stored checkpoint does not
+cover all old entries, a newer checkpoint and its cosignatures are requested first.
 
-Nothing is deleted of the chains that this person writes or follows, nor of the parties of its open
-trades; see `ledger.retention` for what is kept of the others. A crash is safe at any point: each
-call drops whole blocks.
+Nothing is deleted from the user's own chains, the chains that the user follows, or the chains of
+parties to the user's open trades. `ledger.retention` decides what is retained of other chains. A
+crash is safe at any point, because each transaction deletes whole blocks.
 """
 
 from __future__ import annotations
@@ -33,43 +33,57 @@ if TYPE_CHECKING:
     from passby.node.storage.chains import Chains
 
 PRUNE_EVERY_S: Final = 24 * 3600
-"""From one pruning to the next: history grows old by the day."""
+"""Seconds between automatic pruning runs. Retention is measured in days."""
 PRUNE_ASKS_MAX: Final = 1024
-"""Chains for which one pruning asks for cosignatures, at a few questions each; the rest waits."""
+"""Maximum number of chains for which one pruning run requests cosignatures.
+
+Each chain takes a few requests. The others wait for the next run.
+"""
 PRUNE_CALL_S: Final = 20
-"""How long one pruning by hand takes, about: somebody waits, and may call again."""
+"""Approximate time budget in seconds for a manual pruning run.
+
+The user is waiting, and can run it again.
+"""
 PRUNE_DAILY_S: Final = 7200
-"""The same for the daily one: PRUNE_ASKS_MAX chains at WITNESS_PEER_RATE_PER_S take ten minutes."""
+"""Approximate time budget in seconds for the daily pruning run.
+
+Requesting cosignatures for `PRUNE_ASKS_MAX` chains at `WITNESS_PEER_RATE_PER_S` takes ten minutes.
+"""
 PRUNE_BLOCKS_MAX: Final = 8
-"""Blocks of 256 entries that one transaction drops, some 20 ms: whoever has to write waits."""
+"""Maximum number of 256-entry blocks deleted per transaction.
+
+This takes about 20 ms, during which other writes wait.
+"""
 
 DAY_MS: Final = 24 * 3600 * 1000
 log = logging.getLogger(__name__)
 
 
 class PruneChoice(msgspec.Struct, frozen=True):
-    """What may be deleted of a chain: the last seq of each block, and the bytes that it frees."""
+    """The prunable blocks of one chain. `blocks` maps a block's last seq to its size in bytes."""
 
     author: bytes
     blocks: dict[int, int]
 
 
 class PruneResult(msgspec.Struct, frozen=True):
-    """What was deleted, by author; `is_all` says whether there was time for everything."""
+    """The amount pruned per author. `is_all` is False if the run ran out of time."""
 
     freed: dict[bytes, Freed]
     is_all: bool
 
 
 class Pruner:
-    """Prunes every day, and when a person asks for it.
+    """Prunes old entries from a running node's ledger, daily and on request.
 
     Args:
-        chains: what is held.
-        policy: gives whose cosignatures are enough.
-        cover: gathers cosignatures for the first so many entries of an author's chain.
-        is_kept: whether all of an author's chain stays.
-        keep_ms: how far back everything stays, 0 for ever.
+        chains: the ledger to prune.
+        policy: returns the witness policy, which says whose cosignatures suffice.
+        cover: given an author and a seq, collects cosignatures for a checkpoint that covers the
+            chain up to that seq.
+        is_kept: returns whether an author's chain is exempt from pruning.
+        keep_ms: the retention period of the daily run in milliseconds, or 0 to never prune
+            automatically.
     """
 
     def __init__(
@@ -87,7 +101,7 @@ class Pruner:
         self.keep_ms = keep_ms
 
     async def run(self) -> None:
-        """Prune every day, until cancelled."""
+        """Prune once a day if a retention period is set, until cancelled."""
         while True:
             await trio.sleep(PRUNE_EVERY_S)
             if not self.keep_ms:
@@ -106,16 +120,16 @@ class Pruner:
     async def prune(
         self, keep_ms: int, *, dry: bool = False, within_s: float = PRUNE_CALL_S
     ) -> PruneResult:
-        """Delete what is older than `keep_ms`.
+        """Delete the prunable entries that are older than `keep_ms`.
 
         Args:
-            keep_ms: how far back everything stays, milliseconds.
-            dry: only return what would be deleted.
-            within_s: how long that may take, about: half of it goes into asking for cosignatures
-                that are lacking.
+            keep_ms: the retention period in milliseconds.
+            dry: if true, only report what would be deleted.
+            within_s: the approximate time budget in seconds. Up to half of it is spent on
+                requesting missing cosignatures.
 
         Raises:
-            RefusedError: the policy names no witnesses.
+            RefusedError: the witness policy lists no witnesses.
         """
         policy, now_ms, until_s = (
             self._policy(),
@@ -142,7 +156,7 @@ class Pruner:
         for author, blocks in ((one.author, blocks) for one in chosen for blocks in _parts(one)):
             if freed and trio.current_time() > until_s:
                 return PruneResult(freed, is_all=False)
-            # Between two of them others get to write.
+            # Other writers get their turn between two of these transactions.
             part = await self._chains.prune(author, blocks)
             if part.entries:
                 freed[author] = _sum(freed.get(author, Freed()), part)
@@ -158,7 +172,10 @@ def prune_alone(
     *,
     dry: bool,
 ) -> dict[bytes, Freed]:
-    """Do what `Pruner.prune` does, on a store that nobody else has open."""
+    """Prune a store that no node has open, and return the amount freed per author.
+
+    Unlike `Pruner.prune`, this uses only the checkpoints that are already stored.
+    """
     chosen = list(choose(store, kept, policy, before_ms, now_ms))
     if dry:
         return {one.author: _freed(one) for one in chosen}
@@ -169,11 +186,14 @@ def prune_alone(
 def choose(
     reader: SqliteReader, kept: Collection[bytes], policy: Policy, before_ms: int, now_ms: int
 ) -> Iterator[PruneChoice]:
-    """Yield what may go of each chain but those of `kept`.
+    """Yield the prunable blocks of each chain whose author is not in `kept`.
+
+    A block qualifies only if it is older than `before_ms` and covered by a checkpoint that
+    satisfies `policy`. A damaged chain is logged and skipped.
 
     Raises:
-        RefusedError: the policy names no witnesses.
-        DamagedError: the ledger as a whole is not what was written.
+        RefusedError: the policy lists no witnesses.
+        DamagedError: the ledger as a whole is corrupt.
     """
     if not policy.witnesses:
         raise RefusedError(
@@ -202,12 +222,15 @@ def choose(
 def _uncovered(
     reader: SqliteReader, kept: Collection[bytes], before_ms: int
 ) -> Iterator[tuple[bytes, int]]:
-    """Yield chains with old blocks above their checkpoint, and the last seq of the last of them."""
+    """Yield (author, seq) for chains with old blocks that their checkpoint does not cover.
+
+    `seq` is the end of the last such block. At most `PRUNE_ASKS_MAX` chains are yielded.
+    """
     found = 0
     for author, head in list(reader.heads()):
         signed = reader.checkpoint(author)
         size = signed.head.size if signed is not None else 0
-        # The first block stays, and that of the head.
+        # The first block and the block that contains the head are never pruned.
         first, last = max(size // BLOCK, 1), (head.seq - 1) // BLOCK
         if author in kept or first >= last:
             continue
@@ -216,7 +239,7 @@ def _uncovered(
             held = reader.record_at(author, block * BLOCK)
             return held.entry.at_ms if held is not None else AT_MS_MAX
 
-        # Dates never fall along a chain.
+        # Timestamps never decrease along a chain, so a binary search works.
         old = bisect.bisect_left(range(first + 1, last + 1), before_ms, key=at_ms)
         if old:
             yield author, (first + old) * BLOCK
@@ -226,7 +249,7 @@ def _uncovered(
 
 
 def bound(reader: SqliteReader, own: Collection[bytes], now_ms: int) -> set[bytes]:
-    """Return the parties of open trades that one of `own` is a party of."""
+    """Return the parties of all open trades in which one of the devices `own` takes part."""
     found: set[bytes] = set()
     for propose_id in reader.trades(0):
         entries = {record.entry.id: record.entry for record in reader.trade(propose_id)}
@@ -244,7 +267,11 @@ def bound(reader: SqliteReader, own: Collection[bytes], now_ms: int) -> set[byte
 
 
 def checked_keep_ms(keep_ms: int) -> int:
-    """Return how far back everything is to stay."""
+    """Validate a retention period in milliseconds and return it.
+
+    Raises:
+        UsageError: the period is not positive, which means that all history is retained.
+    """
     if keep_ms <= 0:
         raise UsageError(
             "All history is kept here: retention_days is 0.",
@@ -260,7 +287,7 @@ def plain_freed(
     dry: bool,
     is_all: bool = True,
 ) -> dict[str, Any]:
-    """Return what was freed, or would be, as JSON has it."""
+    """Return the JSON report of what was pruned, or would be in a dry run."""
     return {
         "dry_run": dry,
         "more": not is_all,

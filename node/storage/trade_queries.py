@@ -1,4 +1,4 @@
-"""Trades as this node holds them: the fold of a trade, its offers and its terms."""
+"""Queries about trades in the local ledger: their state, parties, offers and terms."""
 
 from __future__ import annotations
 
@@ -19,23 +19,40 @@ from passby.protocol.trade_parties import causes
 from passby.protocol.trade_turns import Mark, Step, marks
 
 LOT_ENTRIES_BEHIND_MAX: Final = 256
-"""Entries of one lot, the newest, among which an adjust is looked for that answers a return or a
-complaint: such an answer comes soon, and a busy lot must not make each look at a trade slow."""
+"""Maximum number of an offer's newest entries to search for an adjust that answers a trade.
+
+Such an adjust responds to a return or a complaint, and follows it soon. The limit stops a busy
+offer from slowing down every query of its trades.
+"""
 ABOVE_SEAL_MAX: Final = 1024
-"""Entries above a seal that are looked at for one that binds their author: as often as a trade is
-shown, so a thief's long chain must not make that slow."""
+"""Maximum number of entries after a revocation to search for one that still binds the author.
+
+The search runs whenever a trade is shown, so a thief's long chain must not make it slow.
+"""
 DEVICES_HEARD_MAX: Final = 16
-"""Other devices whose receipts are looked for in the place of a lost one's, the newest ones: more
-than a person loses in the years that a trade is kept. Each costs one look for each trade."""
+"""Maximum number of a person's newest devices searched for receipts on behalf of a lost one.
+
+This is more devices than a person loses in the years for which a trade is stored. Each costs one
+query per trade.
+"""
 DEVICES_TOLD_MAX: Final = 4
-"""Other devices that are written to in the place of a lost one: a person's phone, laptop and two
-more. Their number is their person's choice, and each message has to be kept."""
+"""Maximum number of a person's other devices that are messaged in place of a revoked one.
+
+Enough for a phone, a laptop and two more. The other person controls how many devices they have, and
+every message has to be stored here.
+"""
 
 _ENDING: Final = frozenset({EntryType.RELEASE, EntryType.CANCEL})
 
 
 def fold_of(chains: Chains, trade_id: bytes, now_ms: int) -> Trade:
-    """Return the fold of a trade from what is held; what strangers say about it is not read."""
+    """Compute a trade's state at `now_ms` from the stored entries.
+
+    Entries about the trade by non-parties are not read, unless a party cites them.
+
+    Raises:
+        RefusedError: no proposal with this id is stored.
+    """
     propose, offers = _opening(chains, trade_id)
     known = {entry.id: entry for entry in (propose, *offers)}
     parties = _authors(propose, offers)
@@ -46,7 +63,7 @@ def fold_of(chains: Chains, trade_id: bytes, now_ms: int) -> Trade:
     for offer in offers:
         for adjust in _adjusts(chains, offer, known):
             known[adjust.id] = adjust
-    # What a party names as its cause may be anybody's.
+    # A release or cancel may cite an entry by any author as its cause.
     ending = [entry for entry in known.values() if entry.body.type in _ENDING]
     for cause in {cause for entry in ending for cause in causes(entry)} - known.keys():
         found = chains.reader.record(cause)
@@ -62,16 +79,16 @@ def fold_of(chains: Chains, trade_id: bytes, now_ms: int) -> Trade:
 
 
 def _other_devices(chains: Chains, party: bytes) -> list[bytes]:
-    """Return the devices whose receipts may count in the place of a party that was lost."""
+    """Return the other devices of a party's owner, which may issue receipts for that party."""
     devices = chains.reader.devices(chains.reader.person_of(party))
     return [one.key for one in devices if one.begun and one.key != party][-DEVICES_HEARD_MAX:]
 
 
 def _sealed_away(chains: Chains, entries: Iterable[Entry]) -> set[bytes]:
-    """Return those that lie above the seal of their chain, and bind nobody.
+    """Return the ids of trade entries that are void because they follow a revocation.
 
-    Where another person has relied on one step above the seal, those behind it in the trade stay
-    too: who held a commit must not lose it to a seal.
+    If another person has relied on one step after the revocation, the device's later steps in that
+    trade stay valid too. A party who has a commit must not lose it to a revocation.
     """
     reader = chains.reader
     above: dict[bytes, list[Entry]] = {}
@@ -90,10 +107,10 @@ def _sealed_away(chains: Chains, entries: Iterable[Entry]) -> set[bytes]:
 
 
 def _obliged_to(chains: Chains, author: bytes, lowest: int) -> int:
-    """Return up to which seq, from `lowest` on, the author is held to what it said.
+    """Return the highest seq, from `lowest` on, that still binds a revoked author, or 0.
 
-    An entry that binds it to somebody else stands with all before it in the chain. Where too much
-    was said above the seal to look at, all of it stands.
+    An entry that another person has relied on stays binding, and so do all earlier entries of the
+    chain. If there are too many entries to search, all of them stay binding.
     """
     reader, head_seq = chains.reader, chains.head_seq(author)
     if head_seq - lowest >= ABOVE_SEAL_MAX:
@@ -106,9 +123,10 @@ def _obliged_to(chains: Chains, author: bytes, lowest: int) -> int:
 
 
 def _adjusts(chains: Chains, offer: Entry, known: dict[bytes, Entry]) -> Iterator[Entry]:
-    """Return adjusts of a lot that may answer a return or a complaint, newest first.
+    """Yield an offer's adjust entries that may answer a return or complaint, newest first.
 
-    They name neither the trade nor each other: the lot's own links lead back to them.
+    Adjusts refer neither to the trade nor to each other, so they are found by following the offer's
+    stock links backwards.
     """
     mine = [entry for entry in known.values() if entry.author == offer.author]
     reserves = [e.seq for e in mine if e.body.type == EntryType.RESERVE and offer.id in e.body.refs]
@@ -126,16 +144,16 @@ def _adjusts(chains: Chains, offer: Entry, known: dict[bytes, Entry]) -> Iterato
 
 
 def _asks_for_answer(entry: Entry) -> bool:
-    """Tell whether an adjust may answer this: a return, or any receipt of goods."""
+    """Return whether an adjust may answer this entry: a return, or any receipt for goods."""
     if entry.body.type == EntryType.HANDOVER:
         return not entry.body.stock
     return entry.body.type == EntryType.RECEIPT and entry.body.facts[0] == Receipted.GOODS
 
 
 def asked_for(chains: Chains, lot: bytes, now_ms: int) -> Iterator[Trade]:
-    """Yield the trades that ask for an own lot and have no answer yet, the newest first."""
+    """Yield the unanswered proposals for this device's offer `lot`, newest first."""
     offer = chains.reader.record(lot)
-    # A taker's clock may be behind ours.
+    # The buyer's clock may be behind ours.
     since_ms = 0 if offer is None else offer.entry.at_ms - FUTURE_MAX_S * 1000
     for trade_id in chains.reader.trades(since_ms):
         record = chains.reader.record(trade_id)
@@ -148,12 +166,18 @@ def asked_for(chains: Chains, lot: bytes, now_ms: int) -> Iterator[Trade]:
 
 
 def parties_of(chains: Chains, trade_id: bytes) -> set[bytes]:
-    """Return the keys of a trade's parties whose offers are held; cheaper than a fold."""
+    """Return the device keys of a trade's buyer and of the sellers whose offers are stored.
+
+    This is cheaper than `fold_of`.
+
+    Raises:
+        RefusedError: no proposal with this id is stored.
+    """
     return _authors(*_opening(chains, trade_id))
 
 
 def _opening(chains: Chains, trade_id: bytes) -> tuple[Entry, list[Entry]]:
-    """Return a trade's propose and the offers that it names, where they are held."""
+    """Return a trade's propose entry and those of its offers that are stored."""
     record = chains.reader.record(trade_id)
     if record is None or record.entry.body.type != EntryType.PROPOSE:
         raise RefusedError("No trade with this id is known.", "`passby trade list` shows yours.")
@@ -169,10 +193,10 @@ def _authors(propose: Entry, offers: list[Entry]) -> set[bytes]:
 
 
 def offer_of(record: Record) -> Offer:
-    """Return the offer that a record carries.
+    """Decode and return the payload of an offer record.
 
     Raises:
-        RefusedError: it is no offer, or its payload is not held or cannot be read.
+        RefusedError: the record is not an offer, or its payload is missing or malformed.
     """
     if record.entry.body.type != EntryType.OFFER:
         raise RefusedError("This is not an offer.", "`passby book` lists offers.")
@@ -187,12 +211,12 @@ def offer_of(record: Record) -> Offer:
 
 
 def is_lent(chains: Chains, leg: Leg) -> bool:
-    """Tell whether a leg's goods are to come back, as far as its offer can be read."""
+    """Return whether a trade leg is a loan. False if its offer cannot be read."""
     return lent_s(chains, leg) is not None
 
 
 def lent_s(chains: Chains, leg: Leg) -> int | None:
-    """Return for how long a leg's goods are lent, as far as its offer can be read."""
+    """Return a leg's loan period in seconds, or None if it is no loan or its offer is unreadable."""
     record = chains.reader.record(leg.lot)
     try:
         return None if record is None else offer_of(record).lent_s
@@ -201,7 +225,10 @@ def lent_s(chains: Chains, leg: Leg) -> int | None:
 
 
 def back_by_ms(chains: Chains, leg: Leg) -> int | None:
-    """Return until when goods that are out on loan are to be back; None if none are."""
+    """Return when a leg's lent goods are due back, in Unix milliseconds.
+
+    Returns None if the goods are not currently out on loan, or if the offer cannot be read.
+    """
     if leg.handover is None or leg.returned is not None:
         return None
     record = chains.reader.record(leg.lot)
@@ -216,17 +243,19 @@ def back_by_ms(chains: Chains, leg: Leg) -> int | None:
 
 
 def marks_in(chains: Chains, trade: Trade, later_ms: int | None) -> tuple[Mark, ...]:
-    """Return the marks of a trade, those too that are still to come; see `protocol.marks`.
+    """Return a trade's late returns, no-shows and short deliveries, including future ones.
 
-    `later_ms` is the later time on which its parties have agreed, if this device knows of one.
+    `later_ms` is the postponed deadline on which the parties have agreed, if this device knows of
+    one. See `passby.protocol.trade_turns.marks`.
     """
     return marks(trade, lent_in(trade, chains.reader.record), later_ms)
 
 
 def fees(chains: Chains, trade: Trade) -> list[Step]:
-    """Return the receipts for the price of loans that came back unpaid.
+    """Return the payment receipts still due for loans that were returned with the fee unpaid.
 
-    `turns` has none for what came back, since the entries alone do not say that it was lent.
+    `turns` lists no step for returned goods, because the entries alone do not show that the trade
+    was a loan.
     """
     return [
         Step(leg.lister, EntryType.RECEIPT, leg.number, None)
@@ -237,7 +266,7 @@ def fees(chains: Chains, trade: Trade) -> list[Step]:
 
 
 def terms_in(chains: Chains, trade: Trade) -> Terms | None:
-    """Return a trade's terms where they are held and are those its propose commits to."""
+    """Return a trade's terms, or None if they are missing, malformed or fail the hash check."""
     record = chains.reader.record(trade.id)
     if record is None or record.payload is None:
         return None
@@ -251,25 +280,26 @@ def terms_in(chains: Chains, trade: Trade) -> Terms | None:
 
 
 def priced_in(terms: Terms | None, leg: Leg) -> LotTerms | None:
-    """Return what the terms say of a leg, where they can be read and name it."""
+    """Return the terms for one leg, or None if `terms` is None or does not list that leg."""
     return terms.lots[leg.number - 1] if terms and len(terms.lots) >= leg.number else None
 
 
 def owed_minor(chains: Chains, trade: Trade, leg: Leg) -> int:
-    """Return what the terms say this leg costs; 0 where they cannot be read."""
+    """Return a leg's agreed price in minor currency units, or 0 if the terms are unreadable."""
     priced = priced_in(terms_in(chains, trade), leg)
     return priced.total_minor if priced else 0
 
 
-# Several devices of one person in one trade: who may speak for a party, and who is written to.
+# Trades and people with several devices: which device may act for a party, and which to message.
 #
-# A party to a trade is the device that signed. Its person may have lost it, or sit at another one.
+# A party to a trade is the device that signed. Its owner may have lost that device, or may be using
+# another one.
 
 
 def speaks_for(chains: Chains, author: bytes, parties: Collection[bytes]) -> bool:
-    """Tell whether `author` is one of `parties`, or another device of one's person.
+    """Return whether `author` is one of `parties` or another device of a party's owner.
 
-    A device that is sealed or frozen speaks for itself alone.
+    A revoked or frozen device can act only for itself.
     """
     if author in parties:
         return True
@@ -280,10 +310,11 @@ def speaks_for(chains: Chains, author: bytes, parties: Collection[bytes]) -> boo
 
 
 def receipts_for(chains: Chains, parties: Collection[bytes]) -> bytes:
-    """Return for which of a trade's parties this device gives receipts: itself, or a lost one.
+    """Return the party for which this device issues receipts: itself, or a revoked device.
 
-    A receipt moves no stock and tells no secret, so that any device of the person can sign it once
-    the one that took part is sealed. What comes back then is offered again by it, too.
+    A receipt moves no stock and reveals no secret, so any of the owner's devices can sign it once
+    the device that took part is revoked. That device also offers returned goods again. If this
+    device can act for no party, its own key is returned.
     """
     me = chains.author
     if me in parties:
@@ -293,9 +324,10 @@ def receipts_for(chains: Chains, parties: Collection[bytes]) -> bytes:
 
 
 def readers_for(chains: Chains, party: bytes) -> list[bytes]:
-    """Return the devices that read what is said to a party: itself or, once it is lost, the others.
+    """Return the devices to which messages for `party` should be sent.
 
-    Whoever has found or stolen the lost one is not to read what is said to its person.
+    This is `party` itself unless it is revoked, because whoever found or stole that device must not
+    read its owner's messages. The owner's other devices are then used, if any are known.
     """
     if party not in chains.sealed:
         return [party]

@@ -1,20 +1,21 @@
-"""The writer: stores what it is asked to; plain, without threads.
+"""The ledger writer: executes write tasks in order. Synchronous, with no threading of its own.
 
-It is given tasks in their order, and does with each:
+How a task is executed depends on its type:
 
-    Call                               its work, alone: that is a transaction of its own
-    Intake of BULK_MIN bytes or more   the bulk process stores it, and nobody else writes meanwhile
-    any other (`Judged`)               all that come together share a transaction
+    Call                               runs alone, in its own transaction
+    Intake of BULK_MIN bytes or more   goes to the bulk process, while all other writes wait
+    any other (`Judged`)               shares a transaction with the adjacent tasks
 
-Where a shared transaction fails, each of its tasks is tried alone, so that one fails for all no
-more. An own entry is appended in this order, and a crash at each point is safe:
+If a shared transaction fails, each of its tasks is retried alone, so that one bad task does not
+fail the others. This device's own entries are appended in these steps, and a crash at any point is
+safe:
 
-    1. compose on the head that the transaction will follow
-    2. commit, synced to disk           a crash before: the entry never was
-    3. head guard, synced soon after    a crash before: the guard is a step behind, which
-                                        `RollbackGuard.check` allows; nobody was told of the entry,
-                                        and after the restart sync tells of it
-    4. return, so that it is published  a crash before: as after 3
+    1. compose on the current head
+    2. commit and sync to disk         crash before this: the entry never existed
+    3. update the rollback guard,      crash before this: the guard is one step behind, which
+       which is synced soon after      `RollbackGuard.check` allows. No peer has seen the entry,
+                                       and sync announces it after the restart
+    4. return, so it gets published    crash before this: sync announces it after the restart
 """
 
 from __future__ import annotations
@@ -33,40 +34,45 @@ from passby.node.storage.writer_tasks import AnyWriterTask, Call, Intake, Judged
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 
-# Whether this device may append to its own chain: the head guard asked at the right moments.
+# Deciding whether this device may append to its own chain, using the rollback guard.
 #
-# A second entry with a seq that was used before is a fork, and freezes this device for good. The
-# guard, a small file that backups leave out, remembers the newest own entry; it is asked
+# A second entry with a seq that was already used is a fork, which gets this device frozen. The
+# guard is a small file, excluded from backups, that records this device's newest entry. It is
+# checked:
 #
-#     when the ledger is opened               it may have come from a backup
-#     when the own chain ends below an        a heal may have kept the other branch, or damage may
-#       entry that was written before           have been set aside
-#     when own entries come from neighbours   the missing ones may be back: then appends go on
+#     when the ledger is opened             the ledger may have been restored from a backup
+#     when our chain ends below an entry    a fork resolution may have chosen the other branch,
+#       that was written earlier              or damaged entries may have been set aside
+#     when peers send us our own entries    the missing entries may be back, so appends can resume
 #
-# and notes each own entry before anybody else hears of it.
+# The guard records each new entry before the entry is published.
 
 
 class AppendGuard(Protocol):
-    """What guards the own head; see `head_guard`."""
+    """The interface of a guard against forking our own chain. See `RollbackGuard`."""
 
     def check(self, head: Head | None, id_at: Callable[[int], bytes | None]) -> None:
-        """Raise RefusedError where the own chain must not go on from `head`."""
+        """Raise `RefusedError` if appending after `head` could fork this device's chain."""
 
     def came(self, head: Head) -> None:
-        """Raise RefusedError where neighbours bring a head that only a copy can have signed."""
+        """Check a head of our own chain that was received from a peer.
+
+        Raises:
+            RefusedError: only a copy of this device can have signed that entry.
+        """
 
     def write(self, head: Head | None) -> None:
-        """Note the new head."""
+        """Record `head` as this device's newest entry."""
 
     def renew(self, head: Head | None) -> None:
-        """Begin anew at `head`."""
+        """Reset the guard, with `head` as this device's newest entry."""
 
     def close(self) -> None:
-        """Close the file."""
+        """Close the guard's file."""
 
 
 class NoAppendGuard:
-    """Guards nothing: for stores that no backup can bring back."""
+    """A guard that allows everything, for stores that cannot be restored from a backup."""
 
     def close(self, *_args: object, **_named: object) -> None:
         """Do nothing."""
@@ -75,7 +81,7 @@ class NoAppendGuard:
 
 
 class OwnAppends:
-    """Why nothing may be appended to the own chain, if so."""
+    """Tracks whether this device may append to its chain. If not, `refusal` has the reason."""
 
     def __init__(self, store: SqliteStore, guard: AppendGuard, own: bytes) -> None:
         self._store = store
@@ -85,25 +91,26 @@ class OwnAppends:
         head = store.head(own)
         try:
             guard.check(head, self._own_id)
-            # A crash may have left the guard a step behind. What is appended from here on tells
-            # of the last step: should it be lost, the guard must know that it was there.
+            # A crash may have left the guard one step behind. That last entry is about to be
+            # published, so the guard must know of it in case the ledger loses it.
             guard.write(head)
         except RefusedError as error:
             self.refusal = error
         self._written = _seq(head)
-        """The last own seq known to be used: after a heal the chain here may end below it."""
+        """Highest seq that we are known to have used. A fork resolution may cut below it."""
 
     def _own_id(self, seq: int) -> bytes | None:
         record = self._store.record_at(self._own, seq)
         return record.entry.id if record is not None else None
 
     def came(self, head: Head) -> None:
-        """Hear of an own head that neighbours have given back, or that a copy of this home signed.
+        """Handle a head of this device's own chain that arrived from a peer.
 
-        The first may end the refusal to append; the second begins one.
+        If the peer returned entries that were missing here, appends may be allowed again. If the
+        entry was signed by a copy of this data directory, appends are refused from now on.
         """
         try:
-            if head.seq > self._written:  # what was written here comes back from everywhere
+            if head.seq > self._written:  # peers routinely echo entries that we wrote
                 self._guard.came(head)
         except RefusedError as error:
             self.refusal = error
@@ -112,10 +119,10 @@ class OwnAppends:
                 self.check_again()
 
     def check_again(self) -> None:
-        """Lift the refusal once neighbours have given back what the guard says was written.
+        """Re-check the rollback guard, and allow appends if our chain has caught up with it.
 
-        A guard that is gone, copied or another machine's says nothing about the newest entry,
-        and goes on refusing.
+        A guard that is missing, copied or from another machine cannot confirm the newest entry, so
+        appends stay refused.
         """
         try:
             self._guard.check(self._store.head(self._own), self._own_id)
@@ -125,18 +132,22 @@ class OwnAppends:
             self.refusal = None
 
     def refusal_at(self, head: Head | None) -> RefusedError | None:
-        """Return why nothing may follow `head`, the own one; None if something may."""
+        """Return the error that forbids appending after our `head`, or None if it is allowed."""
         if self.refusal is None and _seq(head) < self._written:
             self.check_again()
         return self.refusal
 
     def wrote(self, head: Head | None) -> None:
-        """Tell the guard of an own head that is on disk."""
+        """Record a newly committed head of this device's chain in the rollback guard."""
         self._written = _seq(head)
         self._guard.write(head)
 
     def vouch(self, head: Head | None) -> None:
-        """Lift the refusal: `head` is certain to be the newest own entry there is."""
+        """Reset the guard and allow appends. The caller is certain that `head` is our newest entry.
+
+        Raises:
+            RefusedError: the stored chain does not end at `head`.
+        """
         held = self._store.head(self._own)
         if held != head:
             raise RefusedError(
@@ -159,31 +170,31 @@ log = logging.getLogger(__name__)
 
 
 class BulkWriterGoneError(Exception):
-    """The bulk process crashed, or does not answer."""
+    """The bulk ingest process crashed or stopped responding."""
 
 
 class BulkWriter(Protocol):
-    """Stores frames in the same ledger from elsewhere; see `bulk_process`."""
+    """A second writer for large transfers into the same ledger. See `bulk_ingest_process`."""
 
     def is_ready(self) -> bool:
-        """Tell whether it can be used now; the first call may start it."""
+        """Return whether the bulk writer can be used now. The first call may start it."""
 
     def take(self, frames: Sequence[bytes]) -> tuple[Digest, Places]:
-        """Judge and commit; nobody else writes meanwhile.
+        """Validate and commit sync frames. The caller must not write to the ledger meanwhile.
 
         Raises:
-            BulkWriterGoneError: what became of the frames is not known.
+            BulkWriterGoneError: the writer failed, and the frames may or may not be stored.
         """
 
 
 class Writer:
-    """Owns a store; whoever calls it must always be the same thread.
+    """Executes write tasks on a ledger store. All calls must come from the same thread.
 
     Args:
-        store: nobody else writes it.
-        guard: guards the head of `own`.
-        own: this device's key.
-        helper: stores bulk while this one waits, if there is one.
+        store: the store, to which nothing else may write.
+        guard: the rollback guard for this device's chain.
+        own: this device's public key.
+        helper: stores large transfers while this writer waits. If None, they are stored here.
     """
 
     def __init__(
@@ -197,18 +208,21 @@ class Writer:
 
     @property
     def refusal(self) -> RefusedError | None:
-        """Why nothing may be appended; the node still follows and serves others' chains."""
+        """The error that forbids appends to this device's chain, or None if they are allowed.
+
+        The node replicates and serves other chains either way.
+        """
         return self._own_appends.refusal
 
     def vouch(self, head: Head | None) -> None:
-        """Lift the refusal: `head` is certain to be the newest own entry there is."""
+        """Allow appends again. The caller is certain that `head` is this device's newest entry."""
         self._own_appends.vouch(head)
 
     def quarantine(self, author: bytes) -> Head | None:
-        """Set aside what of the author's chain is damaged, and all behind it; return its head.
+        """Set aside a chain from its first damaged entry onwards, and return the remaining head.
 
-        Sync fetches it again. Damage to the own chain refuses every append until neighbours
-        have given back the entry that the guard names.
+        Sync fetches the removed entries again. If this device's own chain is damaged, appends are
+        refused until peers have returned the entry recorded in the rollback guard.
         """
         head = self._store.head(author)
         sound = sound_to(self._store, author)
@@ -219,7 +233,7 @@ class Writer:
         return self._store.head(author)
 
     def serve(self, requests: Sequence[AnyWriterTask[Any]]) -> None:
-        """Serve all, and finish each; what can share a transaction does."""
+        """Execute and finish all tasks in order, sharing transactions where possible."""
         shared: list[Judged[Any]] = []
         for task in requests:
             if isinstance(task, Call):
@@ -239,12 +253,12 @@ class Writer:
         self._guard.close()
         self._store.close()
 
-    # --- tasks that go alone -----------------------------------------------------------
+    # --- tasks that run alone ----------------------------------------------------------
 
     def _call(self, task: Call[Any]) -> None:
         try:
             task.settle(task.work(self._store))
-        except Exception as error:  # noqa: BLE001  # raised again where it is awaited
+        except Exception as error:  # noqa: BLE001 - re-raised in the task that awaits it
             task.error = error
         task.finish()
 
@@ -252,7 +266,7 @@ class Writer:
         return self._helper is not None and task.size >= BULK_MIN and self._helper.is_ready()
 
     def _hand_over(self, task: Intake) -> None:
-        """Let the bulk process write; it has the store to itself until it answers."""
+        """Delegate a task to the bulk process, which has sole use of the store until it replies."""
         assert self._helper is not None
         if task.is_void:
             task.settle(Digest())
@@ -261,8 +275,8 @@ class Writer:
         try:
             digest, task.places = self._helper.take(task.frames)
         except BulkWriterGoneError as error:
-            # A crash of the helper is safe: what it had committed is met again as held, and
-            # what it had not is stored here.
+            # A crash of the helper is safe. Whatever it committed is recognised as already stored,
+            # and the rest is stored here.
             log.warning("%s", error)
             self._store_all([task])
             return
@@ -277,17 +291,17 @@ class Writer:
     # --- tasks that share a transaction ------------------------------------------------
 
     def _store_all(self, tasks: Sequence[Judged[Any]]) -> None:
-        """Store what tasks hold in one transaction, or each alone where that fails."""
+        """Store the tasks in one transaction, or each in its own if that fails."""
         if not tasks:
             return
         try:
             is_over = self._store_together(tasks)
-        except Exception as error:  # noqa: BLE001  # raised again where it is awaited
+        except Exception as error:  # noqa: BLE001 - re-raised in the task that awaits it
             for task in tasks:
                 task.error = task.error or error
             is_over = True
         if not is_over:
-            # One that has no room on the disk must not take those with it that have.
+            # A task that does not fit on the disk must not fail the tasks that do.
             for task in reversed(tasks):
                 task.forget()
             for task in tasks:
@@ -297,7 +311,7 @@ class Writer:
             task.finish()
 
     def _store_together(self, tasks: Sequence[Judged[Any]]) -> bool:
-        """Store `tasks` in one transaction; False if that failed and each is to be tried."""
+        """Store `tasks` in one transaction. Return False if they must be retried one by one."""
         try:
             view = Overlay(self._store.view(record for task in tasks for record in task.records))
         except LocalError:
@@ -326,7 +340,10 @@ class Writer:
     def _judge(
         self, tasks: Sequence[Judged[Any]], view: Overlay
     ) -> list[tuple[Judged[Any], Batch]]:
-        """Return what to store of each task that is not refused, each judged after the others."""
+        """Validate the tasks in order, and return a batch for each task that is not refused.
+
+        Each task sees the changes of the tasks before it.
+        """
         judged: list[tuple[Judged[Any], Batch]] = []
         for task in tasks:
             if task.own is not None:
@@ -336,7 +353,7 @@ class Writer:
                     continue
             try:
                 batch = task.judge(view)
-            except Exception as error:  # noqa: BLE001  # raised again where it is awaited
+            except Exception as error:  # noqa: BLE001 - re-raised in the task that awaits it
                 task.error = error
                 continue
             view.absorb(batch)
@@ -344,7 +361,7 @@ class Writer:
         return judged
 
     def _tell_guard(self, head: Head | None, tasks: Sequence[Judged[Any]]) -> None:
-        """Have the guard note an own head that is on disk; if it cannot, own entries fail."""
+        """Record our committed head in the guard. If that fails, fail the append tasks."""
         try:
             self._own_appends.wrote(head)
         except LocalError as error:

@@ -1,14 +1,14 @@
-"""What the writer can be asked to do, and what came of it.
+"""The tasks that the ledger writer executes, and their results.
 
-Every task is a `WriterTask`: it is asked for, served and finished, and then `outcome` returns or
-raises what came of it. Most are `Judged`: records to judge and store, in a transaction that others
-may share.
+Every task is a `WriterTask`. It is submitted, executed and finished, after which `outcome` returns
+its result or raises its error. Most tasks are `Judged`: they validate and store records, in a
+transaction that they may share with other tasks.
 
-    Admission      records that a peer sent
-    Intake         frames that a peer sent, which hold records
-    EvidenceTask   what a proof shows of its author
-    OwnAppend      entries of this device
-    Call           any other work on the store: not `Judged`, and a transaction of its own
+    Admission      records from a peer
+    Intake         sync frames from a peer, which contain records
+    EvidenceTask   the evidence from a misbehaviour proof
+    OwnAppend      new entries of this device
+    Call           any other function on the store; not `Judged`, and in its own transaction
 """
 
 from __future__ import annotations
@@ -30,20 +30,23 @@ from passby.node.storage.limits import BULK_MIN
 from passby.protocol.entry import Record
 
 SIDE_BY_SIDE_MAX: Final = 4
-"""Threads that check signatures; with more, decoding and judging take longer than the checks."""
+"""Maximum number of threads that verify signatures in parallel.
 
-# Work that lets go of Python's lock, such as checking signatures, on several cores at once.
+With more, decoding and validation become the bottleneck.
+"""
+
+# A parallel map for work that releases the GIL, such as signature verification.
 
 R = TypeVar("R")
 
 
 def side_by_side(work: Callable[[T], R], items: Sequence[T]) -> list[R]:
-    """Return what `work` makes of each item, in their order; it is called in several threads."""
+    """Apply `work` to each item on several threads, and return the results in order."""
     found: dict[int, R] = {}
     places = iter(range(len(items)))
 
     def share() -> None:
-        # Whoever is free takes the next one: another process may keep a core busy.
+        # Each thread takes the next item when it is free, as another process may keep a core busy.
         for at in places:
             found[at] = work(items[at])
 
@@ -51,7 +54,7 @@ def side_by_side(work: Callable[[T], R], items: Sequence[T]) -> list[R]:
     helping = [pool.submit(share) for _ in range(helpers)]
     share()
     for one in helping:
-        # Who has not begun by now has nothing left to do.
+        # A worker that has not started by now has nothing left to do.
         if not one.cancel():
             one.result()
     return [found[at] for at in range(len(items))]
@@ -59,75 +62,78 @@ def side_by_side(work: Callable[[T], R], items: Sequence[T]) -> list[R]:
 
 @cache
 def _helpers() -> tuple[ThreadPoolExecutor, int]:
-    """Return threads beside the caller's, and how many are of use here."""
+    """Return the shared thread pool, and how many workers to use besides the calling thread."""
     count = min(os.cpu_count() or 1, SIDE_BY_SIDE_MAX) - 1
     return ThreadPoolExecutor(max(count, 1), thread_name_prefix="passby-checks"), count
 
 
 Composer = Callable[[View], list[Record] | Batch]
-"""Given what is held, returns own records that follow the own head, judged already if as a batch;
-may be called again."""
+"""A function that builds this device's next records from a view of the ledger.
+
+It returns plain records, or a `Batch` if it has already validated them. It may be called more than
+once.
+"""
 Noter = Callable[[Sequence[Record]], NoteChanges]
-"""Given own records that are about to be written, returns what is noted with them."""
+"""A function that returns the private notes to store with this device's new records."""
 T = TypeVar("T")
 
 
 class WriterTask(Generic[T]):
-    """Anything the writer is asked for, and what came of it: `outcome` raises or returns."""
+    """A unit of work for the ledger writer. `outcome` returns its result or raises its error."""
 
     def __init__(self) -> None:
         self.error: Exception | None = None
         self.on_finished: Callable[[], None] | None = None
-        """Called in the writer's thread when there is an outcome."""
+        """Called in the writer thread once the task has its outcome."""
         self._values: list[T] = []
-        """What `outcome` returns, if there is anything yet."""
+        """The result as a one-element list, or an empty list if there is none yet."""
 
     @property
     def weight(self) -> int:
-        """About how many records these are, without decoding any."""
+        """The approximate number of records in this task, estimated without decoding them."""
         return 0
 
     def settle(self, value: T) -> None:
-        """Set what `outcome` returns unless there is an error."""
+        """Set the result that `outcome` returns unless the task has an error."""
         self._values = [value]
 
     def forget(self) -> None:
-        """Be as before it was served: it is served again."""
+        """Clear the result and the error, so that the task can be executed again."""
         self.error = None
         self._values = []
 
     def finish(self) -> None:
-        """Call `on_finished`."""
+        """Signal completion by calling `on_finished`, if it is set."""
         if self.on_finished is not None:
             self.on_finished()
 
     def outcome(self) -> T:
-        """Return or raise what came of it, once finished."""
+        """Return the result of the finished task, or raise its error."""
         if self.error is not None:
             raise self.error
         return self._values[0]
 
 
 class Judged(WriterTask[T], ABC):
-    """Records to store in a transaction that others may share."""
+    """A task that validates and stores records, in a transaction that other tasks may share."""
 
     own: bytes | None = None
-    """The author, where these are entries of this device."""
+    """This device's key if the task appends to its own chain, otherwise None."""
 
     def __init__(self) -> None:
         super().__init__()
         self.appended: Sequence[Record] = ()
-        """Records that are new, as they are stored; none if they came in bulk."""
+        """The newly stored records. Empty for a bulk transfer."""
         self.completed: Sequence[Record] = ()
-        """Records that brought the payload of an entry that was held without."""
+        """The records that supplied the missing payload of an entry that was already stored."""
         self.proven: Sequence[tuple[bytes, int]] = ()
-        """(author, seq) of each that was just proven false."""
+        """The (author, seq) of each misbehaviour that this task revealed."""
         self.is_taken = False
-        """Whether it is on its way to the disk: nothing can be added now."""
+        """Whether the task has been passed to the writer, so that nothing can be added to it."""
 
     @property
     def records(self) -> Sequence[Record]:
-        """Those to judge, for reading ahead what they depend on."""
+        """The records to validate, so that the writer can prefetch the data they depend on."""
         return ()
 
     @property
@@ -136,16 +142,16 @@ class Judged(WriterTask[T], ABC):
 
     @abstractmethod
     def judge(self, view: Overlay) -> Batch:
-        """Return what to store; nothing in `view` changes."""
+        """Validate the task against `view` and return the batch to store. `view` is not modified."""
 
     def written(self, batch: Batch) -> None:
-        """Note what of `judge` is stored now."""
+        """Record that `batch`, the result of `judge`, has been committed."""
         self.appended = [appended.record for appended in batch.appended]
         self.completed = batch.payloads
 
 
 class Admission(Judged[Sequence[Outcome]]):
-    """Records that a peer sent."""
+    """A task that validates and stores records from a peer. Its result is one outcome per record."""
 
     def __init__(self, records: Sequence[Record], check: SignatureCheck) -> None:
         super().__init__()
@@ -168,7 +174,7 @@ class Admission(Judged[Sequence[Outcome]]):
 
 
 class EvidenceTask(Judged[bool]):
-    """What a verified proof is kept as; the outcome is whether it was needed."""
+    """A task that stores the evidence of a verified proof. Its result is whether that was needed."""
 
     def __init__(self, evidence: Evidence) -> None:
         super().__init__()
@@ -182,32 +188,35 @@ class EvidenceTask(Judged[bool]):
 
 @dataclass(slots=True)
 class PeerFrames:
-    """What one peer sends in one session: behind a frame that is refused nothing is read."""
+    """State shared by the `Intake` tasks of one sync session.
+
+    Once a frame has been refused, the session's later frames are ignored.
+    """
 
     refused: bool = False
 
 
 class Intake(Judged[Digest]):
-    """Frames that a peer sent, not decoded before the writer's turn.
+    """A task that stores sync frames from a peer. They are decoded only when the writer runs it.
 
     Args:
-        frames: as they came.
-        line: of the session that they came in; None if they are all of it.
+        frames: the frames as received.
+        line: the state shared with the session's other tasks, or None if there are no others.
     """
 
     def __init__(self, frames: Sequence[bytes], line: PeerFrames | None = None) -> None:
         super().__init__()
         self.frames = list(frames)
         self.places: Places | None = None
-        """Where the new records belong, instead of `appended`, if they came in bulk."""
+        """For a bulk transfer, a summary of what changed. It is set instead of `appended`."""
         self._session = line or PeerFrames()
         self._was_refused = False
-        """Whether a frame before these was refused when they were judged."""
+        """Whether the session had a refused frame before this task was validated."""
         self._decoded_frames: Frames | None = None
 
     @property
     def size(self) -> int:
-        """Bytes of the frames."""
+        """The total size of the frames in bytes."""
         return sum(map(len, self.frames))
 
     @property
@@ -216,7 +225,7 @@ class Intake(Judged[Digest]):
 
     @property
     def records(self) -> Sequence[Record]:
-        """What the frames hold, as far as they can be read."""
+        """The records in the frames, up to the first frame that cannot be decoded."""
         return self._decoded().records
 
     def _decoded(self) -> Frames:
@@ -226,7 +235,7 @@ class Intake(Judged[Digest]):
 
     @property
     def is_void(self) -> bool:
-        """Whether a frame before these was refused."""
+        """Whether the session has a refused frame, so that further frames are ignored."""
         return self._session.refused
 
     def settle(self, value: Digest) -> None:
@@ -236,7 +245,10 @@ class Intake(Judged[Digest]):
         super().settle(value)
 
     def forget(self) -> None:
-        """As `WriterTask.forget`: or what is refused in it would pass for what lies behind."""
+        """Reset the task for a retry, and undo its effect on the session's `refused` flag.
+
+        Otherwise the retry would mistake the task's own refused frame for an earlier one.
+        """
         if self._values:
             self._session.refused = self._was_refused
         super().forget()
@@ -257,7 +269,7 @@ class Intake(Judged[Digest]):
 
 
 class OwnAppend(Judged[list[Record]]):
-    """Records that the node itself composes, all or none, and what is noted with them."""
+    """A task that atomically appends this device's new records, along with any private notes."""
 
     def __init__(self, author: bytes, make: Composer, notes: Sequence[Noter] = ()) -> None:
         super().__init__()
@@ -278,7 +290,7 @@ class OwnAppend(Judged[list[Record]]):
 
 
 class Call(WriterTask[T]):
-    """Any work on the store that is a transaction of its own."""
+    """A task that runs an arbitrary function on the store, in its own transaction."""
 
     def __init__(self, work: Callable[[SqliteStore], T]) -> None:
         super().__init__()
@@ -286,4 +298,4 @@ class Call(WriterTask[T]):
 
 
 AnyWriterTask: TypeAlias = Judged[T] | Call[T]
-"""What the writer serves."""
+"""Any task that the writer can execute."""

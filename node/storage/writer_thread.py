@@ -1,8 +1,8 @@
-"""Storage for the node's tasks: a thread that owns the writing connection.
+"""Async access to the ledger, through a thread that owns the writing SQLite connection.
 
-SQLite has one writer, and waits for the disk. So trio's thread puts what is to be written into a
-queue, and the writer thread takes out all that has gathered, as far as one transaction goes. Other
-connections read: for quick looks in trio's own thread, for long ones in threads of their own.
+SQLite allows one writer, and a write blocks on the disk. Trio's thread therefore puts write tasks
+into a queue, and the writer thread takes as many as fit into one transaction. Reads use other
+connections: quick reads run in trio's thread, and slow reads in worker threads.
 """
 
 from __future__ import annotations
@@ -41,43 +41,52 @@ from passby.protocol.entry import Record
 from passby.protocol.errors import LocalError, RefusedError
 
 WRITES_WAITING_MAX: Final = 64
-"""Tasks before the writer thread; whoever brings the next waits, and so stops reading."""
+"""Maximum number of pending `write` calls.
+
+Further callers block, and so stop reading from their peers.
+"""
 WRITE_GROUP_MAX: Final = 32
-"""Tasks that share a transaction: what has gathered while the last one was on its way."""
+"""Maximum number of queued tasks that share one transaction."""
 BULK_IDLE_S: Final = 20
-"""The bulk process holds some 80 MiB; when nothing has come for so long it ends."""
+"""Seconds of inactivity after which the bulk process is stopped to free its 80 MiB or so."""
 
 GUARD_SYNC_EVERY_S: Final = 1.0
-"""The head guard is synced as soon as an own entry is out, but of many only so often."""
+"""Minimum seconds between disk syncs of the rollback guard.
+
+Otherwise the guard is synced right after each append.
+"""
 
 log = logging.getLogger(__name__)
 T = TypeVar("T")
 SWITCH_INTERVAL_S: Final = 1e-3
-"""How often Python lets another thread run. Beside a busy main thread a writer with Python's own
-5 ms falls to hundreds of rows a second; with a tenth of this, threads take the interpreter from
-each other more than they use it."""
+"""Python's thread switch interval, in seconds.
+
+With the default of 5 ms and a busy main thread, the writer drops to hundreds of rows per second.
+With a tenth of this value, the threads spend more time contending for the GIL than using it.
+"""
 
 
 class Storage(ABC):
-    """Whoever owns the writing connection: a thread, or in a simulation nobody."""
+    """The async interface to the ledger, backed by a writer thread or, in simulations, inline."""
 
     _writer: Writer | None = None
 
     @property
     @abstractmethod
     def reader(self) -> SqliteReader:
-        """Reads for trio's thread: what is committed, at once."""
+        """A reader for quick synchronous queries of committed data from trio's thread."""
 
     @abstractmethod
     async def write(self, requests: Sequence[AnyWriterTask[Any]]) -> None:
-        """Serve requests; those next to each other that can share a transaction do.
+        """Execute the tasks in order. Adjacent tasks share a transaction where possible.
 
-        Each has its outcome when this returns; it may be an error of the disk.
+        On return, each task has its outcome. Errors, including disk errors, are raised by the
+        task's `outcome` and not by this method.
         """
 
     @abstractmethod
     async def read(self, work: Callable[[SqliteReader], T]) -> T:
-        """Return what `work` makes of what is held, beside everything else."""
+        """Run a possibly slow read-only `work` without blocking other tasks. Return its result."""
 
     async def _do(self, request: AnyWriterTask[T]) -> T:
         await self.write([request])
@@ -85,58 +94,64 @@ class Storage(ABC):
 
     @property
     def writer(self) -> Writer:
-        """Writes, in the thread that owns the connection."""
+        """The `Writer`. Call its methods only in the thread that owns the connection."""
         assert self._writer is not None, "storage is not open"
         return self._writer
 
     @property
     def refusal(self) -> RefusedError | None:
-        """Why nothing may be appended to the own chain, if so."""
+        """The error that forbids appends to this device's chain, or None if they are allowed."""
         return self.writer.refusal
 
     async def vouch(self, head: Head | None) -> None:
-        """Lift the refusal to append: `head` is certain to be the newest own entry there is.
+        """Allow appends again. The caller is certain that `head` is this device's newest entry.
 
         Raises:
-            RefusedError: the ledger's own head is another.
+            RefusedError: this device's stored chain does not end at `head`.
         """
         await self.call(lambda _: self.writer.vouch(head))
 
     async def quarantine(self, author: bytes) -> Head | None:
-        """Set aside what of the author's chain is damaged; return the head that is left."""
+        """Set aside the damaged part of the author's chain, and return the remaining head."""
         return await self.call(lambda _: self.writer.quarantine(author))
 
     async def admit(self, records: Sequence[Record], check: SignatureCheck) -> Sequence[Outcome]:
-        """Judge and store what a peer sent; the outcomes are in the records' order.
+        """Validate and store records from a peer. Return one outcome per record, in order.
 
         Raises:
-            RemoteError: under RUNS, for a record that no honest peer sends; nothing is stored.
+            RemoteError: `check` is RUNS and a record is one that no honest peer sends. Nothing is
+                stored.
         """
         return await self._do(Admission(records, check))
 
     async def accuse(self, evidence: Evidence) -> bool:
-        """Keep what a verified proof shows, and freeze its author; False if there is no need."""
+        """Store a verified proof's evidence and freeze its author. Return False if not needed."""
         return await self._do(EvidenceTask(evidence))
 
     async def append(self, author: bytes, make: Composer) -> list[Record]:
-        """Store what `make` composes on the author's own chain; on disk when this returns.
+        """Append records to this device's chain and return them. They are durable on return.
 
         Args:
-            author: this device's key.
-            make: called by the writer with what is held; again if the transaction fails.
+            author: this device's public key.
+            make: builds the records from a view of the ledger. It runs in the writer thread, and is
+                called again if a shared transaction fails.
 
         Raises:
-            RefusedError: this ledger came from a backup, or what `make` raises.
+            RefusedError: the rollback guard forbids appends, for example after a restore.
+                Exceptions from `make` are propagated too.
         """
         return await self._do(OwnAppend(author, make))
 
     async def call(self, work: Callable[[SqliteStore], T]) -> T:
-        """Return what `work` makes of the store, alone with it: payloads, rebuilding."""
+        """Run `work` with exclusive access to the store, and return its result.
+
+        Used for maintenance such as erasing payloads or rebuilding tables.
+        """
         return await self._do(Call(work))
 
 
 class SqliteStorage(Storage):
-    """A ledger file and its writer thread; make one with `open_storage`."""
+    """A ledger file with its writer thread. Create one with `open_storage`."""
 
     def __init__(
         self, path: Path, own: bytes, guard_path: Path, machine: str, system: str | None
@@ -165,7 +180,7 @@ class SqliteStorage(Storage):
             with closing(SqliteReader.open(self._path)) as reader:
                 return work(reader)
 
-        # It only reads: whoever stops waiting leaves nothing half done.
+        # The work is read-only, so abandoning it on cancellation leaves nothing half done.
         return await trio.to_thread.run_sync(look, abandon_on_cancel=True)
 
     async def write(self, requests: Sequence[AnyWriterTask[Any]]) -> None:
@@ -178,11 +193,11 @@ class SqliteStorage(Storage):
         try:
             assert not self._stopping, "storage is closed before those who use it"
             done = trio.Event()
-            # They are served in order.
+            # Tasks finish in order, so it is enough to wait for the last one.
             requests[-1].on_finished = lambda: self._token.run_sync_soon(done.set)
             for request in requests:
                 self._queue.put(request)
-            # Cancelling cannot call a write back, and a commit takes milliseconds.
+            # Cancellation could not undo the write, and a commit takes only milliseconds.
             with trio.CancelScope(shield=True):
                 await done.wait()
         finally:
@@ -190,7 +205,7 @@ class SqliteStorage(Storage):
 
     # --- opening and closing -----------------------------------------------------------
     async def start(self) -> None:
-        """Open the ledger; see `open_storage`."""
+        """Start the writer thread and open the ledger. Prefer `open_storage`."""
         self._thread.start()
         with trio.CancelScope(shield=True):
             await self._opened.wait()
@@ -199,34 +214,34 @@ class SqliteStorage(Storage):
         self._reader = SqliteReader.open(self._path)
 
     async def stop(self) -> None:
-        """Write what is waiting, and close the ledger."""
+        """Finish the queued writes, stop the writer thread and close the ledger."""
         self._stopping = True
         if self._reader is not None:
-            # First: the last connection to close writes SQLite's log into the file, and that must
-            # be the writer's.
+            # Close the reader first. The last connection to close checkpoints SQLite's write-ahead
+            # log, and that must be the writer's.
             self._reader.close()
         with trio.CancelScope(shield=True):
             self._queue.put(None)
             await trio.to_thread.run_sync(self._thread.join)
 
-    # --- the thread --------------------------------------------------------------------
+    # --- the writer thread -------------------------------------------------------------
     def _run(self) -> None:
         try:
             store = SqliteStore(self._path)
-        except Exception as error:  # noqa: BLE001  # raised again by `start`
+        except Exception as error:  # noqa: BLE001 - re-raised by `start`
             self._open_failed(error)
             return
         guard = self._guard
         try:
             self._writer = Writer(store, guard, self._own, self._helper)
-        except Exception as error:  # noqa: BLE001  # raised again by `start`
+        except Exception as error:  # noqa: BLE001 - re-raised by `start`
             self._open_failed(error)
         else:
             self._token.run_sync_soon(self._opened.set)
             for group in self._groups():
                 self._writer.serve(group)
         finally:
-            # First: it must not outlive the lock on the home.
+            # Stop the bulk process first: it must not outlive the lock on the data directory.
             self._helper.stop()
             guard.close()
             store.close()
@@ -236,7 +251,11 @@ class SqliteStorage(Storage):
         self._token.run_sync_soon(self._opened.set)
 
     def _next(self) -> AnyWriterTask[Any] | None:
-        """Return the next request; end the bulk process if none comes for BULK_IDLE_S."""
+        """Block until the next task is queued and return it, or None to stop.
+
+        While waiting, sync the rollback guard if that is due, and stop the bulk process after
+        `BULK_IDLE_S`.
+        """
         if not self._guard.is_synced:
             if (wait_s := self._guard_due_s - time.monotonic()) > 0:
                 with suppress(Empty):
@@ -254,7 +273,7 @@ class SqliteStorage(Storage):
         return self._queue.get()
 
     def _groups(self) -> Iterator[list[AnyWriterTask[Any]]]:
-        """Yield what is waiting, as far as one transaction goes, until told to stop."""
+        """Yield the queued tasks in groups that fit one transaction, until `stop` is called."""
         while (request := self._next()) is not None:
             group = [request]
             size = request.weight
@@ -270,7 +289,7 @@ class SqliteStorage(Storage):
 
 
 class InlineStorage(Storage):
-    """The same promises over any store, in the caller's own thread: for simulations."""
+    """A `Storage` that works in the caller's thread, with no rollback guard. For simulations."""
 
     def __init__(self, store: SqliteStore, own: bytes) -> None:
         self._store = store
@@ -298,14 +317,15 @@ async def open_storage(
     machine: str | None = None,
     system: str | None = None,
 ) -> AsyncIterator[SqliteStorage]:
-    """Open the ledger at `path` with its writer thread; all that waits is written at the end.
+    """Open the ledger at `path` and run its writer thread. Queued writes finish on exit.
 
     Args:
-        path: the database file, made if it is not there.
-        own: this device's key.
-        guard_path: the head guard, by default beside the database. Leave it out of backups.
-        machine: an id of this machine; tests give their own.
-        system: an id of its present run, likewise.
+        path: the database file. It is created if it does not exist.
+        own: this device's public key.
+        guard_path: the rollback guard's file, by default next to the database. It must be left out
+            of backups.
+        machine: an id of this machine. Detected by default; tests pass their own.
+        system: an id of the machine's current boot. Detected by default; tests pass their own.
     """
     storage = SqliteStorage(
         path,
