@@ -96,8 +96,8 @@ class Pruner:
     ) -> None:
         self._chains = chains
         self._policy = policy
-        self._cover = cover
-        self._is_kept = is_kept
+        self._request_cosignatures = cover
+        self._is_exempt = is_kept
         self.keep_ms = keep_ms
 
     async def run(self) -> None:
@@ -114,7 +114,7 @@ class Pruner:
                 log.warning("nothing more was pruned: %s %s", error.message, error.hint)
                 continue
             if freed:
-                entries = sum(one.entries for one in freed.values())
+                entries = sum(amount.entries for amount in freed.values())
                 log.info("%s entries of %s chains were pruned", entries, len(freed))
 
     async def prune(
@@ -136,31 +136,33 @@ class Pruner:
             self._chains.now_ms(),
             trio.current_time() + within_s,
         )
-        kept = {author for author in self._chains.heads if self._is_kept(author)}
-        kept.add(self._chains.author)
-        asked_all = True
+        exempt = {author for author in self._chains.heads if self._is_exempt(author)}
+        exempt.add(self._chains.author)
+        requested_all = True
         if policy.witnesses:
-            due = await self._chains.read(
-                lambda reader: list(_uncovered(reader, kept, now_ms - keep_ms))
+            uncovered = await self._chains.read(
+                lambda reader: list(_uncovered_chains(reader, exempt, now_ms - keep_ms))
             )
-            with trio.move_on_after(within_s / 2) as asking:
-                for author, seq in due:
-                    await self._cover(author, seq)
-            asked_all = not asking.cancelled_caught
-        chosen = await self._chains.read(
-            lambda reader: list(choose(reader, kept, policy, now_ms - keep_ms, now_ms))
+            with trio.move_on_after(within_s / 2) as timeout:
+                for author, seq in uncovered:
+                    await self._request_cosignatures(author, seq)
+            requested_all = not timeout.cancelled_caught
+        choices = await self._chains.read(
+            lambda reader: list(choose(reader, exempt, policy, now_ms - keep_ms, now_ms))
         )
         if dry:
-            return PruneResult({one.author: _freed(one) for one in chosen}, asked_all)
+            return PruneResult({choice.author: _freed(choice) for choice in choices}, requested_all)
         freed: dict[bytes, Freed] = {}
-        for author, blocks in ((one.author, blocks) for one in chosen for blocks in _parts(one)):
+        for author, blocks in (
+            (choice.author, blocks) for choice in choices for blocks in _parts(choice)
+        ):
             if freed and trio.current_time() > until_s:
                 return PruneResult(freed, is_all=False)
             # Other writers get their turn between two of these transactions.
-            part = await self._chains.prune(author, blocks)
-            if part.entries:
-                freed[author] = _sum(freed.get(author, Freed()), part)
-        return PruneResult(freed, asked_all)
+            amount = await self._chains.prune(author, blocks)
+            if amount.entries:
+                freed[author] = _sum(freed.get(author, Freed()), amount)
+        return PruneResult(freed, requested_all)
 
 
 def prune_alone(
@@ -176,11 +178,11 @@ def prune_alone(
 
     Unlike `Pruner.prune`, this uses only the checkpoints that are already stored.
     """
-    chosen = list(choose(store, kept, policy, before_ms, now_ms))
+    choices = list(choose(store, kept, policy, before_ms, now_ms))
     if dry:
-        return {one.author: _freed(one) for one in chosen}
-    freed = {one.author: store.prune(one.author, one.blocks) for one in chosen}
-    return {author: one for author, one in freed.items() if one.entries}
+        return {choice.author: _freed(choice) for choice in choices}
+    freed = {choice.author: store.prune(choice.author, choice.blocks) for choice in choices}
+    return {author: amount for author, amount in freed.items() if amount.entries}
 
 
 def choose(
@@ -219,38 +221,38 @@ def choose(
             yield PruneChoice(author, blocks)
 
 
-def _uncovered(
-    reader: SqliteReader, kept: Collection[bytes], before_ms: int
+def _uncovered_chains(
+    reader: SqliteReader, exempt: Collection[bytes], before_ms: int
 ) -> Iterator[tuple[bytes, int]]:
     """Yield (author, seq) for chains with old blocks that their checkpoint does not cover.
 
     `seq` is the end of the last such block. At most `PRUNE_ASKS_MAX` chains are yielded.
     """
-    found = 0
+    count = 0
     for author, head in list(reader.heads()):
         signed = reader.checkpoint(author)
         size = signed.head.size if signed is not None else 0
         # The first block and the block that contains the head are never pruned.
         first, last = max(size // BLOCK, 1), (head.seq - 1) // BLOCK
-        if author in kept or first >= last:
+        if author in exempt or first >= last:
             continue
 
         def at_ms(block: int, author: bytes = author) -> int:
-            held = reader.record_at(author, block * BLOCK)
-            return held.entry.at_ms if held is not None else AT_MS_MAX
+            record = reader.record_at(author, block * BLOCK)
+            return record.entry.at_ms if record is not None else AT_MS_MAX
 
         # Timestamps never decrease along a chain, so a binary search works.
-        old = bisect.bisect_left(range(first + 1, last + 1), before_ms, key=at_ms)
-        if old:
-            yield author, (first + old) * BLOCK
-            found += 1
-            if found == PRUNE_ASKS_MAX:
+        old_blocks = bisect.bisect_left(range(first + 1, last + 1), before_ms, key=at_ms)
+        if old_blocks:
+            yield author, (first + old_blocks) * BLOCK
+            count += 1
+            if count == PRUNE_ASKS_MAX:
                 return
 
 
 def bound(reader: SqliteReader, own: Collection[bytes], now_ms: int) -> set[bytes]:
     """Return the parties of all open trades in which one of the devices `own` takes part."""
-    found: set[bytes] = set()
+    open_parties: set[bytes] = set()
     for propose_id in reader.trades(0):
         entries = {record.entry.id: record.entry for record in reader.trade(propose_id)}
         propose = entries.get(propose_id)
@@ -262,8 +264,8 @@ def bound(reader: SqliteReader, own: Collection[bytes], now_ms: int) -> set[byte
         if parties.isdisjoint(own):
             continue
         if fold(propose, entries.values(), now_ms).state in OPEN_STATES:
-            found |= parties
-    return found
+            open_parties |= parties
+    return open_parties
 
 
 def checked_keep_ms(keep_ms: int) -> int:
@@ -291,26 +293,26 @@ def plain_freed(
     return {
         "dry_run": dry,
         "more": not is_all,
-        "entries": sum(one.entries for one in freed.values()),
-        "bytes": sum(one.bytes for one in freed.values()),
+        "entries": sum(amount.entries for amount in freed.values()),
+        "bytes": sum(amount.bytes for amount in freed.values()),
         "chains": [
             {
                 "author": author.hex(),
                 "name": name_of(author),
-                "entries": one.entries,
-                "bytes": one.bytes,
+                "entries": amount.entries,
+                "bytes": amount.bytes,
             }
-            for author, one in sorted(freed.items(), key=lambda item: -item[1].bytes)
+            for author, amount in sorted(freed.items(), key=lambda item: -item[1].bytes)
         ],
     }
 
 
-def _freed(one: PruneChoice) -> Freed:
-    return Freed(len(one.blocks) * BLOCK, sum(one.blocks.values()))
+def _freed(choice: PruneChoice) -> Freed:
+    return Freed(len(choice.blocks) * BLOCK, sum(choice.blocks.values()))
 
 
-def _sum(one: Freed, other: Freed) -> Freed:
-    return Freed(one.entries + other.entries, one.bytes + other.bytes)
+def _sum(first: Freed, second: Freed) -> Freed:
+    return Freed(first.entries + second.entries, first.bytes + second.bytes)
 
 
 def _parts(one: PruneChoice) -> Iterator[list[int]]:

@@ -53,11 +53,11 @@ def fold_of(chains: Chains, trade_id: bytes, now_ms: int) -> Trade:
     Raises:
         RefusedError: no proposal with this id is stored.
     """
-    propose, offers = _opening(chains, trade_id)
+    propose, offers = _proposal_and_offers(chains, trade_id)
     known = {entry.id: entry for entry in (propose, *offers)}
     parties = _authors(propose, offers)
-    others = [_other_devices(chains, party) for party in parties if party in chains.sealed]
-    for author in parties.union(*others):
+    other_devices = [_other_devices(chains, party) for party in parties if party in chains.sealed]
+    for author in parties.union(*other_devices):
         for record in chains.reader.steps(trade_id, author, TRADE_STEPS_MAX):
             known[record.entry.id] = record.entry
     for offer in offers:
@@ -66,13 +66,13 @@ def fold_of(chains: Chains, trade_id: bytes, now_ms: int) -> Trade:
     # A release or cancel may cite an entry by any author as its cause.
     ending = [entry for entry in known.values() if entry.body.type in _ENDING]
     for cause in {cause for entry in ending for cause in causes(entry)} - known.keys():
-        found = chains.reader.record(cause)
-        if found is not None:
-            known[cause] = found.entry
-    sealed_away = _sealed_away(chains, known.values()) - {trade_id}
+        cause_record = chains.reader.record(cause)
+        if cause_record is not None:
+            known[cause] = cause_record.entry
+    void_ids = _voided_by_revocation(chains, known.values()) - {trade_id}
     return fold(
         propose,
-        [one for one in known.values() if one.id not in sealed_away],
+        [entry for entry in known.values() if entry.id not in void_ids],
         now_ms,
         stand_ins(chains.sealed, chains.reader.person_of),
     )
@@ -81,32 +81,34 @@ def fold_of(chains: Chains, trade_id: bytes, now_ms: int) -> Trade:
 def _other_devices(chains: Chains, party: bytes) -> list[bytes]:
     """Return the other devices of a party's owner, which may issue receipts for that party."""
     devices = chains.reader.devices(chains.reader.person_of(party))
-    return [one.key for one in devices if one.begun and one.key != party][-DEVICES_HEARD_MAX:]
+    return [device.key for device in devices if device.begun and device.key != party][
+        -DEVICES_HEARD_MAX:
+    ]
 
 
-def _sealed_away(chains: Chains, entries: Iterable[Entry]) -> set[bytes]:
+def _voided_by_revocation(chains: Chains, entries: Iterable[Entry]) -> set[bytes]:
     """Return the ids of trade entries that are void because they follow a revocation.
 
     If another person has relied on one step after the revocation, the device's later steps in that
     trade stay valid too. A party who has a commit must not lose it to a revocation.
     """
     reader = chains.reader
-    above: dict[bytes, list[Entry]] = {}
+    after_revocation: dict[bytes, list[Entry]] = {}
     for entry in entries:
-        sealed_at = chains.sealed.get(entry.author)
-        if sealed_at is not None and entry.seq > sealed_at and entry.body.type in TRADE_TYPES:
-            above.setdefault(entry.author, []).append(entry)
-    gone: set[bytes] = set()
-    for author, found in above.items():
-        if any(stands_among(entry, reader.trade, reader.person_of) for entry in found):
+        revoked_at = chains.sealed.get(entry.author)
+        if revoked_at is not None and entry.seq > revoked_at and entry.body.type in TRADE_TYPES:
+            after_revocation.setdefault(entry.author, []).append(entry)
+    void_ids: set[bytes] = set()
+    for author, author_entries in after_revocation.items():
+        if any(stands_among(entry, reader.trade, reader.person_of) for entry in author_entries):
             continue
-        lowest = min(entry.seq for entry in found)
-        obliged_to = _obliged_to(chains, author, lowest)
-        gone.update(entry.id for entry in found if entry.seq > obliged_to)
-    return gone
+        lowest = min(entry.seq for entry in author_entries)
+        binding_seq = _last_binding_seq(chains, author, lowest)
+        void_ids.update(entry.id for entry in author_entries if entry.seq > binding_seq)
+    return void_ids
 
 
-def _obliged_to(chains: Chains, author: bytes, lowest: int) -> int:
+def _last_binding_seq(chains: Chains, author: bytes, lowest: int) -> int:
     """Return the highest seq, from `lowest` on, that still binds a revoked author, or 0.
 
     An entry that another person has relied on stays binding, and so do all earlier entries of the
@@ -116,8 +118,8 @@ def _obliged_to(chains: Chains, author: bytes, lowest: int) -> int:
     if head_seq - lowest >= ABOVE_SEAL_MAX:
         return head_seq
     for seq in range(head_seq, lowest - 1, -1):
-        held = reader.record_at(author, seq)
-        if held is not None and stands_among(held.entry, reader.trade, reader.person_of):
+        record = reader.record_at(author, seq)
+        if record is not None and stands_among(record.entry, reader.trade, reader.person_of):
             return seq
     return 0
 
@@ -128,10 +130,14 @@ def _adjusts(chains: Chains, offer: Entry, known: dict[bytes, Entry]) -> Iterato
     Adjusts refer neither to the trade nor to each other, so they are found by following the offer's
     stock links backwards.
     """
-    mine = [entry for entry in known.values() if entry.author == offer.author]
-    reserves = [e.seq for e in mine if e.body.type == EntryType.RESERVE and offer.id in e.body.refs]
+    seller_entries = [entry for entry in known.values() if entry.author == offer.author]
+    reserves = [
+        e.seq
+        for e in seller_entries
+        if e.body.type == EntryType.RESERVE and offer.id in e.body.refs
+    ]
     stock = chains.reader.lot(offer.id)
-    if stock is None or not reserves or not any(map(_asks_for_answer, known.values())):
+    if stock is None or not reserves or not any(map(_may_be_answered_by_adjust, known.values())):
         return
     seq = stock.last_seq
     for __ in range(LOT_ENTRIES_BEHIND_MAX):
@@ -143,7 +149,7 @@ def _adjusts(chains: Chains, offer: Entry, known: dict[bytes, Entry]) -> Iterato
         seq = record.entry.body.stock[1]
 
 
-def _asks_for_answer(entry: Entry) -> bool:
+def _may_be_answered_by_adjust(entry: Entry) -> bool:
     """Return whether an adjust may answer this entry: a return, or any receipt for goods."""
     if entry.body.type == EntryType.HANDOVER:
         return not entry.body.stock
@@ -160,8 +166,8 @@ def asked_for(chains: Chains, lot: bytes, now_ms: int) -> Iterator[Trade]:
         if record is None or lot not in record.entry.body.refs:
             continue
         trade = fold_of(chains, trade_id, now_ms)
-        own = [leg for leg in trade.legs if leg.lister == chains.author]
-        if trade.state is TradeState.PROPOSED and not any(leg.reserves for leg in own):
+        own_legs = [leg for leg in trade.legs if leg.lister == chains.author]
+        if trade.state is TradeState.PROPOSED and not any(leg.reserves for leg in own_legs):
             yield trade
 
 
@@ -173,17 +179,17 @@ def parties_of(chains: Chains, trade_id: bytes) -> set[bytes]:
     Raises:
         RefusedError: no proposal with this id is stored.
     """
-    return _authors(*_opening(chains, trade_id))
+    return _authors(*_proposal_and_offers(chains, trade_id))
 
 
-def _opening(chains: Chains, trade_id: bytes) -> tuple[Entry, list[Entry]]:
+def _proposal_and_offers(chains: Chains, trade_id: bytes) -> tuple[Entry, list[Entry]]:
     """Return a trade's propose entry and those of its offers that are stored."""
     record = chains.reader.record(trade_id)
     if record is None or record.entry.body.type != EntryType.PROPOSE:
         raise RefusedError("No trade with this id is known.", "`passby trade list` shows yours.")
-    named = (chains.reader.record(lot) for lot in record.entry.body.refs)
+    records = (chains.reader.record(lot) for lot in record.entry.body.refs)
     offers = [
-        lot.entry for lot in named if lot is not None and lot.entry.body.type == EntryType.OFFER
+        lot.entry for lot in records if lot is not None and lot.entry.body.type == EntryType.OFFER
     ]
     return record.entry, offers
 
@@ -238,8 +244,8 @@ def back_by_ms(chains: Chains, leg: Leg) -> int | None:
         return None
     if record is None or offer is None:
         return None
-    lent = loan_s(offer, record.entry.at_ms, leg.handover.at_ms)
-    return None if lent is None else leg.handover.at_ms + lent * 1000
+    period_s = loan_s(offer, record.entry.at_ms, leg.handover.at_ms)
+    return None if period_s is None else leg.handover.at_ms + period_s * 1000
 
 
 def marks_in(chains: Chains, trade: Trade, later_ms: int | None) -> tuple[Mark, ...]:
@@ -286,8 +292,8 @@ def priced_in(terms: Terms | None, leg: Leg) -> LotTerms | None:
 
 def owed_minor(chains: Chains, trade: Trade, leg: Leg) -> int:
     """Return a leg's agreed price in minor currency units, or 0 if the terms are unreadable."""
-    priced = priced_in(terms_in(chains, trade), leg)
-    return priced.total_minor if priced else 0
+    leg_terms = priced_in(terms_in(chains, trade), leg)
+    return leg_terms.total_minor if leg_terms else 0
 
 
 # Trades and people with several devices: which device may act for a party, and which to message.
@@ -316,11 +322,11 @@ def receipts_for(chains: Chains, parties: Collection[bytes]) -> bytes:
     the device that took part is revoked. That device also offers returned goods again. If this
     device can act for no party, its own key is returned.
     """
-    me = chains.author
-    if me in parties:
-        return me
-    lost = sorted(party for party in parties if party in chains.sealed)
-    return next((party for party in lost if speaks_for(chains, me, [party])), me)
+    own_author = chains.author
+    if own_author in parties:
+        return own_author
+    revoked = sorted(party for party in parties if party in chains.sealed)
+    return next((party for party in revoked if speaks_for(chains, own_author, [party])), own_author)
 
 
 def readers_for(chains: Chains, party: bytes) -> list[bytes]:
@@ -332,5 +338,5 @@ def readers_for(chains: Chains, party: bytes) -> list[bytes]:
     if party not in chains.sealed:
         return [party]
     devices = chains.reader.devices(chains.reader.person_of(party))
-    others = [one.key for one in devices if one.begun and not chains.is_closed(one.key)]
-    return others[-DEVICES_TOLD_MAX:] or [party]
+    active = [device.key for device in devices if device.begun and not chains.is_closed(device.key)]
+    return active[-DEVICES_TOLD_MAX:] or [party]

@@ -86,7 +86,7 @@ class OwnAppends:
     def __init__(self, store: SqliteStore, guard: AppendGuard, own: bytes) -> None:
         self._store = store
         self._guard = guard
-        self._own = own
+        self._own_author = own
         self.refusal: RefusedError | None = None
         head = store.head(own)
         try:
@@ -96,11 +96,11 @@ class OwnAppends:
             guard.write(head)
         except RefusedError as error:
             self.refusal = error
-        self._written = _seq(head)
+        self._highest_used_seq = _seq(head)
         """Highest seq that we are known to have used. A fork resolution may cut below it."""
 
     def _own_id(self, seq: int) -> bytes | None:
-        record = self._store.record_at(self._own, seq)
+        record = self._store.record_at(self._own_author, seq)
         return record.entry.id if record is not None else None
 
     def came(self, head: Head) -> None:
@@ -110,7 +110,7 @@ class OwnAppends:
         entry was signed by a copy of this data directory, appends are refused from now on.
         """
         try:
-            if head.seq > self._written:  # peers routinely echo entries that we wrote
+            if head.seq > self._highest_used_seq:  # peers routinely echo entries that we wrote
                 self._guard.came(head)
         except RefusedError as error:
             self.refusal = error
@@ -125,7 +125,7 @@ class OwnAppends:
         appends stay refused.
         """
         try:
-            self._guard.check(self._store.head(self._own), self._own_id)
+            self._guard.check(self._store.head(self._own_author), self._own_id)
         except RefusedError as error:
             self.refusal = error
         else:
@@ -133,13 +133,13 @@ class OwnAppends:
 
     def refusal_at(self, head: Head | None) -> RefusedError | None:
         """Return the error that forbids appending after our `head`, or None if it is allowed."""
-        if self.refusal is None and _seq(head) < self._written:
+        if self.refusal is None and _seq(head) < self._highest_used_seq:
             self.check_again()
         return self.refusal
 
     def wrote(self, head: Head | None) -> None:
         """Record a newly committed head of this device's chain in the rollback guard."""
-        self._written = _seq(head)
+        self._highest_used_seq = _seq(head)
         self._guard.write(head)
 
     def vouch(self, head: Head | None) -> None:
@@ -148,17 +148,17 @@ class OwnAppends:
         Raises:
             RefusedError: the stored chain does not end at `head`.
         """
-        held = self._store.head(self._own)
-        if held != head:
+        stored_head = self._store.head(self._own_author)
+        if stored_head != head:
             raise RefusedError(
                 _(
                     "Your own chain ends at entry {held} here, not {head}.",
-                    held=_seq(held),
+                    held=_seq(stored_head),
                     head=_seq(head),
                 ),
                 "Let the node fetch the missing entries from its neighbours first.",
             )
-        self._guard.renew(held)
+        self._guard.renew(stored_head)
         self.refusal = None
 
 
@@ -202,7 +202,7 @@ class Writer:
     ) -> None:
         self._store = store
         self._guard = guard
-        self._own = own
+        self._own_author = own
         self._helper = helper
         self._own_appends = OwnAppends(store, guard, own)
 
@@ -225,10 +225,10 @@ class Writer:
         refused until peers have returned the entry recorded in the rollback guard.
         """
         head = self._store.head(author)
-        sound = sound_to(self._store, author)
-        if head is None or sound < head.seq:
-            self._store.cut(author, sound, "not what was written")
-        if author == self._own:
+        last_intact_seq = sound_to(self._store, author)
+        if head is None or last_intact_seq < head.seq:
+            self._store.cut(author, last_intact_seq, "not what was written")
+        if author == self._own_author:
             self._own_appends.check_again()
         return self._store.head(author)
 
@@ -243,7 +243,7 @@ class Writer:
             elif isinstance(task, Intake) and self._is_for_helper(task):
                 self._store_all(shared)
                 shared = []
-                self._hand_over(task)
+                self._delegate_to_helper(task)
             else:
                 shared.append(task)
         self._store_all(shared)
@@ -265,7 +265,7 @@ class Writer:
     def _is_for_helper(self, task: Intake) -> bool:
         return self._helper is not None and task.size >= BULK_MIN and self._helper.is_ready()
 
-    def _hand_over(self, task: Intake) -> None:
+    def _delegate_to_helper(self, task: Intake) -> None:
         """Delegate a task to the bulk process, which has sole use of the store until it replies."""
         assert self._helper is not None
         if task.is_void:
@@ -284,8 +284,8 @@ class Writer:
             task.error = error
         else:
             task.settle(digest)
-            if self._own in digest.heads:
-                self._own_appends.came(digest.heads[self._own])
+            if self._own_author in digest.heads:
+                self._own_appends.came(digest.heads[self._own_author])
         task.finish()
 
     # --- tasks that share a transaction ------------------------------------------------
@@ -295,12 +295,12 @@ class Writer:
         if not tasks:
             return
         try:
-            is_over = self._store_together(tasks)
+            is_done = self._store_together(tasks)
         except Exception as error:  # noqa: BLE001 - re-raised in the task that awaits it
             for task in tasks:
                 task.error = task.error or error
-            is_over = True
-        if not is_over:
+            is_done = True
+        if not is_done:
             # A task that does not fit on the disk must not fail the tasks that do.
             for task in reversed(tasks):
                 task.forget()
@@ -318,36 +318,36 @@ class Writer:
             if len(tasks) > 1:
                 return False
             raise
-        judged = self._judge(tasks, view)
-        has_own = any(task.own is not None for task, _ in judged)
+        validated = self._validate(tasks, view)
+        has_own = any(task.own is not None for task, _ in validated)
         try:
-            if judged:
-                self._store.commit([batch for _, batch in judged], durable=has_own)
+            if validated:
+                self._store.commit([batch for _, batch in validated], durable=has_own)
         except LocalError:
             if len(tasks) > 1:
                 return False
             raise
-        for task, batch in judged:
+        for task, batch in validated:
             task.written(batch)
         if has_own:
-            self._tell_guard(view.head(self._own), tasks)
-        elif any(self._own in batch.heads for _, batch in judged) and (
-            head := view.head(self._own)
+            self._update_guard(view.head(self._own_author), tasks)
+        elif any(self._own_author in batch.heads for _, batch in validated) and (
+            head := view.head(self._own_author)
         ):
             self._own_appends.came(head)
         return True
 
-    def _judge(
+    def _validate(
         self, tasks: Sequence[Judged[Any]], view: Overlay
     ) -> list[tuple[Judged[Any], Batch]]:
         """Validate the tasks in order, and return a batch for each task that is not refused.
 
         Each task sees the changes of the tasks before it.
         """
-        judged: list[tuple[Judged[Any], Batch]] = []
+        validated: list[tuple[Judged[Any], Batch]] = []
         for task in tasks:
             if task.own is not None:
-                refusal = self._own_appends.refusal_at(view.head(self._own))
+                refusal = self._own_appends.refusal_at(view.head(self._own_author))
                 if refusal is not None:
                     task.error = refusal
                     continue
@@ -357,10 +357,10 @@ class Writer:
                 task.error = error
                 continue
             view.absorb(batch)
-            judged.append((task, batch))
-        return judged
+            validated.append((task, batch))
+        return validated
 
-    def _tell_guard(self, head: Head | None, tasks: Sequence[Judged[Any]]) -> None:
+    def _update_guard(self, head: Head | None, tasks: Sequence[Judged[Any]]) -> None:
         """Record our committed head in the guard. If that fails, fail the append tasks."""
         try:
             self._own_appends.wrote(head)

@@ -42,26 +42,26 @@ R = TypeVar("R")
 
 def side_by_side(work: Callable[[T], R], items: Sequence[T]) -> list[R]:
     """Apply `work` to each item on several threads, and return the results in order."""
-    found: dict[int, R] = {}
-    places = iter(range(len(items)))
+    results: dict[int, R] = {}
+    indices = iter(range(len(items)))
 
-    def share() -> None:
+    def drain() -> None:
         # Each thread takes the next item when it is free, as another process may keep a core busy.
-        for at in places:
-            found[at] = work(items[at])
+        for index in indices:
+            results[index] = work(items[index])
 
-    pool, helpers = _helpers()
-    helping = [pool.submit(share) for _ in range(helpers)]
-    share()
-    for one in helping:
+    pool, helpers = _worker_pool()
+    futures = [pool.submit(drain) for _ in range(helpers)]
+    drain()
+    for future in futures:
         # A worker that has not started by now has nothing left to do.
-        if not one.cancel():
-            one.result()
-    return [found[at] for at in range(len(items))]
+        if not future.cancel():
+            future.result()
+    return [results[index] for index in range(len(items))]
 
 
 @cache
-def _helpers() -> tuple[ThreadPoolExecutor, int]:
+def _worker_pool() -> tuple[ThreadPoolExecutor, int]:
     """Return the shared thread pool, and how many workers to use besides the calling thread."""
     count = min(os.cpu_count() or 1, SIDE_BY_SIDE_MAX) - 1
     return ThreadPoolExecutor(max(count, 1), thread_name_prefix="passby-checks"), count
@@ -85,7 +85,7 @@ class WriterTask(Generic[T]):
         self.error: Exception | None = None
         self.on_finished: Callable[[], None] | None = None
         """Called in the writer thread once the task has its outcome."""
-        self._values: list[T] = []
+        self._result: list[T] = []
         """The result as a one-element list, or an empty list if there is none yet."""
 
     @property
@@ -95,12 +95,12 @@ class WriterTask(Generic[T]):
 
     def settle(self, value: T) -> None:
         """Set the result that `outcome` returns unless the task has an error."""
-        self._values = [value]
+        self._result = [value]
 
     def forget(self) -> None:
         """Clear the result and the error, so that the task can be executed again."""
         self.error = None
-        self._values = []
+        self._result = []
 
     def finish(self) -> None:
         """Signal completion by calling `on_finished`, if it is set."""
@@ -111,7 +111,7 @@ class WriterTask(Generic[T]):
         """Return the result of the finished task, or raise its error."""
         if self.error is not None:
             raise self.error
-        return self._values[0]
+        return self._result[0]
 
 
 class Judged(WriterTask[T], ABC):
@@ -249,7 +249,7 @@ class Intake(Judged[Digest]):
 
         Otherwise the retry would mistake the task's own refused frame for an earlier one.
         """
-        if self._values:
+        if self._result:
             self._session.refused = self._was_refused
         super().forget()
 
@@ -278,8 +278,10 @@ class OwnAppend(Judged[list[Record]]):
         self._notes = notes
 
     def judge(self, view: Overlay) -> Batch:
-        made = self._make(view)
-        batch = made if isinstance(made, Batch) else admit(view, made, SignatureCheck.OWN)
+        composed = self._make(view)
+        batch = (
+            composed if isinstance(composed, Batch) else admit(view, composed, SignatureCheck.OWN)
+        )
         records = [appended.record for appended in batch.appended]
         for outcome in batch.outcomes:
             assert isinstance(outcome, Append), f"an own entry that is not appended: {outcome}"

@@ -88,7 +88,7 @@ class Storage(ABC):
     async def read(self, work: Callable[[SqliteReader], T]) -> T:
         """Run a possibly slow read-only `work` without blocking other tasks. Return its result."""
 
-    async def _do(self, request: AnyWriterTask[T]) -> T:
+    async def _execute(self, request: AnyWriterTask[T]) -> T:
         await self.write([request])
         return request.outcome()
 
@@ -122,11 +122,11 @@ class Storage(ABC):
             RemoteError: `check` is RUNS and a record is one that no honest peer sends. Nothing is
                 stored.
         """
-        return await self._do(Admission(records, check))
+        return await self._execute(Admission(records, check))
 
     async def accuse(self, evidence: Evidence) -> bool:
         """Store a verified proof's evidence and freeze its author. Return False if not needed."""
-        return await self._do(EvidenceTask(evidence))
+        return await self._execute(EvidenceTask(evidence))
 
     async def append(self, author: bytes, make: Composer) -> list[Record]:
         """Append records to this device's chain and return them. They are durable on return.
@@ -140,14 +140,14 @@ class Storage(ABC):
             RefusedError: the rollback guard forbids appends, for example after a restore.
                 Exceptions from `make` are propagated too.
         """
-        return await self._do(OwnAppend(author, make))
+        return await self._execute(OwnAppend(author, make))
 
     async def call(self, work: Callable[[SqliteStore], T]) -> T:
         """Run `work` with exclusive access to the store, and return its result.
 
         Used for maintenance such as erasing payloads or rebuilding tables.
         """
-        return await self._do(Call(work))
+        return await self._execute(Call(work))
 
 
 class SqliteStorage(Storage):
@@ -161,7 +161,7 @@ class SqliteStorage(Storage):
         self._guard = RollbackGuard(guard_path, machine, system, syncs=False)
         self._guard_due_s = -math.inf
         self._token = trio.lowlevel.current_trio_token()
-        self._places = trio.Semaphore(WRITES_WAITING_MAX)
+        self._write_slots = trio.Semaphore(WRITES_WAITING_MAX)
         self._queue: SimpleQueue[AnyWriterTask[Any] | None] = SimpleQueue()
         self._thread = threading.Thread(target=self._run, name="passby-storage", daemon=True)
         self._opened = trio.Event()
@@ -176,20 +176,20 @@ class SqliteStorage(Storage):
         return self._reader
 
     async def read(self, work: Callable[[SqliteReader], T]) -> T:
-        def look() -> T:
+        def run_query() -> T:
             with closing(SqliteReader.open(self._path)) as reader:
                 return work(reader)
 
         # The work is read-only, so abandoning it on cancellation leaves nothing half done.
-        return await trio.to_thread.run_sync(look, abandon_on_cancel=True)
+        return await trio.to_thread.run_sync(run_query, abandon_on_cancel=True)
 
     async def write(self, requests: Sequence[AnyWriterTask[Any]]) -> None:
         if not requests:
             return
         try:
-            self._places.acquire_nowait()
+            self._write_slots.acquire_nowait()
         except trio.WouldBlock:
-            await self._places.acquire()
+            await self._write_slots.acquire()
         try:
             assert not self._stopping, "storage is closed before those who use it"
             done = trio.Event()
@@ -201,7 +201,7 @@ class SqliteStorage(Storage):
             with trio.CancelScope(shield=True):
                 await done.wait()
         finally:
-            self._places.release()
+            self._write_slots.release()
 
     # --- opening and closing -----------------------------------------------------------
     async def start(self) -> None:
@@ -238,7 +238,7 @@ class SqliteStorage(Storage):
             self._open_failed(error)
         else:
             self._token.run_sync_soon(self._opened.set)
-            for group in self._groups():
+            for group in self._task_groups():
                 self._writer.serve(group)
         finally:
             # Stop the bulk process first: it must not outlive the lock on the data directory.
@@ -250,7 +250,7 @@ class SqliteStorage(Storage):
         self._failure = error
         self._token.run_sync_soon(self._opened.set)
 
-    def _next(self) -> AnyWriterTask[Any] | None:
+    def _next_task(self) -> AnyWriterTask[Any] | None:
         """Block until the next task is queued and return it, or None to stop.
 
         While waiting, sync the rollback guard if that is due, and stop the bulk process after
@@ -272,19 +272,19 @@ class SqliteStorage(Storage):
                 self._helper.stop()
         return self._queue.get()
 
-    def _groups(self) -> Iterator[list[AnyWriterTask[Any]]]:
+    def _task_groups(self) -> Iterator[list[AnyWriterTask[Any]]]:
         """Yield the queued tasks in groups that fit one transaction, until `stop` is called."""
-        while (request := self._next()) is not None:
+        while (request := self._next_task()) is not None:
             group = [request]
             size = request.weight
             with suppress(Empty):
                 while len(group) < WRITE_GROUP_MAX and size < WRITE_GROUP_RECORDS_MAX:
-                    another = self._queue.get_nowait()
-                    if another is None:
+                    next_request = self._queue.get_nowait()
+                    if next_request is None:
                         yield group
                         return
-                    group.append(another)
-                    size += another.weight
+                    group.append(next_request)
+                    size += next_request.weight
             yield group
 
 
