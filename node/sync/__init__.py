@@ -1,1 +1,1 @@
-"""Entries to and from neighbours: sync sessions, gossip, and whose chains are kept."""
+"""Replication between peers: sync sessions, gossip, and the choice of which chains to store."""

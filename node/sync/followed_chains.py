@@ -1,14 +1,17 @@
-"""Whose chains this node keeps: those around its home, and those that it has something to do with.
+"""Decides which chains this node replicates.
 
-    its own chain, and those of the neighbours it is connected to
-    all who speak in the topic cells around its home, or on its ways
-    whoever its person follows, its other devices, and whom they vouch for
-    every party of a trade that names this device
+A node replicates the chains of:
 
-Neighbours are sent the cells, and the authors who are wanted wherever they speak: the scope. They
-then name only chains that fit. Whether a chain does shows once it is fetched: one that somebody
-named and that speaks nowhere here is fetched up to UNPLACED_MAX entries, and not followed. Whoever
-names false cells gains no more than that, within the quotas of strangers.
+    this device and its connected peers
+    authors who are active in the topic cells around the user's home or along the user's routes
+    people whom the user follows, the user's other devices, and the people they vouch for
+    the other parties of this device's trades
+
+Peers are sent the *scope*: the cells, plus the authors who are wanted wherever they are active.
+They then announce only matching chains. Whether a chain really matches shows only once it is
+fetched. An announced chain that is not active in any of our cells is fetched up to `UNPLACED_MAX`
+entries and is not subscribed to. A peer that lies about cells gains no more than that, within the
+quotas for strangers.
 """
 
 from __future__ import annotations
@@ -30,20 +33,23 @@ from passby.protocol.sync_messages import Scope
 from passby.protocol.trade import Trade
 
 UNPLACED_MAX: Final = 4096
-"""Entries taken of an author on a neighbour's word that it speaks in a cell of ours; whoever
-has said more elsewhere, before it came here, is to be followed by name."""
+"""Maximum number of entries fetched from a chain that is not yet known to be in scope.
+
+Until then, only a peer's announcement says that the author is active in our cells. An author who
+wrote more than this elsewhere, before coming here, has to be followed explicitly.
+"""
 
 PARTIES_MAX = SCOPE_AUTHORS_MAX - FOLLOWED_MAX
 
 
 class Interest:
-    """The set of chains that this node keeps, as it changes.
+    """Maintains the set of chains that this node replicates, and the scope sent to peers.
 
     Args:
-        chains: calls back for what comes.
-        cells: the topic cells around the home.
-        following: whom the person follows.
-        circle: the person's other devices, and who is vouched for.
+        chains: the ledger, whose callbacks report new entries.
+        cells: the topic cells around the user's home.
+        following: the authors whom the user follows.
+        circle: the web of trust, including the user's other devices.
     """
 
     def __init__(
@@ -56,18 +62,18 @@ class Interest:
         self._circle = circle
         self._spoken: dict[bytes, set[int]] = {}
         self._number = 0
-        """Of the last row that was read of where authors speak."""
+        """The number of the last row read from the table of authors' active cells."""
         self._grown: dict[bytes, bool] = {}
-        """Authors that speak in further cells now -> whether they are wanted by that."""
+        """Authors newly active in more cells, and whether that brought each into scope."""
         self._neighbours: dict[PeerId, bytes] = {}
         self._parties: dict[bytes, None] = {}
-        """Of own trades, the latest at the end."""
+        """The other parties of this device's trades, as an ordered set with the latest last."""
         self.on_scope = Callbacks[Callable[[Scope], None]]()
-        """Called with what neighbours are to be told, whenever that changes."""
+        """Called with the new scope whenever it changes, so that it can be sent to peers."""
         self.on_wants = Callbacks[Callable[[Sequence[bytes]], None]]()
-        """Called with authors of whom `wanted_to` says something else than before."""
+        """Called with the authors for which the result of `wanted_to` may have changed."""
         self.on_spoken = Callbacks[Callable[[Sequence[bytes]], None]]()
-        """Called with authors that speak in further cells though their heads stand still."""
+        """Called with authors who became active in more cells without a change of their head."""
         self._scope = self._make_scope()
         self._read_spoken()
         chains.on_heads(self._moved)
@@ -76,33 +82,36 @@ class Interest:
         circle.on_changed(lambda _authors: self._renew())
         self._follow()
 
-    # --- what others ask ---------------------------------------------------------------
+    # --- queries -----------------------------------------------------------------------
 
     def scope(self) -> Scope:
-        """Return what neighbours are asked to name."""
+        """Return the current scope: the cells and authors that peers are asked to announce."""
         return self._scope
 
     def spoken(self, author: bytes) -> Collection[int]:
-        """Return the topic cells in which an author speaks."""
+        """Return the topic cells in which an author is active."""
         return self._spoken.get(author, ())
 
     def wanted_to(self, author: bytes) -> int:
-        """Return the highest seq wanted of an author; SEQ_MAX for all there will be."""
+        """Return the highest seq to fetch of an author's chain. `SEQ_MAX` means no limit."""
         return SEQ_MAX if self.takes_in(author) else UNPLACED_MAX
 
     def takes_in(self, author: bytes) -> bool:
-        """Tell whether the author's chain is kept and followed here."""
+        """Return whether this node replicates the author's chain and subscribes to it."""
         return self._scope.takes_in(author, self.spoken) or author in self._neighbours.values()
 
-    # --- what changes it ---------------------------------------------------------------
+    # --- updates -----------------------------------------------------------------------
 
     def travel(self, cells: Iterable[int]) -> None:
-        """Take interest in these cells besides those around the home, instead of earlier ones."""
+        """Set the topic cells along the user's routes, replacing the previous route cells.
+
+        The home cells stay in scope. Cells beyond a total of `SCOPE_CELLS_MAX` are ignored.
+        """
         self._ways = frozenset(islice(cells, SCOPE_CELLS_MAX - len(self._home)))
         self._renew()
 
     def introduced(self, peer: PeerId, author: bytes | None) -> None:
-        """Note which chain a neighbour says is its own; None when it has gone."""
+        """Record the device key that a peer claims. Pass None when the peer has disconnected."""
         former = self._neighbours.pop(peer, None)
         if author is not None:
             self._neighbours[peer] = author
@@ -110,10 +119,10 @@ class Interest:
         self._tell_wants(changed)
 
     def see_trade(self, trade: Trade) -> None:
-        """Take note of a trade of this device: its other parties' chains are of interest.
+        """Add the other parties of one of this device's trades to the scope.
 
-        Once this device has said something in it: a propose is anybody's, and each would change
-        the scope that every neighbour is sent.
+        This happens only once this device has proposed or reserved. Anyone can send a proposal, and
+        each one would otherwise change the scope that is sent to every peer.
         """
         me = self._chains.author
         if trade.taker != me and not any(leg.reserves for leg in trade.legs if leg.lister == me):
@@ -153,10 +162,10 @@ class Interest:
         for tell in self.on_wants if authors else ():
             tell(authors)
 
-    # --- where others speak ------------------------------------------------------------
+    # --- the cells in which authors are active -----------------------------------------
 
     def _moved(self, _authors: Iterable[bytes]) -> None:
-        # Callbacks are called when all others know of the heads: see `tell_grown`.
+        # Callbacks are deferred until all other components know the new heads. See `tell_grown`.
         self._grown |= self._read_spoken()
 
     def _forgotten(self, gone: Forgotten) -> None:
@@ -165,10 +174,12 @@ class Interest:
             self._grown.pop(author, None)
 
     def tell_grown(self, authors: Iterable[bytes]) -> None:
-        """Call back for authors of whom more is wanted now, here or by others.
+        """Run `on_wants` and `on_spoken` for the authors who became active in more cells.
+
+        Call this after all other `on_heads` callbacks have run.
 
         Args:
-            authors: whose heads have moved, for which every callback was called.
+            authors: the authors whose heads have just changed.
         """
         moved, grown, self._grown = set(authors), self._grown, {}
         self._tell_wants([author for author, taken in grown.items() if taken])
@@ -177,7 +188,7 @@ class Interest:
             tell(still)
 
     def _read_spoken(self) -> dict[bytes, bool]:
-        """Return who speaks in further cells, and whether it is wanted by that."""
+        """Read new cell activity. Map each affected author to whether it just came into scope."""
         taken: dict[bytes, bool] = {}
         for number, author, cell in self._chains.reader.spoken_since(self._number):
             self._number = number

@@ -1,11 +1,11 @@
-"""One neighbour in sync: its session and stream, and what it sends on its way into the ledger.
+"""The sync session with one peer: storing its frames, writing to it, and repairing entries.
 
-Frames gather while those before them are judged and committed, and are then stored together:
-so a transaction is as large as the neighbour is fast. What came whole is stored even if the
-neighbour goes away, since it would otherwise be sent twice.
+Incoming frames accumulate while earlier ones are being validated and committed, and are then stored
+together. Transactions therefore grow with the speed of the peer. Complete frames are stored even if
+the peer disconnects, because they would otherwise have to be sent again.
 
-    a little waits   one group after the other, each in a transaction with what others send
-    much waits       a transaction of its own for each group; two are under way at once
+    small backlog    one group at a time, in a transaction shared with other peers' frames
+    large backlog    one transaction per group, with two groups in flight
 """
 
 from __future__ import annotations
@@ -38,72 +38,79 @@ from passby.protocol.limits import FRAME_MAX, PAYLOADS_ASKED_MAX, PAYLOADS_PER_F
 from passby.protocol.sync_messages import Copy
 
 RUNS_BETWEEN_LOOKS: Final = 16
-"""Runs read from the store between two looks at the network: a few milliseconds."""
+"""Number of runs read from the store between yields to the event loop: a few milliseconds."""
 BULK_GROUP_MAX: Final = 5 * FRAME_MAX
-"""Bytes of one peer's frames that are stored in one transaction: some 5,000 entries."""
+"""Maximum bytes of one peer's frames stored in one transaction: about 5,000 entries."""
 REFILL_EVERY_S: Final = 1.0
-"""How often missing parts are looked for, while there is news."""
+"""Seconds between checks for missing payloads and bad signatures while chains are changing."""
 REFILL_LATEST_S: Final = 60
-"""And how often at least on a node that does not keep up."""
+"""Maximum seconds between checks for incomplete entries while the node is overloaded."""
 SIGNATURES_CHECKED_PER_S: Final = 256
-"""Own signatures of entries within a run that are verified in the background: about 2 % of a
-core, and ten minutes for 150,000."""
-PAYLOADS_STALL_S: Final = 10
-"""A neighbour that leaves an ASK unanswered for so long is not asked again in the session."""
-REFUSED_COPIES_MAX: Final = 4096
-"""Entries remembered of which a neighbour had no more than we have; with more it is not asked
-again in the session."""
+"""Signatures verified per second in the background, for entries in the middle of a run.
 
-# Filling gaps in what is held: payloads that were left out, signatures that somebody garbled.
+This uses about 2 % of a core, and takes ten minutes for 150,000 entries.
+"""
+PAYLOADS_STALL_S: Final = 10
+"""Seconds that a peer has to answer an ASK frame.
+
+After a timeout, it is not asked again in that session.
+"""
+REFUSED_COPIES_MAX: Final = 4096
+"""Maximum number of incomplete entries remembered as unavailable from one peer.
+
+At this limit, the peer is not asked again in that session.
+"""
+
+# Repairing incomplete entries: payloads that were omitted, and signatures that were corrupted.
 #
-#     to find them   Entries without their payload are known. One signature stands for a run of
-#                    entries; the others in it are verified little by little.
-#     to fill them   One neighbour after the other is asked, for a list at a time, and never again
-#                    for what it did not have.
+#     detection   Entries without their payload are known. On arrival, only the last signature
+#                 of a run is verified. The others are verified gradually in the background.
+#     repair      Peers are asked one at a time, for one list of entries at a time. A peer is
+#                 not asked again for an entry that it could not supply.
 #
-# What was set aside behind a damaged entry is stored again once neighbours have given that entry
-# back, whether or not they hold the rest. Nothing is done while no chain changes.
+# Entries that were set aside after a damaged entry are stored again once a peer has returned that
+# entry, whether or not the peer has the rest. No work is done while no chain changes.
 
 _RECHECKED: Final = int(SIGNATURES_CHECKED_PER_S * REFILL_EVERY_S)
 
 
 class PeerGaps:
-    """How far one neighbour was asked in this session."""
+    """The progress of asking one peer for missing payloads and signatures in this session."""
 
     def __init__(self) -> None:
         self.place = 0
-        """Of the last entry looked at; 0 when a walk through all is over."""
+        """Position of the last incomplete entry examined, or 0 if no scan is in progress."""
         self.news = 0
-        """How often chains had changed when the last walk began."""
+        """The value of `GapFiller`'s change counter when the last scan began."""
         self.had_not: set[bytes] = set()
-        """Ids of which it had nothing that was lacking here."""
+        """The ids of the entries for which the peer could not supply the missing part."""
         self.is_spent = False
-        """Whether it is not asked again in this session."""
+        """Whether the peer is no longer asked in this session."""
         self.came: list[Record] = []
-        """Records with their payloads, until they are stored together."""
+        """Received records with their payloads, buffered so that they are stored together."""
 
 
 class GapNeighbour(Protocol):
-    """A session with what was asked in it."""
+    """The parts of a peer's sync session that `GapFiller` uses."""
 
     session: SyncSession
     asked: PeerGaps
 
     def wake_writer(self) -> None:
-        """Let what the session has to say be written."""
+        """Wake the task that sends the session's pending frames."""
 
 
 class GapFiller:
-    """Asks neighbours for what entries lack here, and answers them."""
+    """Fetches missing payloads and signatures from peers, and answers their requests for them."""
 
     def __init__(self, chains: Chains) -> None:
         self._chains = chains
         self._news = 1
-        """How often chains have changed, from 1 on."""
+        """A counter of changes to the chains, starting at 1."""
         self._checked = 0
-        """How often they had when all signatures were verified."""
+        """The value of the change counter when all signatures were last verified."""
         self._open: tuple[GapNeighbour, float] | None = None
-        """Who is being asked, and since when."""
+        """The peer with the outstanding ASK and the trio time of the request, or None."""
         self._woken = trio.Event()
         chains.on_heads(self._count)
 
@@ -112,11 +119,11 @@ class GapFiller:
         self.wake()
 
     def wake(self) -> None:
-        """Say that there may be something to do: a chain has changed, or a neighbour has come."""
+        """Signal that there may be work, because a chain has changed or a peer has connected."""
         self._woken.set()
 
     async def until_due(self, links: Iterable[GapNeighbour]) -> None:
-        """Return once something is left to verify, or to ask of a neighbour."""
+        """Wait until there may be signatures to verify or entries to request from a peer."""
         unasked = (one for link in links if not (one := link.asked).is_spent)
         is_asked = not any(one.place or one.news != self._news for one in unasked)
         if is_asked and self._checked == self._news and self._open is None:
@@ -124,22 +131,22 @@ class GapFiller:
             await self._woken.wait()
 
     async def look(self, links: Sequence[GapNeighbour]) -> None:
-        """Verify some signatures, and ask somebody for some of what is lacking."""
+        """Run one round: verify some signatures, and ask one peer for some incomplete entries."""
         if self._checked != self._news:
             before = self._news
             await self._regain()
             found = await self._chains.call(lambda store: recheck(store, _RECHECKED))
-            # What was found garbled is lacking now.
+            # Entries with a bad signature now count as incomplete, which calls for a new scan.
             self._news += found.garbled > 0
             if found.done:
                 self._checked = before + (found.garbled > 0)
         self._ask_one(links)
 
     async def _regain(self) -> None:
-        """Store again what was set aside behind damage, once neighbours have closed the gap."""
+        """Restore entries that were set aside after damage, once peers have filled the gap."""
         records = await self._chains.call(lambda store: store.set_aside(RUN_MAX))
         if records:
-            # Judged as a peer's: it lay where the file was damaged.
+            # Validate them like a peer's records, because they come from a damaged file.
             await self._chains.admit(records, SignatureCheck.EACH)
 
     def _ask_one(self, links: Sequence[GapNeighbour]) -> None:
@@ -167,14 +174,14 @@ class GapFiller:
         try:
             found = self._chains.reader.lacking(asked.place, PAYLOADS_ASKED_MAX)
         except DamagedError as error:
-            # Whoever reads that chain next sets it aside.
+            # The next reader of that chain will quarantine it.
             log.warning("%s", error)
             found = []
         asked.place = found[-1].place if len(found) == PAYLOADS_ASKED_MAX else 0
         return [each.id for each in found if each.id not in asked.had_not]
 
     async def heard(self, link: GapNeighbour, links: Sequence[GapNeighbour], event: Copied) -> None:
-        """Store what one answer brings; when it is the last, ask for more."""
+        """Store the payload or signature in one response. After the last response, ask for more."""
         asked, held = link.asked, self._chains.reader.record(event.copy.id)
         if held is not None:
             entry, whole = completed(held, event.copy.signature, event.copy.carried)
@@ -194,7 +201,10 @@ class GapFiller:
             self._ask_one(links)
 
     def copies(self, ids: Sequence[bytes]) -> list[Copy]:
-        """Return what is held here of entries that a neighbour asks for."""
+        """Return the stored signature and payload of each entry that a peer has asked for.
+
+        An entry that is not stored gets an empty `Copy`.
+        """
         return [self._copy(entry_id) for entry_id in ids]
 
     def _copy(self, entry_id: bytes) -> Copy:
@@ -210,12 +220,15 @@ class GapFiller:
 
 
 async def keep_whole(refill: GapFiller, links: Iterable[GapNeighbour], pace: BatchPace) -> None:
-    """Look every REFILL_EVERY_S while there is a reason, until cancelled; seldom while behind.
+    """Repair incomplete entries in the background, until cancelled.
+
+    A round runs every `REFILL_EVERY_S` while there is work, or every `REFILL_LATEST_S` while the
+    node is overloaded.
 
     Args:
-        refill: asks neighbours.
-        links: the sessions that there are: a live view.
-        pace: says whether the node is behind.
+        refill: performs each round.
+        links: a live view of the current sessions.
+        pace: reports whether the node is overloaded.
     """
     looked_s = trio.current_time()
     while True:
@@ -234,11 +247,13 @@ log = logging.getLogger(__name__)
 
 
 class IncomingFrames:
-    """Frames of one session, in order; bounded by the session's credit.
+    """Queues one session's incoming ENTRIES frames and stores them in order.
+
+    The queue is bounded by the session's flow-control credit.
 
     Args:
-        chains: stores them.
-        heed: called with what came of some frames and their bytes, before the next are stored.
+        chains: stores the frames.
+        heed: called in order with the result of each stored group of frames and its size in bytes.
     """
 
     def __init__(self, chains: Chains, heed: Callable[[Digest, int], None]) -> None:
@@ -246,18 +261,18 @@ class IncomingFrames:
         self._heed = heed
         self._waiting: deque[Received] = deque()
         self._gathering: tuple[list[Received], Intake] | None = None
-        """What waits for its turn to be written; what comes until then goes with it."""
+        """The group waiting for its transaction. New frames can join it until that starts."""
         self._size = 0
-        """Bytes of those in `_waiting`."""
+        """The total size in bytes of the frames in `_waiting`."""
         self._of_session = PeerFrames()
         self._arrived = trio.Event()
         self._idle = trio.Event()
         self._idle.set()
         self.fault: RemoteError | LocalError | None = None
-        """Why nothing more is taken: what the peer sent, or our disk."""
+        """The peer's protocol error or the local error that stopped the queue, or None."""
 
     def put(self, received: Received) -> None:
-        """Put a frame's records behind those that wait."""
+        """Queue a received frame for storing. It is dropped if `fault` is set."""
         if self.fault is None and not self._joins(received):
             self._waiting.append(received)
             self._size += received.size
@@ -276,30 +291,30 @@ class IncomingFrames:
         return True
 
     async def settled(self) -> None:
-        """Return when nothing waits.
+        """Wait until all queued frames have been stored.
 
         Raises:
-            RemoteError, LocalError: `fault`.
+            RemoteError, LocalError: the error in `fault`, if it is set.
         """
         await self._idle.wait()
         if self.fault is not None:
             raise self.fault
 
     async def run(self, scope: trio.CancelScope) -> None:
-        """Store what comes until cancelled; cancel `scope` if that fails."""
+        """Store queued frames until cancelled. After an error, cancel `scope` and return."""
         while self.fault is None:
             try:
                 await self._arrived.wait()
             finally:
                 self._arrived = trio.Event()
-                # Bounded: nothing more comes from a session that is being left.
+                # The shielded work is bounded, because a closing session queues no more frames.
                 with trio.CancelScope(shield=True):
                     await self._store_all()
         scope.cancel()
 
     async def _store_all(self) -> None:
         while self._waiting and self._size < BULK_MIN and self.fault is None:
-            # The usual way: a little at a time.
+            # The common case: a small backlog, stored one group at a time.
             group = self._group()
             intake = self._intake(group)
             self._gathering = group, intake
@@ -317,8 +332,8 @@ class IncomingFrames:
             self._idle.set()
 
     async def _store_bulk(self) -> None:
-        # While one group is written the next stands ready, so that the disk never waits for us;
-        # and the books lag behind the ledger by no more than that.
+        # Keep two groups in flight, so that the disk never waits for us. The limit also bounds how
+        # far the order books can lag behind the ledger.
         under_way = trio.Semaphore(2)
         former_reported = trio.Event()
         former_reported.set()
@@ -334,7 +349,7 @@ class IncomingFrames:
                 former_reported = reported
 
     def _group(self) -> list[Received]:
-        """Take the next frames out of those that wait, as many as one transaction has."""
+        """Dequeue as many frames as fit into one transaction, and at least one."""
         group: list[Received] = []
         size = 0
         while self._waiting and (not group or size + self._waiting[0].size <= BULK_GROUP_MAX):
@@ -355,7 +370,7 @@ class IncomingFrames:
         return True
 
     def _report(self, group: list[Received], intake: Intake) -> None:
-        """Tell the session what came of a group, unless one before it was at fault."""
+        """Pass a group's result to the session, unless an earlier group has failed."""
         if self.fault is None:
             digest = intake.outcome()
             self._heed(digest, sum(each.size for each in group))
@@ -382,14 +397,14 @@ class IncomingFrames:
 
 @dataclass(slots=True)
 class SyncCounts:
-    """Entries that came over all sessions, and how many of them were held already."""
+    """The number of entries received over all sessions, and how many were already stored."""
 
     received: int = 0
     repeated: int = 0
 
 
 class SyncNeighbour:
-    """A session with a neighbour, the stream it runs on, and what was asked in it."""
+    """The state of sync with one peer: the session, its stream and the open requests."""
 
     def __init__(
         self,
@@ -406,32 +421,32 @@ class SyncNeighbour:
         self._chains = chains
         self.incoming = IncomingFrames(chains, self._stored)
         self.wakeup = Wakeup(chains.pace)
-        """For the task that writes to the stream."""
+        """Wakes the task that writes to the stream."""
         self.has_named_all = False
-        """Whether the peer has named the heads of all it holds."""
+        """Whether the peer has finished announcing its initial list of heads."""
         self.author = b""
-        """The chain that the peer says is its own."""
+        """The device key that the peer claims as its own, or b"" if it has claimed none."""
         self.chains_asked = ChainsAsked()
         self.asked = PeerGaps()
         self.own = OwnAsked()
         self.heals_waiting: dict[bytes, bytes] = {}
-        """Heals and seals that the peer sent of chains not held here, raw -> device."""
+        """The peer's root statements about chains not stored yet: raw statement -> device."""
         self.proven: dict[bytes, float] = {}
-        """When a proof against an author was given to the stream."""
+        """The trio time at which a proof was sent to the peer, by accused author."""
 
     def wake_writer(self) -> None:
-        """Let what the session has to say be written now."""
+        """Wake the task that sends the session's pending frames, without batching delay."""
         self.wakeup.wake()
 
-    ring = wake_writer  # another name for the same
+    ring = wake_writer  # alias
 
     def _stored(self, digest: Digest, size: int) -> None:
-        """Let the session go on from what came of some frames."""
+        """Update the session after frames were stored: return credit and handle bad ranges."""
         session = self.session
         session.consumed(size)
         for author, from_seq in digest.astray.items():
             if from_seq == self._chains.head_seq(author):
-                # It does not link to our head: the peer holds another entry there.
+                # The entry does not link to our head, so the peer has a different entry there.
                 session.bisect(author, from_seq)
             else:
                 session.stop(author)
@@ -443,13 +458,15 @@ class SyncNeighbour:
             self.wake_writer()
 
 
-# What is written to a neighbour: entries it wants, proofs it should know, copies it asked for.
+# Writing to a peer: the entries it requested, proofs it should have, and answers to its ASKs.
 
 
 async def write_all(link: SyncNeighbour, chains: Chains, gaps: GapFiller) -> bytes | None:
-    """Write what a session has to say, whenever its writer is woken, until the session is over.
+    """Send a session's outgoing frames whenever its writer is woken, until the session ends.
 
-    Returns early with the author of a chain that is damaged here, None otherwise.
+    Returns:
+        None when the session has ended. If a requested chain turns out to be damaged on disk,
+        returns that chain's author immediately.
     """
     session = link.session
     while True:
@@ -479,7 +496,7 @@ async def write_all(link: SyncNeighbour, chains: Chains, gaps: GapFiller) -> byt
 
 
 def _prove(link: SyncNeighbour, chains: Chains) -> None:
-    """Send the proof of an author's lie, if there is one that the peer should know."""
+    """Send the next misbehaviour proof that is queued for the peer, if there is one."""
     author = link.session.next_to_prove()
     if author is None:
         return
@@ -491,10 +508,10 @@ def _prove(link: SyncNeighbour, chains: Chains) -> None:
 
 
 def _signed(wanted: Wanted, packed: list[bytes]) -> list[bytes]:
-    """Return what is wanted of a run, or nothing where its last signature is not good.
+    """Trim a run to the requested range. Return [] if its new last signature is invalid.
 
-    A run that is cut off ends in a signature that nobody has checked, and that whoever brought
-    it may have swapped for garbage: the peer would blame us.
+    A trimmed run ends in a signature that has not been verified. The peer that delivered it may
+    have replaced it with garbage, and the receiving peer would blame us.
     """
     count = wanted.to_seq - wanted.from_seq + 1
     if len(packed) <= count:

@@ -1,12 +1,14 @@
-"""Quotas: what is taken of authors nobody vouches for, and who makes room.
+"""Storage quotas for authors whom nobody vouches for ("strangers"), and their eviction.
 
-Whatever way an entry comes, by gossip or by sync, it is held against the same bounds: so many
-entries and bytes of each stranger, more for each day that this node has held its chain, and so many
-bytes of all strangers of a topic cell together (`sync.crowd`). The dates in a chain do not count,
-since anybody can write any. Sync asks for no more than surely fits, a few entries at a time, so
-that nothing has to be thrown away that was paid for. Where the crowd of a cell grows too large,
-chains are forgotten whole, and not fetched again for a while. A vouched author is never forgotten,
-even if it is proven false: a liar could come back clean after a flood.
+The same limits apply whether an entry arrives by gossip or by sync. Each stranger has an allowance
+of entries and bytes, which grows with every day for which this node has stored the chain. The dates
+in the chain do not count, because its author chooses them. All strangers of one topic cell also
+share a pool of limited size (see `Crowd`).
+
+Sync requests only as many entries as are certain to fit, a few at a time, so that nothing is
+downloaded and then discarded. When a pool overflows, whole chains are evicted and are not fetched
+again for a while. A vouched author is never evicted, even if frozen. Otherwise a cheat could flood
+the node and then return with a clean record.
 """
 
 from __future__ import annotations
@@ -33,46 +35,61 @@ from passby.protocol.limits import SEQ_MAX
 from passby.protocol.sync_messages import RECORD_MAX
 
 UNVOUCHED_BYTES: Final = 64 * 1024
-"""Bytes kept at first of an author nobody here vouches for: UNVOUCHED_ENTRIES entries of 1 KiB."""
+"""Initial storage allowance in bytes for an unvouched author: `UNVOUCHED_ENTRIES` times 1 KiB."""
 UNVOUCHED_ENTRIES_A_DAY: Final = 32
-"""So many more for each day that its chain has been held here, each with 1 KiB: a dozen offers
-changed or paused, and a trade or two. More would let keys that waited bring gigabytes at once."""
-UNVOUCHED_ENTRIES_MAX: Final = 2048
-"""And no more than so many: a year of a household that says five things a day. By then somebody
-has traded with it, and may vouch for it."""
-ALLOWANCE_LOOK_S: Final = 600
-"""How often it is looked whose next day has begun, to fetch what was left for it."""
-CROWD_BYTES: Final = 16 * 1024 * 1024
-"""What all unvouched authors of a topic cell hold together. Half of it belongs to those known for
-NEWCOMER_MS, so that no flood of new keys drives them out, and half to newcomers."""
-NEWCOMER_MS: Final = 24 * 3600 * 1000
-"""How long an author is a newcomer: a flood that lasts longer is noticed."""
-CHAIN_WEIGHT_MIN: Final = 2 * 1024
-"""What a chain of the crowd counts at least: its head is in memory too."""
-FORGET_SLICE: Final = 64
-"""Chains let go of in one transaction: some 20 ms in which nothing else is written."""
-FORGOTTEN_FOR_S: Final = 3600
-"""A chain that made room is not fetched again for so long, or two would push each other out."""
-FORGOTTEN_MAX: Final = 16_384
-"""Chains remembered as let go of, so that they are not fetched again at once."""
-STRANGERS_PER_S: Final = 0.2
-"""Further strangers taken by sync while the crowd has no room: one pushes out another."""
-STRANGERS_BURST: Final = 256
-"""At once, and so many are remembered that were promised a place: the authors of a whole street."""
+"""Entries added to an unvouched author's allowance for each day that its chain is stored here.
 
-# The crowd: authors whose chains are held though nobody vouches for them, and who makes room.
+Each entry also adds 1 KiB. This is enough to change or pause a dozen offers and make a trade or
+two. A higher rate would let keys that have waited deliver gigabytes at once.
+"""
+UNVOUCHED_ENTRIES_MAX: Final = 2048
+"""Maximum number of entries stored for an unvouched author.
+
+This is about a year for a household that writes five entries a day. By then someone has traded with
+it and can vouch for it.
+"""
+ALLOWANCE_LOOK_S: Final = 600
+"""Seconds between checks for authors whose daily allowance has grown, to fetch more entries."""
+CROWD_BYTES: Final = 16 * 1024 * 1024
+"""Size in bytes of the pool shared by all unvouched authors of one topic cell.
+
+Half is for authors known for at least `NEWCOMER_MS`, so that a flood of new keys cannot evict them.
+The other half is for newcomers.
+"""
+NEWCOMER_MS: Final = 24 * 3600 * 1000
+"""Milliseconds for which an author counts as a newcomer. A longer flood would be noticed."""
+CHAIN_WEIGHT_MIN: Final = 2 * 1024
+"""Minimum bytes that a chain counts for in its pool, because its head also uses memory."""
+FORGET_SLICE: Final = 64
+"""Maximum number of chains evicted per transaction. This blocks other writes for about 20 ms."""
+FORGOTTEN_FOR_S: Final = 3600
+"""Seconds for which an evicted chain is not fetched again.
+
+Otherwise two chains could evict each other in turn.
+"""
+FORGOTTEN_MAX: Final = 16_384
+"""Maximum number of evicted chains remembered so that they are not fetched again at once."""
+STRANGERS_PER_S: Final = 0.2
+"""New strangers admitted per second after a pool has overflowed. Each one evicts another."""
+STRANGERS_BURST: Final = 256
+"""Burst size for admitting new strangers after a pool has overflowed: a street's authors.
+
+Also the maximum number of admitted strangers remembered until their chains arrive.
+"""
+
+# The "crowd": the stored chains of unvouched authors, and the order in which they are evicted.
 #
-# They share a room for each topic cell. Half of it is for newcomers, half for those known for a day
-# or longer. Where a room is too full, whichever of the two takes more than its half makes room: of
-# the newcomers who came first, of the others who takes up most. So a flood of new keys drives out
-# new keys, and a chain that grows without end drives out itself.
+# Each topic cell has one pool, called a room in the code. Half of it is for newcomers, and half for
+# authors known for a day or longer. When a pool overflows, the group that exceeds its half loses
+# chains. Newcomers are evicted in order of arrival, and established authors largest first. A flood
+# of new keys therefore evicts only new keys, and a chain that grows without bound evicts itself.
 
 ELSEWHERE: Final = 0
-"""The room of chains that place nothing in a cell of ours."""
+"""The id of the pool for chains that have no listing in any of our topic cells."""
 
 
 class Member(msgspec.Struct, frozen=True, gc=False):
-    """What is held of one author, and since when, Unix milliseconds."""
+    """An unvouched author's stored bytes, pool, and time first stored in Unix milliseconds."""
 
     size: int
     room: int
@@ -80,18 +97,18 @@ class Member(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def weight(self) -> int:
-        """What it counts in its room, bytes."""
+        """The number of bytes that the chain counts for in its pool."""
         return max(self.size, CHAIN_WEIGHT_MIN)
 
 
 class Crowd:
-    """Members by room, and what each room holds."""
+    """Tracks the storage that unvouched authors use in each topic cell's pool ("room")."""
 
     def __init__(self, cells: Iterable[int]) -> None:
         self._cells = frozenset(cells)
         self._room_of: dict[bytes, int] = {}
         self._rooms: dict[int, dict[bytes, Member]] = {}
-        """Room -> its members, in the order in which they came."""
+        """The members of each pool, in order of arrival."""
         self._held: dict[int, int] = {}
 
     def __len__(self) -> int:
@@ -101,23 +118,23 @@ class Crowd:
         return author in self._room_of
 
     def get(self, author: bytes) -> Member | None:
-        """Return what is held of an author; None of one who is no member."""
+        """Return the usage record of an author, or None if the author is in no pool."""
         room = self._room_of.get(author)
         return None if room is None else self._rooms[room][author]
 
     def size(self) -> int:
-        """Return how many bytes are held of all members."""
+        """Return the total stored bytes of the authors in all pools."""
         return sum(one.size for members in self._rooms.values() for one in members.values())
 
     def held(self, cell: int | None) -> int:
-        """Return what the members of a cell weigh together, bytes."""
+        """Return the total weight in bytes of the pool that `cell` belongs to."""
         return self._held.get(self._room(cell), 0)
 
     def _room(self, cell: int | None) -> int:
         return cell if cell is not None and cell in self._cells else ELSEWHERE
 
     def weigh(self, author: bytes, found: Footprint, since_ms: int) -> int:
-        """Count what is held of an author now; return what its room holds."""
+        """Add or update an author's usage, and return the new total weight of its pool."""
         member = Member(found.size, self._room(found.cell), since_ms)
         before = self.get(author)
         if before is not None and before.room != member.room:
@@ -130,13 +147,16 @@ class Crowd:
         return self._held[member.room]
 
     def leave(self, author: bytes) -> None:
-        """Count an author no longer, if it was."""
+        """Remove an author from its pool. Does nothing if it is in none."""
         room = self._room_of.pop(author, None)
         if room is not None:
             self._held[room] -= self._rooms[room].pop(author).weight
 
     def leaving(self, most: int, now_ms: int) -> list[bytes]:
-        """Return who makes room next where a room holds more than `most` bytes, a few at a time."""
+        """Return the next authors to evict from a pool that exceeds `most` bytes.
+
+        Returns at most `FORGET_SLICE` authors, or [] if no pool is over the limit.
+        """
         for room, held in self._held.items():
             if held > most:
                 return _make_room(self._rooms[room], held - most, most // 2, now_ms)
@@ -165,44 +185,45 @@ def _make_room(members: Mapping[bytes, Member], over: int, half: int, now_ms: in
 
 DAY_MS: Final = 24 * 3600 * 1000
 ENTRY_BYTES: Final = UNVOUCHED_BYTES // UNVOUCHED_ENTRIES
-"""What each entry of a stranger adds to the bytes that are kept of it."""
+"""Bytes of allowance that an unvouched author gets for each entry of its allowance."""
 log = logging.getLogger(__name__)
 
 
 class Quotas:
-    """The crowd of unvouched authors, by topic cell."""
+    """Enforces the storage quota of each author, and evicts strangers when a pool overflows."""
 
     def __init__(self, chains: Chains, circle: WebOfTrust, cells: Iterable[int]) -> None:
         self._chains = chains
         self._circle = circle
         self._crowd = Crowd(cells)
         self._undated: dict[bytes, int] = {}
-        """Authors that are new here, and since when, as long as that is not on disk."""
+        """The first-seen times of new authors that are not saved to disk yet."""
         self._used_up: set[bytes] = set()
-        """Authors of whom as much is held as is taken today."""
+        """Authors who have used up their current allowance."""
         self._forgotten: OrderedDict[bytes, float] = OrderedDict()
-        """Author -> until when it is not fetched again."""
+        """Maps each evicted author to the trio time until which it is not fetched again."""
         self._let_in: OrderedDict[bytes, None] = OrderedDict()
-        """Strangers that were promised a place while there was no room."""
+        """Strangers admitted while the pools were full, whose chains have not arrived yet."""
         self._strangers = Bucket(STRANGERS_PER_S, STRANGERS_BURST, trio.current_time())
         self._full_until_s = 0.0
         self._due = trio.Event()
-        """Set when there is somebody to note, or to let go of."""
+        """Set when there are first-seen times to save or chains to evict."""
         self.on_wants = Callbacks[Callable[[Sequence[bytes]], None]]()
-        """Called with authors of whom `wanted_to` says something else than before."""
+        """Called with the authors for which the result of `wanted_to` may have changed."""
         chains.on_heads(self._moved)
         circle.on_changed(self._changed)
 
-    # --- what is taken -----------------------------------------------------------------
+    # --- allowances --------------------------------------------------------------------
 
     def wanted_to(self, author: bytes) -> int:
-        """Return the highest seq of the author's chain to ask for; 0 for none at all.
+        """Return the highest seq of the author's chain to request, or 0 for none.
 
-        It rises as entries come that are smaller than the largest, and so left room.
+        For a stranger, this assumes that every new record has the maximum size. The result
+        therefore rises as smaller records arrive.
         """
         share, held = self.share(author), self._chains.head_seq(author)
         if not self._is_stranger(author):
-            # Followed as it grows, until the share is used up.
+            # Subscribe without a bound until the author's share is used up.
             return SEQ_MAX if held < share else share
         if not self._is_welcome(author):
             return held
@@ -210,9 +231,9 @@ class Quotas:
         return min(share, held + max(left, 0) // RECORD_MAX)
 
     def share(self, author: bytes) -> int:
-        """Return how many entries of an author's chain are taken by today; SEQ_MAX for all.
+        """Return how many entries of an author's chain may be stored today. `SEQ_MAX` means all.
 
-        Whoever has a small share of somebody's vouch gets no less than a stranger.
+        An author with a small share from a vouch gets at least as much as a stranger.
         """
         share = self._circle.share(author)
         if not UNVOUCHED_ENTRIES <= share < UNVOUCHED_ENTRIES_MAX:
@@ -226,7 +247,7 @@ class Quotas:
         return self._circle.share(author) == UNVOUCHED_ENTRIES
 
     def taken(self, records: Iterable[Record]) -> list[Record]:
-        """Return those of the records, which came unasked, that are within the quotas."""
+        """Return those of the unsolicited `records` that are within their authors' quotas."""
         fit: list[Record] = []
         sizes: dict[bytes, int] = {}
         for record in records:
@@ -234,7 +255,8 @@ class Quotas:
             share = self.share(author)
             if seq > share:
                 continue
-            # What is no longer than the chain is a copy, or the proof of a fork.
+            # A record at or below the head is a duplicate or proves a fork, so it has no size
+            # limit.
             if self._is_stranger(author) and seq > self._chains.head_seq(author):
                 size = sizes.get(author, self._size(author)) + record.size
                 if size > share * ENTRY_BYTES or not self._is_welcome(author):
@@ -244,11 +266,11 @@ class Quotas:
         return fit
 
     def _is_welcome(self, author: bytes) -> bool:
-        """Tell whether a stranger's chain may begin here, or go on."""
+        """Return whether to accept new entries from a stranger. May use up an admission token."""
         now_s = trio.current_time()
         until_s = self._forgotten.get(author)
         if until_s is not None:
-            # Its chain may still be there, on its way out.
+            # The chain may still be stored while its eviction is in progress.
             if now_s < until_s:
                 return False
             del self._forgotten[author]
@@ -270,7 +292,7 @@ class Quotas:
         return member.size
 
     def _since_ms(self, author: bytes) -> int:
-        """Return since when this node has held the author's chain; have it noted if that is new."""
+        """Return when the author's chain was first stored. A new time is queued for saving."""
         member = self._crowd.get(author)
         if member is not None:
             return member.since_ms
@@ -282,15 +304,15 @@ class Quotas:
             self._due.set()
         return since_ms
 
-    # --- the crowd ---------------------------------------------------------------------
+    # --- pools and eviction ------------------------------------------------------------
 
     def held(self, cell: int) -> int:
-        """Return what the unvouched authors of a cell weigh together, bytes."""
+        """Return the total weight in bytes of the unvouched authors in a topic cell's pool."""
         return self._crowd.held(cell)
 
     @property
     def crowd(self) -> tuple[int, int]:
-        """How many unvouched authors are held, and how many bytes of them."""
+        """The number of unvouched authors whose chains are stored, and their total bytes."""
         return len(self._crowd), self._crowd.size()
 
     def _moved(self, authors: Iterable[bytes]) -> None:
@@ -321,7 +343,7 @@ class Quotas:
                 tell(authors)
 
     def _weigh(self, author: bytes) -> None:
-        """Count what is held of a stranger."""
+        """Update a stranger's usage in its pool, and trigger eviction if the pool overflows."""
         head = self._chains.head_seq(author)
         if head == 0:
             self._leave(author)
@@ -339,7 +361,7 @@ class Quotas:
         self._used_up.discard(author)
 
     async def run(self) -> None:
-        """Count the crowd that is held, then keep it within its room, until cancelled."""
+        """Measure the stored chains, then evict strangers whenever needed, until cancelled."""
         for count, author in enumerate(list(self._chains.heads)):
             if author not in self._crowd:
                 self._moved([author])
@@ -355,7 +377,7 @@ class Quotas:
                     await self._forget(leaving)
 
     async def _fetch_more(self) -> None:
-        """Fetch what was left for another day once that has come."""
+        """Periodically report the authors whose used-up allowance has grown, to resume sync."""
         while True:
             await trio.sleep(ALLOWANCE_LOOK_S)
             head_seq = self._chains.head_seq
@@ -364,12 +386,12 @@ class Quotas:
             self._tell(more)
 
     async def _write_dates(self) -> None:
-        """Have the days of new authors go on after a restart."""
+        """Save the first-seen times of new authors, so that their allowances survive a restart."""
         undated = dict(self._undated)
         try:
             await self._chains.call(lambda store: store.note_known(undated))
         except LocalError as error:
-            # They count from the next start.
+            # These authors' days will be counted from the next start.
             log.warning("cannot note since when strangers are known: %s", error)
         for author in undated:
             self._undated.pop(author, None)
@@ -386,5 +408,5 @@ class Quotas:
         try:
             await self._chains.forget(authors)
         except LocalError as error:
-            # They stay on disk, and count again after the next start.
+            # The chains stay on disk, and are counted again after the next start.
             log.warning("old chains of strangers cannot be deleted: %s", error)
