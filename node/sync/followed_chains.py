@@ -56,16 +56,16 @@ class Interest:
         self, chains: Chains, cells: Collection[int], following: FollowedAuthors, circle: WebOfTrust
     ) -> None:
         self._chains = chains
-        self._home = frozenset(cells)
-        self._ways: frozenset[int] = frozenset()
+        self._home_cells = frozenset(cells)
+        self._route_cells: frozenset[int] = frozenset()
         self._following = following
-        self._circle = circle
+        self._web_of_trust = circle
         self._spoken: dict[bytes, set[int]] = {}
-        self._number = 0
+        self._last_row = 0
         """The number of the last row read from the table of authors' active cells."""
-        self._grown: dict[bytes, bool] = {}
+        self._newly_active: dict[bytes, bool] = {}
         """Authors newly active in more cells, and whether that brought each into scope."""
-        self._neighbours: dict[PeerId, bytes] = {}
+        self._peer_authors: dict[PeerId, bytes] = {}
         self._parties: dict[bytes, None] = {}
         """The other parties of this device's trades, as an ordered set with the latest last."""
         self.on_scope = Callbacks[Callable[[Scope], None]]()
@@ -75,12 +75,12 @@ class Interest:
         self.on_spoken = Callbacks[Callable[[Sequence[bytes]], None]]()
         """Called with authors who became active in more cells without a change of their head."""
         self._scope = self._make_scope()
-        self._read_spoken()
-        chains.on_heads(self._moved)
-        chains.on_forgotten(self._forgotten)
-        following.on_changed(self._follow)
-        circle.on_changed(lambda _authors: self._renew())
-        self._follow()
+        self._read_activity()
+        chains.on_heads(self._on_heads)
+        chains.on_forgotten(self._on_evicted)
+        following.on_changed(self._on_follows_changed)
+        circle.on_changed(lambda _authors: self._update_scope())
+        self._on_follows_changed()
 
     # --- queries -----------------------------------------------------------------------
 
@@ -98,7 +98,7 @@ class Interest:
 
     def takes_in(self, author: bytes) -> bool:
         """Return whether this node replicates the author's chain and subscribes to it."""
-        return self._scope.takes_in(author, self.spoken) or author in self._neighbours.values()
+        return self._scope.takes_in(author, self.spoken) or author in self._peer_authors.values()
 
     # --- updates -----------------------------------------------------------------------
 
@@ -107,16 +107,20 @@ class Interest:
 
         The home cells stay in scope. Cells beyond a total of `SCOPE_CELLS_MAX` are ignored.
         """
-        self._ways = frozenset(islice(cells, SCOPE_CELLS_MAX - len(self._home)))
-        self._renew()
+        self._route_cells = frozenset(islice(cells, SCOPE_CELLS_MAX - len(self._home_cells)))
+        self._update_scope()
 
     def introduced(self, peer: PeerId, author: bytes | None) -> None:
         """Record the device key that a peer claims. Pass None when the peer has disconnected."""
-        former = self._neighbours.pop(peer, None)
+        previous = self._peer_authors.pop(peer, None)
         if author is not None:
-            self._neighbours[peer] = author
-        changed = [one for one in (former, author) if one is not None and former != author]
-        self._tell_wants(changed)
+            self._peer_authors[peer] = author
+        changed = [
+            candidate
+            for candidate in (previous, author)
+            if candidate is not None and previous != author
+        ]
+        self._notify_wants(changed)
 
     def see_trade(self, trade: Trade) -> None:
         """Add the other parties of one of this device's trades to the scope.
@@ -124,54 +128,64 @@ class Interest:
         This happens only once this device has proposed or reserved. Anyone can send a proposal, and
         each one would otherwise change the scope that is sent to every peer.
         """
-        me = self._chains.author
-        if trade.taker != me and not any(leg.reserves for leg in trade.legs if leg.lister == me):
+        own_author = self._chains.author
+        if trade.taker != own_author and not any(
+            leg.reserves for leg in trade.legs if leg.lister == own_author
+        ):
             return
-        before = len(self._parties)
-        for party in sorted(set(trade.parties()) - {me}):
+        previous_count = len(self._parties)
+        for party in sorted(set(trade.parties()) - {own_author}):
             self._parties.pop(party, None)
             self._parties[party] = None
-        if len(self._parties) != before:
-            self._renew()
+        if len(self._parties) != previous_count:
+            self._update_scope()
 
-    def _follow(self) -> None:
-        self._circle.follow(self._following.authors())
-        self._renew()
+    def _on_follows_changed(self) -> None:
+        self._web_of_trust.follow(self._following.authors())
+        self._update_scope()
 
     def _make_scope(self) -> Scope:
-        me = self._chains.author
-        latest = list(self._parties)[-PARTIES_MAX:]
-        named = dict.fromkeys((*self._following.authors(), *latest, *self._circle.members()))
-        named.pop(me, None)
-        return Scope(me, self._home | self._ways, frozenset(islice(named, SCOPE_AUTHORS_MAX)))
-
-    def _renew(self) -> None:
-        while len(self._parties) > PARTIES_MAX:
-            del self._parties[next(iter(self._parties))]
-        former, self._scope = self._scope, self._make_scope()
-        if former == self._scope:
-            return
-        for tell in self.on_scope:
-            tell(self._scope)
-        cells = former.cells != self._scope.cells
-        self._tell_wants(
-            list(self._chains.heads) if cells else list(former.authors ^ self._scope.authors)
+        own_author = self._chains.author
+        recent_parties = list(self._parties)[-PARTIES_MAX:]
+        authors = dict.fromkeys(
+            (*self._following.authors(), *recent_parties, *self._web_of_trust.members())
+        )
+        authors.pop(own_author, None)
+        return Scope(
+            own_author,
+            self._home_cells | self._route_cells,
+            frozenset(islice(authors, SCOPE_AUTHORS_MAX)),
         )
 
-    def _tell_wants(self, authors: Sequence[bytes]) -> None:
-        for tell in self.on_wants if authors else ():
-            tell(authors)
+    def _update_scope(self) -> None:
+        while len(self._parties) > PARTIES_MAX:
+            del self._parties[next(iter(self._parties))]
+        previous, self._scope = self._scope, self._make_scope()
+        if previous == self._scope:
+            return
+        for callback in self.on_scope:
+            callback(self._scope)
+        cells_changed = previous.cells != self._scope.cells
+        self._notify_wants(
+            list(self._chains.heads)
+            if cells_changed
+            else list(previous.authors ^ self._scope.authors)
+        )
+
+    def _notify_wants(self, authors: Sequence[bytes]) -> None:
+        for callback in self.on_wants if authors else ():
+            callback(authors)
 
     # --- the cells in which authors are active -----------------------------------------
 
-    def _moved(self, _authors: Iterable[bytes]) -> None:
+    def _on_heads(self, _authors: Iterable[bytes]) -> None:
         # Callbacks are deferred until all other components know the new heads. See `tell_grown`.
-        self._grown |= self._read_spoken()
+        self._newly_active |= self._read_activity()
 
-    def _forgotten(self, gone: Forgotten) -> None:
-        for author in gone.authors:
+    def _on_evicted(self, evicted: Forgotten) -> None:
+        for author in evicted.authors:
             self._spoken.pop(author, None)
-            self._grown.pop(author, None)
+            self._newly_active.pop(author, None)
 
     def tell_grown(self, authors: Iterable[bytes]) -> None:
         """Run `on_wants` and `on_spoken` for the authors who became active in more cells.
@@ -181,21 +195,24 @@ class Interest:
         Args:
             authors: the authors whose heads have just changed.
         """
-        moved, grown, self._grown = set(authors), self._grown, {}
-        self._tell_wants([author for author, taken in grown.items() if taken])
-        still = [author for author in grown if author not in moved]
-        for tell in self.on_spoken if still else ():
-            tell(still)
+        moved, grown, self._newly_active = set(authors), self._newly_active, {}
+        self._notify_wants([author for author, is_newly_wanted in grown.items() if is_newly_wanted])
+        unmoved = [author for author in grown if author not in moved]
+        for callback in self.on_spoken if unmoved else ():
+            callback(unmoved)
 
-    def _read_spoken(self) -> dict[bytes, bool]:
+    def _read_activity(self) -> dict[bytes, bool]:
         """Read new cell activity. Map each affected author to whether it just came into scope."""
-        taken: dict[bytes, bool] = {}
-        for number, author, cell in self._chains.reader.spoken_since(self._number):
-            self._number = number
-            if author not in taken:
-                taken[author] = self.takes_in(author)
+        was_wanted: dict[bytes, bool] = {}
+        for number, author, cell in self._chains.reader.spoken_since(self._last_row):
+            self._last_row = number
+            if author not in was_wanted:
+                was_wanted[author] = self.takes_in(author)
             self._spoken.setdefault(author, set()).add(cell)
-        for author in taken:
+        for author in was_wanted:
             if len(self._spoken[author]) > SPOKEN_CELLS_MAX:
                 self._spoken[author] = set(self._chains.reader.spoken(author))
-        return {author: not was and self.takes_in(author) for author, was in taken.items()}
+        return {
+            author: not wanted_before and self.takes_in(author)
+            for author, wanted_before in was_wanted.items()
+        }

@@ -71,7 +71,7 @@ At this limit, the peer is not asked again in that session.
 # Entries that were set aside after a damaged entry are stored again once a peer has returned that
 # entry, whether or not the peer has the rest. No work is done while no chain changes.
 
-_RECHECKED: Final = int(SIGNATURES_CHECKED_PER_S * REFILL_EVERY_S)
+_SIGNATURES_PER_ROUND: Final = int(SIGNATURES_CHECKED_PER_S * REFILL_EVERY_S)
 
 
 class PeerGaps:
@@ -105,17 +105,17 @@ class GapFiller:
 
     def __init__(self, chains: Chains) -> None:
         self._chains = chains
-        self._news = 1
+        self._change_count = 1
         """A counter of changes to the chains, starting at 1."""
-        self._checked = 0
+        self._verified_at_count = 0
         """The value of the change counter when all signatures were last verified."""
-        self._open: tuple[GapNeighbour, float] | None = None
+        self._pending_ask: tuple[GapNeighbour, float] | None = None
         """The peer with the outstanding ASK and the trio time of the request, or None."""
         self._woken = trio.Event()
-        chains.on_heads(self._count)
+        chains.on_heads(self._on_heads)
 
-    def _count(self, _authors: Iterable[bytes]) -> None:
-        self._news += 1
+    def _on_heads(self, _authors: Iterable[bytes]) -> None:
+        self._change_count += 1
         self.wake()
 
     def wake(self) -> None:
@@ -124,81 +124,87 @@ class GapFiller:
 
     async def until_due(self, links: Iterable[GapNeighbour]) -> None:
         """Wait until there may be signatures to verify or entries to request from a peer."""
-        unasked = (one for link in links if not (one := link.asked).is_spent)
-        is_asked = not any(one.place or one.news != self._news for one in unasked)
-        if is_asked and self._checked == self._news and self._open is None:
+        progresses = (progress for link in links if not (progress := link.asked).is_spent)
+        all_scanned = not any(
+            progress.place or progress.news != self._change_count for progress in progresses
+        )
+        if (
+            all_scanned
+            and self._verified_at_count == self._change_count
+            and self._pending_ask is None
+        ):
             self._woken = trio.Event()
             await self._woken.wait()
 
     async def look(self, links: Sequence[GapNeighbour]) -> None:
         """Run one round: verify some signatures, and ask one peer for some incomplete entries."""
-        if self._checked != self._news:
-            before = self._news
-            await self._regain()
-            found = await self._chains.call(lambda store: recheck(store, _RECHECKED))
+        if self._verified_at_count != self._change_count:
+            change_count = self._change_count
+            await self._restore_set_aside()
+            result = await self._chains.call(lambda store: recheck(store, _SIGNATURES_PER_ROUND))
             # Entries with a bad signature now count as incomplete, which calls for a new scan.
-            self._news += found.garbled > 0
-            if found.done:
-                self._checked = before + (found.garbled > 0)
-        self._ask_one(links)
+            self._change_count += result.garbled > 0
+            if result.done:
+                self._verified_at_count = change_count + (result.garbled > 0)
+        self._ask_next_peer(links)
 
-    async def _regain(self) -> None:
+    async def _restore_set_aside(self) -> None:
         """Restore entries that were set aside after damage, once peers have filled the gap."""
         records = await self._chains.call(lambda store: store.set_aside(RUN_MAX))
         if records:
             # Validate them like a peer's records, because they come from a damaged file.
             await self._chains.admit(records, SignatureCheck.EACH)
 
-    def _ask_one(self, links: Sequence[GapNeighbour]) -> None:
+    def _ask_next_peer(self, links: Sequence[GapNeighbour]) -> None:
         now_s = trio.current_time()
-        if self._open is not None:
-            link, since_s = self._open
+        if self._pending_ask is not None:
+            link, since_s = self._pending_ask
             if link in links and now_s - since_s < PAYLOADS_STALL_S:
                 return
             link.asked.is_spent = True
-            self._open = None
+            self._pending_ask = None
         for link in links:
-            ids = self._next_for(link) if link.session.can_ask_copies else []
+            ids = self._next_ids_for(link) if link.session.can_ask_copies else []
             if ids:
                 link.session.ask_copies(ids)
                 link.wake_writer()
-                self._open = link, now_s
+                self._pending_ask = link, now_s
                 return
 
-    def _next_for(self, link: GapNeighbour) -> list[bytes]:
-        asked = link.asked
-        if asked.is_spent or (asked.place == 0 and asked.news == self._news):
+    def _next_ids_for(self, link: GapNeighbour) -> list[bytes]:
+        progress = link.asked
+        if progress.is_spent or (progress.place == 0 and progress.news == self._change_count):
             return []
-        if asked.place == 0:
-            asked.news = self._news
+        if progress.place == 0:
+            progress.news = self._change_count
         try:
-            found = self._chains.reader.lacking(asked.place, PAYLOADS_ASKED_MAX)
+            incomplete = self._chains.reader.lacking(progress.place, PAYLOADS_ASKED_MAX)
         except DamagedError as error:
             # The next reader of that chain will quarantine it.
             log.warning("%s", error)
-            found = []
-        asked.place = found[-1].place if len(found) == PAYLOADS_ASKED_MAX else 0
-        return [each.id for each in found if each.id not in asked.had_not]
+            incomplete = []
+        progress.place = incomplete[-1].place if len(incomplete) == PAYLOADS_ASKED_MAX else 0
+        return [entry.id for entry in incomplete if entry.id not in progress.had_not]
 
     async def heard(self, link: GapNeighbour, links: Sequence[GapNeighbour], event: Copied) -> None:
         """Store the payload or signature in one response. After the last response, ask for more."""
-        asked, held = link.asked, self._chains.reader.record(event.copy.id)
-        if held is not None:
-            entry, whole = completed(held, event.copy.signature, event.copy.carried)
+        progress, stored = link.asked, self._chains.reader.record(event.copy.id)
+        if stored is not None:
+            entry, full_record = completed(stored, event.copy.signature, event.copy.carried)
             if entry is not None:
-                again = entry
-                await self._chains.call(lambda store: store.sign_again(again))
-            if whole is not None and held.payload is None:
-                asked.came.append(whole)
+                resigned = entry
+                await self._chains.call(lambda store: store.sign_again(resigned))
+            if full_record is not None and stored.payload is None:
+                progress.came.append(full_record)
             elif entry is None:
-                asked.had_not.add(event.copy.id)
-                asked.is_spent = len(asked.had_not) >= REFUSED_COPIES_MAX
-        if asked.came and (event.last or len(asked.came) >= PAYLOADS_PER_FRAME_MAX):
-            came, asked.came = asked.came, []
-            await self._chains.admit(came, SignatureCheck.EACH)
-        if event.last and self._open is not None and self._open[0] is link:
-            self._open = None
-            self._ask_one(links)
+                progress.had_not.add(event.copy.id)
+                progress.is_spent = len(progress.had_not) >= REFUSED_COPIES_MAX
+        if progress.came and (event.last or len(progress.came) >= PAYLOADS_PER_FRAME_MAX):
+            received, progress.came = progress.came, []
+            await self._chains.admit(received, SignatureCheck.EACH)
+        if event.last and self._pending_ask is not None and self._pending_ask[0] is link:
+            self._pending_ask = None
+            self._ask_next_peer(links)
 
     def copies(self, ids: Sequence[bytes]) -> list[Copy]:
         """Return the stored signature and payload of each entry that a peer has asked for.
@@ -209,14 +215,14 @@ class GapFiller:
 
     def _copy(self, entry_id: bytes) -> Copy:
         try:
-            held = self._chains.reader.record(entry_id)
+            stored = self._chains.reader.record(entry_id)
         except DamagedError as error:
             log.warning("%s", error)
-            held = None
-        if held is None:
+            stored = None
+        if stored is None:
             return Copy(entry_id)
-        carried = held.salt + held.payload if held.salt and held.payload else b""
-        return Copy(entry_id, held.entry.raw[:SIGNATURE_BYTES], carried)
+        carried = stored.salt + stored.payload if stored.salt and stored.payload else b""
+        return Copy(entry_id, stored.entry.raw[:SIGNATURE_BYTES], carried)
 
 
 async def keep_whole(refill: GapFiller, links: Iterable[GapNeighbour], pace: BatchPace) -> None:
@@ -258,13 +264,13 @@ class IncomingFrames:
 
     def __init__(self, chains: Chains, heed: Callable[[Digest, int], None]) -> None:
         self._chains = chains
-        self._heed = heed
+        self._on_stored = heed
         self._waiting: deque[Received] = deque()
-        self._gathering: tuple[list[Received], Intake] | None = None
+        self._open_group: tuple[list[Received], Intake] | None = None
         """The group waiting for its transaction. New frames can join it until that starts."""
         self._size = 0
         """The total size in bytes of the frames in `_waiting`."""
-        self._of_session = PeerFrames()
+        self._session_state = PeerFrames()
         self._arrived = trio.Event()
         self._idle = trio.Event()
         self._idle.set()
@@ -273,17 +279,17 @@ class IncomingFrames:
 
     def put(self, received: Received) -> None:
         """Queue a received frame for storing. It is dropped if `fault` is set."""
-        if self.fault is None and not self._joins(received):
+        if self.fault is None and not self._try_join_open_group(received):
             self._waiting.append(received)
             self._size += received.size
             self._arrived.set()
             if self._idle.is_set():
                 self._idle = trio.Event()
 
-    def _joins(self, received: Received) -> bool:
-        if self._gathering is None or self._waiting:
+    def _try_join_open_group(self, received: Received) -> bool:
+        if self._open_group is None or self._waiting:
             return False
-        group, intake = self._gathering
+        group, intake = self._open_group
         if intake.is_taken or intake.size + len(received.packed) >= BULK_MIN:
             return False
         group.append(received)
@@ -315,11 +321,11 @@ class IncomingFrames:
     async def _store_all(self) -> None:
         while self._waiting and self._size < BULK_MIN and self.fault is None:
             # The common case: a small backlog, stored one group at a time.
-            group = self._group()
+            group = self._next_group()
             intake = self._intake(group)
-            self._gathering = group, intake
+            self._open_group = group, intake
             is_stored = await self._store(intake)
-            self._gathering = None
+            self._open_group = None
             if is_stored:
                 self._report(group, intake)
                 await self._chains.catch_up(intake)
@@ -334,21 +340,21 @@ class IncomingFrames:
     async def _store_bulk(self) -> None:
         # Keep two groups in flight, so that the disk never waits for us. The limit also bounds how
         # far the order books can lag behind the ledger.
-        under_way = trio.Semaphore(2)
-        former_reported = trio.Event()
-        former_reported.set()
+        in_flight = trio.Semaphore(2)
+        previous_reported = trio.Event()
+        previous_reported.set()
         async with trio.open_nursery() as nursery:
             while True:
-                await under_way.acquire()
+                await in_flight.acquire()
                 if not self._waiting or self.fault is not None:
                     break
                 reported = trio.Event()
                 nursery.start_soon(
-                    self._store_group, self._group(), former_reported, reported, under_way
+                    self._store_group, self._next_group(), previous_reported, reported, in_flight
                 )
-                former_reported = reported
+                previous_reported = reported
 
-    def _group(self) -> list[Received]:
+    def _next_group(self) -> list[Received]:
         """Dequeue as many frames as fit into one transaction, and at least one."""
         group: list[Received] = []
         size = 0
@@ -359,7 +365,7 @@ class IncomingFrames:
         return group
 
     def _intake(self, group: list[Received]) -> Intake:
-        return Intake([each.packed for each in group], self._of_session)
+        return Intake([received.packed for received in group], self._session_state)
 
     async def _store(self, intake: Intake) -> bool:
         try:
@@ -373,26 +379,26 @@ class IncomingFrames:
         """Pass a group's result to the session, unless an earlier group has failed."""
         if self.fault is None:
             digest = intake.outcome()
-            self._heed(digest, sum(each.size for each in group))
+            self._on_stored(digest, sum(received.size for received in group))
             if digest.fault is not None:
                 self.fault = digest.fault.error()
 
     async def _store_group(
         self,
         group: list[Received],
-        former_reported: trio.Event,
+        previous_reported: trio.Event,
         reported: trio.Event,
-        under_way: trio.Semaphore,
+        in_flight: trio.Semaphore,
     ) -> None:
         intake = self._intake(group)
         is_stored = await self._store(intake)
-        await former_reported.wait()
+        await previous_reported.wait()
         if is_stored:
             self._report(group, intake)
         reported.set()
         if is_stored:
             await self._chains.catch_up(intake)
-        under_way.release()
+        in_flight.release()
 
 
 @dataclass(slots=True)
@@ -419,7 +425,7 @@ class SyncNeighbour:
         self.session = session
         self.counts = counts
         self._chains = chains
-        self.incoming = IncomingFrames(chains, self._stored)
+        self.incoming = IncomingFrames(chains, self._handle_stored)
         self.wakeup = Wakeup(chains.pace)
         """Wakes the task that writes to the stream."""
         self.has_named_all = False
@@ -440,7 +446,7 @@ class SyncNeighbour:
 
     ring = wake_writer  # alias
 
-    def _stored(self, digest: Digest, size: int) -> None:
+    def _handle_stored(self, digest: Digest, size: int) -> None:
         """Update the session after frames were stored: return credit and handle bad ranges."""
         session = self.session
         session.consumed(size)
@@ -480,22 +486,22 @@ async def write_all(link: SyncNeighbour, chains: Chains, gaps: GapFiller) -> byt
             except DamagedError as error:
                 log.warning("%s", error)
                 return wanted.author
-            session.send_entries(wanted.author, _signed(wanted, packed))
+            session.send_entries(wanted.author, _trim_run(wanted, packed))
             runs += 1
             if runs % RUNS_BETWEEN_LOOKS == 0:
                 await trio.lowlevel.checkpoint()
-        _prove(link, chains)
+        _send_next_proof(link, chains)
         if ids := session.next_owed():
             session.send_copies(gaps.copies(ids))
-        if piece := session.data_to_send():
-            await link.stream.send_all(piece)
+        if data := session.data_to_send():
+            await link.stream.send_all(data)
         elif not session.is_over:
             await link.wakeup.wait()
         else:
             return None
 
 
-def _prove(link: SyncNeighbour, chains: Chains) -> None:
+def _send_next_proof(link: SyncNeighbour, chains: Chains) -> None:
     """Send the next misbehaviour proof that is queued for the peer, if there is one."""
     author = link.session.next_to_prove()
     if author is None:
@@ -507,7 +513,7 @@ def _prove(link: SyncNeighbour, chains: Chains) -> None:
             link.session.send_proof(proof_frames(proof))
 
 
-def _signed(wanted: Wanted, packed: list[bytes]) -> list[bytes]:
+def _trim_run(wanted: Wanted, packed: list[bytes]) -> list[bytes]:
     """Trim a run to the requested range. Return [] if its new last signature is invalid.
 
     A trimmed run ends in a signature that has not been verified. The peer that delivered it may

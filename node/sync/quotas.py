@@ -109,7 +109,7 @@ class Crowd:
         self._room_of: dict[bytes, int] = {}
         self._rooms: dict[int, dict[bytes, Member]] = {}
         """The members of each pool, in order of arrival."""
-        self._held: dict[int, int] = {}
+        self._pool_weights: dict[int, int] = {}
 
     def __len__(self) -> int:
         return len(self._room_of)
@@ -124,11 +124,11 @@ class Crowd:
 
     def size(self) -> int:
         """Return the total stored bytes of the authors in all pools."""
-        return sum(one.size for members in self._rooms.values() for one in members.values())
+        return sum(member.size for members in self._rooms.values() for member in members.values())
 
     def held(self, cell: int | None) -> int:
         """Return the total weight in bytes of the pool that `cell` belongs to."""
-        return self._held.get(self._room(cell), 0)
+        return self._pool_weights.get(self._room(cell), 0)
 
     def _room(self, cell: int | None) -> int:
         return cell if cell is not None and cell in self._cells else ELSEWHERE
@@ -136,51 +136,57 @@ class Crowd:
     def weigh(self, author: bytes, found: Footprint, since_ms: int) -> int:
         """Add or update an author's usage, and return the new total weight of its pool."""
         member = Member(found.size, self._room(found.cell), since_ms)
-        before = self.get(author)
-        if before is not None and before.room != member.room:
+        previous = self.get(author)
+        if previous is not None and previous.room != member.room:
             self.leave(author)
-        elif before is not None:
-            self._held[before.room] -= before.weight
+        elif previous is not None:
+            self._pool_weights[previous.room] -= previous.weight
         self._room_of[author] = member.room
         self._rooms.setdefault(member.room, {})[author] = member
-        self._held[member.room] = self._held.get(member.room, 0) + member.weight
-        return self._held[member.room]
+        self._pool_weights[member.room] = self._pool_weights.get(member.room, 0) + member.weight
+        return self._pool_weights[member.room]
 
     def leave(self, author: bytes) -> None:
         """Remove an author from its pool. Does nothing if it is in none."""
         room = self._room_of.pop(author, None)
         if room is not None:
-            self._held[room] -= self._rooms[room].pop(author).weight
+            self._pool_weights[room] -= self._rooms[room].pop(author).weight
 
     def leaving(self, most: int, now_ms: int) -> list[bytes]:
         """Return the next authors to evict from a pool that exceeds `most` bytes.
 
         Returns at most `FORGET_SLICE` authors, or [] if no pool is over the limit.
         """
-        for room, held in self._held.items():
-            if held > most:
-                return _make_room(self._rooms[room], held - most, most // 2, now_ms)
+        for room, weight in self._pool_weights.items():
+            if weight > most:
+                return _choose_evictions(self._rooms[room], weight - most, most // 2, now_ms)
         return []
 
 
-def _make_room(members: Mapping[bytes, Member], over: int, half: int, now_ms: int) -> list[bytes]:
-    new: dict[bytes, Member] = {}
-    known: dict[bytes, Member] = {}
+def _choose_evictions(
+    members: Mapping[bytes, Member], excess: int, half: int, now_ms: int
+) -> list[bytes]:
+    newcomers: dict[bytes, Member] = {}
+    established: dict[bytes, Member] = {}
     for author, member in members.items():
-        (new if now_ms - member.since_ms < NEWCOMER_MS else known)[author] = member
-    above_half = sum(member.weight for member in new.values()) - half
+        (newcomers if now_ms - member.since_ms < NEWCOMER_MS else established)[author] = member
+    above_half = sum(member.weight for member in newcomers.values()) - half
     if above_half > 0:
-        over = min(over, above_half)
-        turn = nsmallest(FORGET_SLICE, new, key=lambda author: new[author].since_ms)
+        excess = min(excess, above_half)
+        candidates = nsmallest(
+            FORGET_SLICE, newcomers, key=lambda author: newcomers[author].since_ms
+        )
     else:
-        turn = nsmallest(FORGET_SLICE, known, key=lambda author: -known[author].weight)
-    leaving: list[bytes] = []
-    for author in turn:
-        if over <= 0:
+        candidates = nsmallest(
+            FORGET_SLICE, established, key=lambda author: -established[author].weight
+        )
+    evicted: list[bytes] = []
+    for author in candidates:
+        if excess <= 0:
             break
-        over -= members[author].weight
-        leaving.append(author)
-    return leaving
+        excess -= members[author].weight
+        evicted.append(author)
+    return evicted
 
 
 DAY_MS: Final = 24 * 3600 * 1000
@@ -194,24 +200,24 @@ class Quotas:
 
     def __init__(self, chains: Chains, circle: WebOfTrust, cells: Iterable[int]) -> None:
         self._chains = chains
-        self._circle = circle
+        self._web_of_trust = circle
         self._crowd = Crowd(cells)
-        self._undated: dict[bytes, int] = {}
+        self._unsaved_first_seen: dict[bytes, int] = {}
         """The first-seen times of new authors that are not saved to disk yet."""
         self._used_up: set[bytes] = set()
         """Authors who have used up their current allowance."""
         self._forgotten: OrderedDict[bytes, float] = OrderedDict()
         """Maps each evicted author to the trio time until which it is not fetched again."""
-        self._let_in: OrderedDict[bytes, None] = OrderedDict()
+        self._admitted: OrderedDict[bytes, None] = OrderedDict()
         """Strangers admitted while the pools were full, whose chains have not arrived yet."""
-        self._strangers = Bucket(STRANGERS_PER_S, STRANGERS_BURST, trio.current_time())
+        self._admission_limit = Bucket(STRANGERS_PER_S, STRANGERS_BURST, trio.current_time())
         self._full_until_s = 0.0
-        self._due = trio.Event()
+        self._wakeup = trio.Event()
         """Set when there are first-seen times to save or chains to evict."""
         self.on_wants = Callbacks[Callable[[Sequence[bytes]], None]]()
         """Called with the authors for which the result of `wanted_to` may have changed."""
-        chains.on_heads(self._moved)
-        circle.on_changed(self._changed)
+        chains.on_heads(self._on_heads)
+        circle.on_changed(self._on_trust_changed)
 
     # --- allowances --------------------------------------------------------------------
 
@@ -221,21 +227,21 @@ class Quotas:
         For a stranger, this assumes that every new record has the maximum size. The result
         therefore rises as smaller records arrive.
         """
-        share, held = self.share(author), self._chains.head_seq(author)
+        share, head_seq = self.share(author), self._chains.head_seq(author)
         if not self._is_stranger(author):
             # Subscribe without a bound until the author's share is used up.
-            return SEQ_MAX if held < share else share
-        if not self._is_welcome(author):
-            return held
-        left = share * ENTRY_BYTES - self._size(author)
-        return min(share, held + max(left, 0) // RECORD_MAX)
+            return SEQ_MAX if head_seq < share else share
+        if not self._accepts_stranger(author):
+            return head_seq
+        remaining_bytes = share * ENTRY_BYTES - self._size(author)
+        return min(share, head_seq + max(remaining_bytes, 0) // RECORD_MAX)
 
     def share(self, author: bytes) -> int:
         """Return how many entries of an author's chain may be stored today. `SEQ_MAX` means all.
 
         An author with a small share from a vouch gets at least as much as a stranger.
         """
-        share = self._circle.share(author)
+        share = self._web_of_trust.share(author)
         if not UNVOUCHED_ENTRIES <= share < UNVOUCHED_ENTRIES_MAX:
             return share
         since_ms, now_ms = self._since_ms(author), self._chains.now_ms()
@@ -244,11 +250,11 @@ class Quotas:
         return max(share, min(grown, UNVOUCHED_ENTRIES_MAX))
 
     def _is_stranger(self, author: bytes) -> bool:
-        return self._circle.share(author) == UNVOUCHED_ENTRIES
+        return self._web_of_trust.share(author) == UNVOUCHED_ENTRIES
 
     def taken(self, records: Iterable[Record]) -> list[Record]:
         """Return those of the unsolicited `records` that are within their authors' quotas."""
-        fit: list[Record] = []
+        accepted: list[Record] = []
         sizes: dict[bytes, int] = {}
         for record in records:
             author, seq = record.entry.author, record.entry.seq
@@ -259,13 +265,13 @@ class Quotas:
             # limit.
             if self._is_stranger(author) and seq > self._chains.head_seq(author):
                 size = sizes.get(author, self._size(author)) + record.size
-                if size > share * ENTRY_BYTES or not self._is_welcome(author):
+                if size > share * ENTRY_BYTES or not self._accepts_stranger(author):
                     continue
                 sizes[author] = size
-            fit.append(record)
-        return fit
+            accepted.append(record)
+        return accepted
 
-    def _is_welcome(self, author: bytes) -> bool:
+    def _accepts_stranger(self, author: bytes) -> bool:
         """Return whether to accept new entries from a stranger. May use up an admission token."""
         now_s = trio.current_time()
         until_s = self._forgotten.get(author)
@@ -276,13 +282,13 @@ class Quotas:
             del self._forgotten[author]
         if self._chains.head_seq(author):
             return True
-        if now_s >= self._full_until_s or author in self._let_in:
+        if now_s >= self._full_until_s or author in self._admitted:
             return True
-        if not self._strangers.take(now_s):
+        if not self._admission_limit.take(now_s):
             return False
-        self._let_in[author] = None
-        while len(self._let_in) > STRANGERS_BURST:
-            self._let_in.popitem(last=False)
+        self._admitted[author] = None
+        while len(self._admitted) > STRANGERS_BURST:
+            self._admitted.popitem(last=False)
         return True
 
     def _size(self, author: bytes) -> int:
@@ -298,10 +304,10 @@ class Quotas:
             return member.since_ms
         if self._chains.head_seq(author) == 0:
             return self._chains.now_ms()
-        since_ms = self._undated.get(author) or self._chains.reader.known_since(author)
+        since_ms = self._unsaved_first_seen.get(author) or self._chains.reader.known_since(author)
         if since_ms is None:
-            since_ms = self._undated[author] = self._chains.now_ms()
-            self._due.set()
+            since_ms = self._unsaved_first_seen[author] = self._chains.now_ms()
+            self._wakeup.set()
         return since_ms
 
     # --- pools and eviction ------------------------------------------------------------
@@ -315,92 +321,94 @@ class Quotas:
         """The number of unvouched authors whose chains are stored, and their total bytes."""
         return len(self._crowd), self._crowd.size()
 
-    def _moved(self, authors: Iterable[bytes]) -> None:
+    def _on_heads(self, authors: Iterable[bytes]) -> None:
         used_up: list[bytes] = []
         for author in authors:
             head = self._chains.head_seq(author)
             if author not in self._crowd and head:
-                self._circle.meet(author)
+                self._web_of_trust.meet(author)
             if self._is_stranger(author):
-                self._weigh(author)
+                self._update_usage(author)
             elif head >= self.share(author):
                 used_up.append(author)
                 self._used_up.add(author)
-        self._tell(used_up)
+        self._notify_wants(used_up)
 
-    def _changed(self, authors: Sequence[bytes]) -> None:
+    def _on_trust_changed(self, authors: Sequence[bytes]) -> None:
         for author in authors:
             if self._is_stranger(author):
-                self._weigh(author)
+                self._update_usage(author)
             else:
-                self._leave(author)
+                self._untrack(author)
                 self._forgotten.pop(author, None)
-        self._tell(authors)
+        self._notify_wants(authors)
 
-    def _tell(self, authors: Sequence[bytes]) -> None:
+    def _notify_wants(self, authors: Sequence[bytes]) -> None:
         if authors:
-            for tell in self.on_wants:
-                tell(authors)
+            for callback in self.on_wants:
+                callback(authors)
 
-    def _weigh(self, author: bytes) -> None:
+    def _update_usage(self, author: bytes) -> None:
         """Update a stranger's usage in its pool, and trigger eviction if the pool overflows."""
         head = self._chains.head_seq(author)
         if head == 0:
-            self._leave(author)
+            self._untrack(author)
             return
-        self._let_in.pop(author, None)
-        found, since_ms = self._chains.reader.footprint(author), self._since_ms(author)
-        if self._crowd.weigh(author, found, since_ms) > CROWD_BYTES:
-            self._due.set()
+        self._admitted.pop(author, None)
+        footprint, since_ms = self._chains.reader.footprint(author), self._since_ms(author)
+        if self._crowd.weigh(author, footprint, since_ms) > CROWD_BYTES:
+            self._wakeup.set()
         if self.wanted_to(author) <= head:
             self._used_up.add(author)
 
-    def _leave(self, author: bytes) -> None:
+    def _untrack(self, author: bytes) -> None:
         self._crowd.leave(author)
-        self._undated.pop(author, None)
+        self._unsaved_first_seen.pop(author, None)
         self._used_up.discard(author)
 
     async def run(self) -> None:
         """Measure the stored chains, then evict strangers whenever needed, until cancelled."""
         for count, author in enumerate(list(self._chains.heads)):
             if author not in self._crowd:
-                self._moved([author])
+                self._on_heads([author])
             if count % LOAD_SLICE == 0:
                 await trio.lowlevel.checkpoint()
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._fetch_more)
+            nursery.start_soon(self._watch_allowances)
             while True:
-                await self._due.wait()
-                self._due = trio.Event()
-                await self._write_dates()
-                while leaving := self._crowd.leaving(CROWD_BYTES, self._chains.now_ms()):
-                    await self._forget(leaving)
+                await self._wakeup.wait()
+                self._wakeup = trio.Event()
+                await self._save_first_seen()
+                while evicted := self._crowd.leaving(CROWD_BYTES, self._chains.now_ms()):
+                    await self._forget(evicted)
 
-    async def _fetch_more(self) -> None:
+    async def _watch_allowances(self) -> None:
         """Periodically report the authors whose used-up allowance has grown, to resume sync."""
         while True:
             await trio.sleep(ALLOWANCE_LOOK_S)
             head_seq = self._chains.head_seq
-            more = [one for one in self._used_up if self.wanted_to(one) > head_seq(one)]
-            self._used_up.difference_update(more)
-            self._tell(more)
+            resumable = [
+                author for author in self._used_up if self.wanted_to(author) > head_seq(author)
+            ]
+            self._used_up.difference_update(resumable)
+            self._notify_wants(resumable)
 
-    async def _write_dates(self) -> None:
+    async def _save_first_seen(self) -> None:
         """Save the first-seen times of new authors, so that their allowances survive a restart."""
-        undated = dict(self._undated)
+        undated = dict(self._unsaved_first_seen)
         try:
             await self._chains.call(lambda store: store.note_known(undated))
         except LocalError as error:
             # These authors' days will be counted from the next start.
             log.warning("cannot note since when strangers are known: %s", error)
         for author in undated:
-            self._undated.pop(author, None)
+            self._unsaved_first_seen.pop(author, None)
 
     async def _forget(self, authors: Sequence[bytes]) -> None:
         now_s = trio.current_time()
         self._full_until_s = now_s + FORGOTTEN_FOR_S
         for author in authors:
-            self._leave(author)
+            self._untrack(author)
             self._forgotten[author] = now_s + FORGOTTEN_FOR_S
         while len(self._forgotten) > FORGOTTEN_MAX:
             self._forgotten.popitem(last=False)
