@@ -1,15 +1,17 @@
-"""Train the network that reads sentences, from the labelled sentences beside this file.
+"""Train the sentence tagger on the labelled sentences in the `sentences` directory.
+
+The tagger predicts a sentence's intent ("deed" in the code) and a slot label for each word. A full
+run takes half an hour on one core and writes node/nlu/data/network.npz:
 
     pip install torch transformers
     python scripts/reader/train.py
 
-takes half an hour on one core, and writes node/nlu/data/network.npz. After some hundred new
-sentences a few minutes are enough, which go on from the weights that are there:
+After adding a few hundred sentences, fine-tuning the existing weights takes only a few minutes:
 
     git diff main scripts/reader/sentences | python scripts/reader/train.py --on
 
-The sentences are model-labelled. Vectors of whole words come from a public model, which is needed
-here alone: paraphrase-multilingual-MiniLM-L12-v2 (Apache 2.0).
+The sentences are model-labelled. The embeddings are initialised from a public model that only this
+script needs: paraphrase-multilingual-MiniLM-L12-v2 (Apache 2.0).
 """
 
 from __future__ import annotations
@@ -59,20 +61,20 @@ MARKED: Final = re.compile(r"\[(\w+) ([^\]]*)\]")
 ROWS, VECTOR, UNITS = 1 << 15, 96, 160
 BATCH, EPOCHS, EPOCHS_ON = 96, 14, 2
 HELD: Final = 90
-"""Of so many sentences one is held back, always the same ones."""
+"""One in this many sentences is held out for validation, chosen by a hash of its words."""
 AMONG: Final = 9
-"""With `--on`, for each new sentence so many others, lest they are forgotten."""
+"""Sentences replayed per new sentence with `--on`, to prevent catastrophic forgetting."""
 UNHEARD: Final = 0.02
-"""Share of words that are left out, so that those beside them must tell enough."""
+"""Word dropout rate. Forces the network to infer a label from the surrounding words."""
 NAMED: Final = ("thing", "who", "place", "for", "name")
-"""Labels whose words may be changed for others, so that the network learns where they stand."""
+"""Labels whose words are swapped during augmentation, so that the network learns from context."""
 ID: Final = "4785106c"
-"""An offer may be named by its id; to the network all ids are alike."""
+"""Sample listing ID that augmentation substitutes for an item name. All IDs share one embedding."""
 LISTED: Final = listed("""
     accept answer ask bid buy cancel close decline edit find handover later paid pause receive
     refund repeat resume status
 """)
-"""Deeds about what stands in a list, with its id."""
+"""Intents that act on a listed listing or trade, which the user may therefore name by its ID."""
 GREETINGS: Final = (
     "hi", "hello", "hey", "hi all", "hello neighbours", "good morning", "good evening", "hallo",
     "guten Tag", "hoi", "goedemorgen", "bonjour", "hola",
@@ -81,7 +83,7 @@ THANKS: Final = ("thanks", "thank you", "please", "cheers", "danke", "bedankt", 
 
 
 class Sentence(NamedTuple):
-    """A labelled sentence: what it is about, its words, and what each stands for."""
+    """A training example: the intent (`deed`), the tokens, and one slot label per token."""
 
     deed: str
     words: list[str]
@@ -90,7 +92,10 @@ class Sentence(NamedTuple):
 
 
 def sentences() -> list[Sentence]:
-    """Return all labelled sentences; each file has those of one deed."""
+    """Load all labelled sentences. Each file holds one intent and is named after it.
+
+    With `--on`, read a diff from standard input and mark the lines that it adds as new.
+    """
     added = sys.stdin if "--on" in sys.argv else ()
     found, new = [], {line[1:].rstrip("\n") for line in added if line.startswith("+")}
     for path in sorted((HERE / "sentences").glob("*.txt")):
@@ -112,7 +117,7 @@ def sentences() -> list[Sentence]:
 
 
 def runs(one: Sentence) -> list[tuple[str, list[str]]]:
-    """Return the words of a sentence, those with one label together."""
+    """Group consecutive words that have the same label into (label, words) pairs."""
     found: list[tuple[str, list[str]]] = []
     for word, label in zip(one.words, one.labels, strict=True):
         if found and found[-1][0] == label:
@@ -123,7 +128,7 @@ def runs(one: Sentence) -> list[tuple[str, list[str]]]:
 
 
 def reasons(known: list[Sentence]) -> dict[str, list[list[str]]]:
-    """Return for each deed the reasons that stand before or behind a comma."""
+    """Return, per intent, the "why" phrases that start a sentence or follow a comma."""
     found: dict[str, list[list[str]]] = defaultdict(list)
     for one in known:
         parts = runs(one)
@@ -134,9 +139,9 @@ def reasons(known: list[Sentence]) -> dict[str, list[list[str]]]:
 
 
 def with_more(one: Sentence, why: dict[str, list[list[str]]], dice: random.Random) -> Sentence:
-    """Return a sentence with a greeting, a reason or thanks, as people add them."""
+    """Return the sentence with a reason, thanks or a greeting added at random."""
     words, labels = list(one.words), list(one.labels)
-    is_open = labels[-1] != "text"  # else all that follows belongs to the message
+    is_open = labels[-1] != "text"  # Anything appended would be part of the message text.
     if is_open and one.deed in why and "why" not in labels and dice.random() < 0.06:
         reason = dice.choice(why[one.deed])
         words, labels = [*words, ",", *reason], [*labels, "", *["why"] * len(reason)]
@@ -150,7 +155,7 @@ def with_more(one: Sentence, why: dict[str, list[list[str]]], dice: random.Rando
 
 
 def varied(one: Sentence, names: dict[str, list[list[str]]], dice: random.Random) -> Sentence:
-    """Return a sentence with other names and numbers, and now and then a typing error."""
+    """Return the sentence with random changes to names, numbers, spelling and punctuation."""
     words, labels = [], []
     for label, run in runs(one):
         is_changed = label in NAMED and dice.random() < 0.35
@@ -172,7 +177,7 @@ def varied(one: Sentence, names: dict[str, list[list[str]]], dice: random.Random
 
 
 class Network(nn.Module):
-    """The same as `passby.node.nlu.tagger`, in a form that learns."""
+    """Trainable PyTorch version of the network in `passby.node.nlu.tagger`."""
 
     def __init__(self, deeds: int) -> None:
         super().__init__()
@@ -184,7 +189,7 @@ class Network(nn.Module):
         self.deed = nn.Linear(4 * UNITS, deeds)
 
     def forward(self, rows: Any, mask: Any) -> tuple[Any, Any]:
-        """Return a score for each label of each word, and for each deed."""
+        """Return the label logits for each word and the intent logits for each sentence."""
         many, long, wide = rows.shape
         words = self.drop(self.emb(rows.view(many * long, wide)).view(many, long, VECTOR))
         packed = nn.utils.rnn.pack_padded_sequence(
@@ -202,13 +207,13 @@ class Network(nn.Module):
 
 @cache
 def rows_of(word: str) -> list[int]:
-    """Return the rows of a word's pieces, as many for each word."""
+    """Return the embedding rows of a word's subword pieces, zero-padded to `PIECES`."""
     found = pieces(word, ROWS)
     return found + [0] * (PIECES - len(found))
 
 
 def batch(some: list[Sentence], deeds: list[str]) -> tuple[Any, Any, Any, Any]:
-    """Return the words of some sentences, which of them there are, their labels, and the deeds."""
+    """Return padded tensors for the sentences: embedding rows, word mask, labels and intents."""
     long = max(len(one.words) for one in some)
     rows = np.zeros((len(some), long, PIECES), np.int64)
     labels = np.full((len(some), long), -100)
@@ -221,8 +226,11 @@ def batch(some: list[Sentence], deeds: list[str]) -> tuple[Any, Any, Any, Any]:
 
 
 def begin(network: Network, words: list[str]) -> None:
-    """Give pieces of words vectors by which whole words are near others that mean the like."""
-    from transformers import AutoModel, AutoTokenizer  # `--on` does without
+    """Initialise the subword embeddings so that words with similar meanings are close.
+
+    The targets are the word vectors of `MODEL`, reduced to `VECTOR` dimensions by PCA.
+    """
+    from transformers import AutoModel, AutoTokenizer  # Not needed with `--on`.
 
     tokenizer, model = AutoTokenizer.from_pretrained(MODEL), AutoModel.from_pretrained(MODEL).eval()
     vectors = []
@@ -248,7 +256,7 @@ def begin(network: Network, words: list[str]) -> None:
 
 
 def go_on(network: Network) -> None:
-    """Take the weights that were stored."""
+    """Load and dequantise the weights in `TARGET` into the network."""
     stored = np.load(TARGET)
     for name, value in network.state_dict().items():
         short = "emb" if name == "emb.weight" else name
@@ -259,7 +267,7 @@ def go_on(network: Network) -> None:
 
 
 def is_known(network: Network, some: list[Sentence], deeds: list[str]) -> list[bool]:
-    """Tell which sentences the network labels without a fault."""
+    """Return, for each sentence, whether the network gets its intent and all labels right."""
     network.eval()
     with torch.inference_mode():
         rows, mask, labels, meant = batch(some, deeds)
@@ -269,7 +277,10 @@ def is_known(network: Network, some: list[Sentence], deeds: list[str]) -> list[b
 
 
 def train(network: Network, known: list[Sentence], deeds: list[str], *, is_on: bool) -> None:
-    """Train, and print how many sentences that are held back are labelled without a fault."""
+    """Train the network, printing its accuracy on the held-out sentences after each epoch.
+
+    If `is_on` is true, fine-tune on the new sentences mixed with a sample of the others.
+    """
     dice = random.Random(1)
     held = [one for one in known if zlib.crc32(" ".join(one.words).encode()) % HELD == 0]
     back = set(map(id, held))
@@ -321,7 +332,11 @@ def train(network: Network, known: list[Sentence], deeds: list[str], *, is_on: b
 
 
 def save(network: Network, known: list[Sentence], deeds: list[str]) -> None:
-    """Write the weights, a byte each, with the words that mean nothing by themselves."""
+    """Write the weights to `TARGET`, with large matrices quantised to 8 bits.
+
+    The file also stores the intents, the labels and the filler words, which are the words that
+    repeatedly occur without a label.
+    """
     idle, spoken = Counter[str](), Counter[str]()
     for one in known:
         for word, label in zip(one.words, one.labels, strict=True):
@@ -357,7 +372,7 @@ if __name__ == "__main__":
     else:
         begin(learner, [word for word, _ in common.most_common(45_000) if word.isalpha()])
     train(learner, everything, all_deeds, is_on=is_on)
-    if is_on:  # the mean of both forgets less, and reads more right than either
+    if is_on:  # Averaging old and new weights forgets less and beats either.
         before = Network(len(all_deeds))
         go_on(before)
         for value, old in zip(
