@@ -97,7 +97,7 @@ def sentences() -> list[Sentence]:
     With `--on`, read a diff from standard input and mark the lines that it adds as new.
     """
     added = sys.stdin if "--on" in sys.argv else ()
-    found, new = [], {line[1:].rstrip("\n") for line in added if line.startswith("+")}
+    examples, new = [], {line[1:].rstrip("\n") for line in added if line.startswith("+")}
     for path in sorted((HERE / "sentences").glob("*.txt")):
         deed = path.stem.replace("-", ":")
         for line in path.read_text("utf-8").splitlines():
@@ -109,33 +109,33 @@ def sentences() -> list[Sentence]:
             text += line[last:]
             tokens = list(TOKEN.finditer(text))
             labels = [
-                next((name for a, b, name in spans if one.start() < b and one.end() > a), "")
-                for one in tokens
+                next((name for a, b, name in spans if token.start() < b and token.end() > a), "")
+                for token in tokens
             ]
-            found.append(Sentence(deed, [one[0] for one in tokens], labels, line in new))
-    return found
+            examples.append(Sentence(deed, [token[0] for token in tokens], labels, line in new))
+    return examples
 
 
 def runs(one: Sentence) -> list[tuple[str, list[str]]]:
     """Group consecutive words that have the same label into (label, words) pairs."""
-    found: list[tuple[str, list[str]]] = []
+    groups: list[tuple[str, list[str]]] = []
     for word, label in zip(one.words, one.labels, strict=True):
-        if found and found[-1][0] == label:
-            found[-1][1].append(word)
+        if groups and groups[-1][0] == label:
+            groups[-1][1].append(word)
         else:
-            found.append((label, [word]))
-    return found
+            groups.append((label, [word]))
+    return groups
 
 
 def reasons(known: list[Sentence]) -> dict[str, list[list[str]]]:
     """Return, per intent, the "why" phrases that start a sentence or follow a comma."""
-    found: dict[str, list[list[str]]] = defaultdict(list)
-    for one in known:
-        parts = runs(one)
+    by_intent: dict[str, list[list[str]]] = defaultdict(list)
+    for sentence in known:
+        parts = runs(sentence)
         for at, (label, run) in enumerate(parts):
             if label == "why" and (at == 0 or parts[at - 1][1][-1] == ","):
-                found[one.deed].append(run)
-    return found
+                by_intent[sentence.deed].append(run)
+    return by_intent
 
 
 def with_more(one: Sentence, why: dict[str, list[list[str]]], dice: random.Random) -> Sentence:
@@ -190,39 +190,41 @@ class Network(nn.Module):
 
     def forward(self, rows: Any, mask: Any) -> tuple[Any, Any]:
         """Return the label logits for each word and the intent logits for each sentence."""
-        many, long, wide = rows.shape
-        words = self.drop(self.emb(rows.view(many * long, wide)).view(many, long, VECTOR))
+        batch_size, length, piece_count = rows.shape
+        words = self.drop(
+            self.emb(rows.view(batch_size * length, piece_count)).view(batch_size, length, VECTOR)
+        )
         packed = nn.utils.rnn.pack_padded_sequence(
             words, mask.sum(1), batch_first=True, enforce_sorted=False
         )
         states, _ = nn.utils.rnn.pad_packed_sequence(
-            self.rnn(packed)[0], batch_first=True, total_length=long
+            self.rnn(packed)[0], batch_first=True, total_length=length
         )
         states = self.drop(states)
         weight = self.pool(states).squeeze(-1).masked_fill(~mask, -1e9).softmax(1)
         highest = states.masked_fill(~mask.unsqueeze(-1), -1e9).max(1)[0]
-        whole = torch.cat([(weight.unsqueeze(-1) * states).sum(1), highest], 1)
-        return self.tag(states), self.deed(whole)
+        pooled = torch.cat([(weight.unsqueeze(-1) * states).sum(1), highest], 1)
+        return self.tag(states), self.deed(pooled)
 
 
 @cache
 def rows_of(word: str) -> list[int]:
     """Return the embedding rows of a word's subword pieces, zero-padded to `PIECES`."""
-    found = pieces(word, ROWS)
-    return found + [0] * (PIECES - len(found))
+    rows = pieces(word, ROWS)
+    return rows + [0] * (PIECES - len(rows))
 
 
 def batch(some: list[Sentence], deeds: list[str]) -> tuple[Any, Any, Any, Any]:
     """Return padded tensors for the sentences: embedding rows, word mask, labels and intents."""
-    long = max(len(one.words) for one in some)
-    rows = np.zeros((len(some), long, PIECES), np.int64)
-    labels = np.full((len(some), long), -100)
-    for at, one in enumerate(some):
-        for place, (word, label) in enumerate(zip(one.words, one.labels, strict=True)):
+    length = max(len(sentence.words) for sentence in some)
+    rows = np.zeros((len(some), length, PIECES), np.int64)
+    labels = np.full((len(some), length), -100)
+    for at, sentence in enumerate(some):
+        for place, (word, label) in enumerate(zip(sentence.words, sentence.labels, strict=True)):
             rows[at, place] = rows_of(word)
             labels[at, place] = ["", *LABELS].index(label)
-    known = torch.tensor([deeds.index(one.deed) for one in some])
-    return torch.tensor(rows), torch.tensor(labels != -100), torch.tensor(labels), known
+    intent_ids = torch.tensor([deeds.index(sentence.deed) for sentence in some])
+    return torch.tensor(rows), torch.tensor(labels != -100), torch.tensor(labels), intent_ids
 
 
 def begin(network: Network, words: list[str]) -> None:
@@ -236,23 +238,23 @@ def begin(network: Network, words: list[str]) -> None:
     vectors = []
     with torch.inference_mode():
         for at in range(0, len(words), 256):
-            typed = tokenizer(words[at : at + 256], padding=True, return_tensors="pt")
-            mask = typed["attention_mask"].unsqueeze(-1)
-            vectors.append((model(**typed).last_hidden_state * mask).sum(1) / mask.sum(1))
-    known = nn.functional.normalize(torch.cat(vectors).clone())
-    known = known - known.mean(0)
-    _, _, axes = torch.linalg.svd(known[:15_000], full_matrices=False)
-    known = known @ axes[:VECTOR].T
-    known = known / known.std() / 2
+            encoded = tokenizer(words[at : at + 256], padding=True, return_tensors="pt")
+            mask = encoded["attention_mask"].unsqueeze(-1)
+            vectors.append((model(**encoded).last_hidden_state * mask).sum(1) / mask.sum(1))
+    targets = nn.functional.normalize(torch.cat(vectors).clone())
+    targets = targets - targets.mean(0)
+    _, _, axes = torch.linalg.svd(targets[:15_000], full_matrices=False)
+    targets = targets @ axes[:VECTOR].T
+    targets = targets / targets.std() / 2
     rows = torch.tensor([rows_of(word) for word in words])
-    learning = torch.optim.SparseAdam(list(network.emb.parameters()), lr=0.02)
+    optimiser = torch.optim.SparseAdam(list(network.emb.parameters()), lr=0.02)
     for epoch in range(14):
-        learning.param_groups[0]["lr"] = 0.02 * (1 - epoch / 14)
-        for some in torch.randperm(len(words)).split(512):
-            loss = ((network.emb(rows[some]) - known[some]) ** 2).mean()
-            learning.zero_grad()
+        optimiser.param_groups[0]["lr"] = 0.02 * (1 - epoch / 14)
+        for indices in torch.randperm(len(words)).split(512):
+            loss = ((network.emb(rows[indices]) - targets[indices]) ** 2).mean()
+            optimiser.zero_grad()
             loss.backward()
-            learning.step()
+            optimiser.step()
 
 
 def go_on(network: Network) -> None:
@@ -270,10 +272,12 @@ def is_known(network: Network, some: list[Sentence], deeds: list[str]) -> list[b
     """Return, for each sentence, whether the network gets its intent and all labels right."""
     network.eval()
     with torch.inference_mode():
-        rows, mask, labels, meant = batch(some, deeds)
-        tags, likely = network(rows, mask)
-        same = ((tags.argmax(-1) == labels) | ~mask).all(1) & (likely.argmax(-1) == meant)
-    return [bool(one) for one in same]
+        rows, mask, labels, intent_ids = batch(some, deeds)
+        tags, intent_logits = network(rows, mask)
+        correct = ((tags.argmax(-1) == labels) | ~mask).all(1) & (
+            intent_logits.argmax(-1) == intent_ids
+        )
+    return [bool(flag) for flag in correct]
 
 
 def train(network: Network, known: list[Sentence], deeds: list[str], *, is_on: bool) -> None:
@@ -281,54 +285,54 @@ def train(network: Network, known: list[Sentence], deeds: list[str], *, is_on: b
 
     If `is_on` is true, fine-tune on the new sentences mixed with a sample of the others.
     """
-    dice = random.Random(1)
-    held = [one for one in known if zlib.crc32(" ".join(one.words).encode()) % HELD == 0]
-    back = set(map(id, held))
-    known = [one for one in known if id(one) not in back]
+    rng = random.Random(1)
+    held_out = [one for one in known if zlib.crc32(" ".join(one.words).encode()) % HELD == 0]
+    held_out_ids = set(map(id, held_out))
+    known = [one for one in known if id(one) not in held_out_ids]
     names: dict[str, list[list[str]]] = defaultdict(list)
     for one in known:
         for label, run in runs(one):
             names[label].append(run)
     why = reasons(known)
     new = [one for one in known if one.is_new] if is_on else []
-    many = AMONG * len(new) if is_on else len(known)
+    sample_size = AMONG * len(new) if is_on else len(known)
     epochs, rate = (EPOCHS_ON, 1.5e-3) if is_on else (EPOCHS, 5e-3)
     print(
-        f"{len(new)} to learn; {sum(is_known(network, held, deeds)) / len(held):.1%} right",
+        f"{len(new)} to learn; {sum(is_known(network, held_out, deeds)) / len(held_out):.1%} right",
         flush=True,
     )
     rest = [value for name, value in network.named_parameters() if not name.startswith("emb")]
-    learning = torch.optim.AdamW(rest, weight_decay=0.01)
-    of_words = torch.optim.SparseAdam(list(network.emb.parameters()), lr=1.2 * rate)
-    steps = epochs * ((len(new) + min(many, len(known))) // BATCH)
-    pace = torch.optim.lr_scheduler.OneCycleLR(learning, rate, steps + 1, pct_start=0.1)
-    slower = torch.optim.lr_scheduler.LambdaLR(
-        of_words, lambda step: max(0.02, min(1, 10 * step / steps) * (1 - step / steps))
+    optimiser = torch.optim.AdamW(rest, weight_decay=0.01)
+    embedding_optimiser = torch.optim.SparseAdam(list(network.emb.parameters()), lr=1.2 * rate)
+    steps = epochs * ((len(new) + min(sample_size, len(known))) // BATCH)
+    schedule = torch.optim.lr_scheduler.OneCycleLR(optimiser, rate, steps + 1, pct_start=0.1)
+    embedding_schedule = torch.optim.lr_scheduler.LambdaLR(
+        embedding_optimiser, lambda step: max(0.02, min(1, 10 * step / steps) * (1 - step / steps))
     )
-    right = nn.functional.cross_entropy
+    cross_entropy = nn.functional.cross_entropy
     for epoch in range(epochs):
         network.train()
-        drawn = new + dice.sample(known, min(many, len(known)))
-        some = [with_more(varied(one, names, dice), why, dice) for one in drawn]
-        some.sort(key=lambda one: len(one.words) + 4 * dice.random())
-        starts = list(range(0, len(some) - BATCH + 1, BATCH))
-        dice.shuffle(starts)
+        drawn = new + rng.sample(known, min(sample_size, len(known)))
+        augmented = [with_more(varied(one, names, rng), why, rng) for one in drawn]
+        augmented.sort(key=lambda one: len(one.words) + 4 * rng.random())
+        starts = list(range(0, len(augmented) - BATCH + 1, BATCH))
+        rng.shuffle(starts)
         for start in starts:
-            rows, mask, labels, meant = batch(some[start : start + BATCH], deeds)
+            rows, mask, labels, intent_ids = batch(augmented[start : start + BATCH], deeds)
             rows[torch.rand(rows.shape[:2]) < UNHEARD] = 0
-            tags, likely = network(rows, mask)
-            loss = 3 * right(
+            tags, intent_logits = network(rows, mask)
+            loss = 3 * cross_entropy(
                 tags.flatten(0, 1), labels.flatten(), ignore_index=-100, label_smoothing=0.02
             )
-            loss = loss + right(likely, meant, label_smoothing=0.05)
-            for one in (learning, of_words):
+            loss = loss + cross_entropy(intent_logits, intent_ids, label_smoothing=0.05)
+            for one in (optimiser, embedding_optimiser):
                 one.zero_grad()
             loss.backward()
             nn.utils.clip_grad_norm_(rest, 1.0)
-            for one in (learning, of_words, pace, slower):
+            for one in (optimiser, embedding_optimiser, schedule, embedding_schedule):
                 one.step()
-        share = sum(is_known(network, held, deeds)) / len(held)
-        print(f"epoch {epoch + 1}: {share:.1%} without a fault", flush=True)
+        accuracy = sum(is_known(network, held_out, deeds)) / len(held_out)
+        print(f"epoch {epoch + 1}: {accuracy:.1%} without a fault", flush=True)
 
 
 def save(network: Network, known: list[Sentence], deeds: list[str]) -> None:
@@ -337,15 +341,15 @@ def save(network: Network, known: list[Sentence], deeds: list[str]) -> None:
     The file also stores the intents, the labels and the filler words, which are the words that
     repeatedly occur without a label.
     """
-    idle, spoken = Counter[str](), Counter[str]()
-    for one in known:
-        for word, label in zip(one.words, one.labels, strict=True):
-            spoken[word.casefold()] += 1
+    idle, totals = Counter[str](), Counter[str]()
+    for sentence in known:
+        for word, label in zip(sentence.words, sentence.labels, strict=True):
+            totals[word.casefold()] += 1
             idle[word.casefold()] += not label
     listed = sorted(
         word
-        for word, many in idle.items()
-        if word[0].isalpha() and (many > 2 or (many == 2 and spoken[word] < 4))
+        for word, count in idle.items()
+        if word[0].isalpha() and (count > 2 or (count == 2 and totals[word] < 4))
     )
     stored: dict[str, Any] = {}
     for full, value in network.state_dict().items():
