@@ -1,18 +1,18 @@
-"""Whether a neighbour holds newer entries of this device than the ledger here does.
+"""Detects a rolled-back ledger by asking peers whether they have newer entries of this device.
 
-A disk or a virtual machine that is set back takes the ledger and the head guard with it, so
-that the two agree. What gives it away is a neighbour: each is asked, when its session begins,
-for the entry behind the own head. To go on appending would sign a second entry with a number
-already used, which is a fork. So an append waits, or is refused:
+Restoring a disk image or a virtual machine rolls back both the ledger and the rollback guard, so
+the two still agree. Only a peer can reveal the rollback. At the start of each session, the peer is
+therefore asked for the entry after this device's head. Appending after a rollback would reuse a
+seq, which is a fork, so each append is checked:
 
-    a neighbour came just now and has not answered     wait, OWN_HEAD_WAIT_S at most
-    a neighbour names more than is held here           refuse; the missing entries are fetched
-    it has named more and does not show it             append: it has lied, see `head_claims`
-    nobody names more                                  append
+    a peer has just connected and not answered     wait, for at most OWN_HEAD_WAIT_S
+    a peer announces a higher head than ours       refuse, and fetch the missing entries
+    that peer fails to deliver the entries         append: the peer lied (see `HeadClaims`)
+    no peer announces a higher head                append
 
-Entries of the own chain that come back are checked as anybody's, and only this device can have
-signed them. Callers, the peers that dialled us, may be as many as somebody likes: all of them
-together are waited for no longer than one liar is.
+Returned entries of our own chain are validated like any others, and only this device can have
+signed them. An attacker can open any number of inbound connections, so all inbound peers
+("callers") together can delay appends no longer than a single lying peer can.
 """
 
 from __future__ import annotations
@@ -36,56 +36,65 @@ from passby.node.storage.chains import Chains
 from passby.protocol.errors import LocalError, RefusedError
 
 OWN_HEAD_WAIT_S: Final = 3
-"""A neighbour that came just now is given so long to say whether it holds newer own entries."""
+"""Seconds that an append waits for a new peer to say whether it has newer entries of ours."""
 OWN_HEAD_GIVEN_WITHIN_S: Final = 60
-"""A neighbour that names newer own entries and gives none for so long has none. All callers, who
-came by themselves, have so long between them, of each OWN_HEAD_DOUBTED_S: peer ids are free."""
-OWN_HEAD_DOUBTED_S: Final = 3600
-"""And is not believed for so long: a liar holds up a minute of each hour, not all of it."""
-OWN_HEAD_CLAIMS_MAX: Final = 1024
-"""Peers of whom it is remembered since when they have named such, whether they come back or not."""
-MOVED_LOOK_S: Final = 1
-"""How often a home that has moved to another machine looks whether neighbours have answered."""
+"""Seconds that a peer has to deliver the newer entries of ours that it claims to have.
 
-# Who claims to hold newer entries of this device than the ledger here, and who is believed.
+After this, the claim counts as false. Peer ids cost nothing, so all inbound peers also share one
+such period in every `OWN_HEAD_DOUBTED_S`.
+"""
+OWN_HEAD_DOUBTED_S: Final = 3600
+"""Seconds for which a false claim is remembered, and further claims by that peer are ignored.
+
+A liar can therefore block appends for only one minute in each hour.
+"""
+OWN_HEAD_CLAIMS_MAX: Final = 1024
+"""Maximum number of peers whose claims to newer entries are remembered across sessions."""
+MOVED_LOOK_S: Final = 1
+"""Seconds between checks for peers' answers after the data directory moved to another machine."""
+
+# Tracking the peers that claim to have newer entries of this device than our ledger has.
 #
-# A claim holds up every append, so a liar must not be able to repeat it for ever. Each peer has
-# OWN_HEAD_GIVEN_WITHIN_S to show what it names, and is then not believed until OWN_HEAD_DOUBTED_S
-# after it began, though it goes and comes back. Peer ids are free, though: so callers, the peers
-# that dialled us, are also taken together for one, whatever they are called. What comes of the own
-# chain meanwhile was true, and the time begins anew.
+# A claim blocks every append, so a liar must not be able to repeat it for ever. Each peer has
+# OWN_HEAD_GIVEN_WITHIN_S to deliver the entries. It is then disbelieved until OWN_HEAD_DOUBTED_S
+# after its claim began, even if it reconnects. Peer ids cost nothing, so all inbound peers
+# ("callers") are also tracked together as one claimant. If some of the entries do arrive, the claim
+# was true and its timer restarts.
 
 
 @dataclass(slots=True)
 class _HeadClaim:
-    """Newer entries that somebody names and has not shown."""
+    """A peer's claim to have newer entries of this device, which it has not delivered yet."""
 
     own_seq: int
-    """The own head when it named them."""
+    """The seq of our head when the claim was made or last made progress."""
     since_s: float
     has_lied: bool = False
 
 
 class HeadClaims:
-    """Claims of peers, kept beyond their sessions. `now_s` is any clock that runs on."""
+    """Tracks peers' claims to have newer entries of this device, across sessions.
+
+    In all methods, `held` is the seq of our own head and `now_s` is a monotonic time in seconds.
+    """
 
     def __init__(self) -> None:
         self._by_peer: OrderedDict[PeerId, _HeadClaim] = OrderedDict()
         self._callers: _HeadClaim | None = None
         self.appended_s = 0.0
-        """When an append was last let go on."""
+        """The time at which an append was last allowed."""
 
     def note(self, peer: PeerId, held: int, now_s: float) -> bool:
-        """Note that a peer names more than the `held` own entries; False if its time is over."""
+        """Record that `peer` claims a head above `held`. Return False if its time has run out."""
         return now_s - self._of(peer, held, now_s).since_s <= OWN_HEAD_GIVEN_WITHIN_S
 
     def has_lied(self, peer: PeerId) -> bool:
-        """Tell whether the peer has named own entries that it did not show."""
+        """Return whether the peer has claimed entries of ours that it failed to deliver."""
         claim = self._by_peer.get(peer)
         return claim is not None and claim.has_lied
 
     def disbelieve(self, peer: PeerId, held: int, now_s: float) -> bool:
-        """Note that a peer does not show what it named; False if that is known."""
+        """Mark a peer's claim as false. Return False if it was already marked."""
         claim = self._of(peer, held, now_s)
         if claim.has_lied:
             return False
@@ -99,22 +108,25 @@ class HeadClaims:
                 self._by_peer.popitem(last=False)
             claim = self._by_peer[peer] = _HeadClaim(held, now_s)
         elif claim.own_seq < held and not claim.has_lied:
-            # Some of what it named has come.
+            # Some of the claimed entries have arrived, so restart the timer.
             claim.own_seq, claim.since_s = held, now_s
         return claim
 
     def note_caller(self, held: int, now_s: float) -> bool:
-        """Note that a caller names more than is held; False if the time of all callers is over."""
+        """Record an inbound peer's claim to a head above `held`.
+
+        Returns False if the time shared by all inbound peers has run out.
+        """
         callers = self._callers
         if callers is None or now_s - callers.since_s > OWN_HEAD_DOUBTED_S:
             self._callers = _HeadClaim(held, now_s)
         elif callers.own_seq < held and self.appended_s < callers.since_s:
-            # Nothing was appended here meanwhile: some of what they named has come.
+            # Our head grew without a local append, so some of the claimed entries have arrived.
             callers.own_seq, callers.since_s = held, now_s
         return self.are_callers_believed(now_s)
 
     def are_callers_believed(self, now_s: float) -> bool:
-        """Tell whether what callers name is waited for."""
+        """Return whether claims by inbound peers currently block appends."""
         if self._callers is None:
             return True
         since_s = now_s - self._callers.since_s
@@ -125,32 +137,32 @@ log = logging.getLogger(__name__)
 
 
 class OwnAsked:
-    """What became of asking one neighbour."""
+    """The state of asking one peer whether it has newer entries of this device."""
 
     def __init__(self) -> None:
         self.is_answered = False
         self.asked_from: int | None = None
-        """The own seq that was asked for last, until that is over."""
+        """The seq of our own chain that is being requested, or None if no request is open."""
 
 
 class OwnHeadNeighbour(Protocol):
-    """A session with what was asked in it."""
+    """The parts of a peer's sync session that `RollbackCheck` uses."""
 
     peer: PeerId
     session: SyncSession
     own: OwnAsked
 
     def wake_writer(self) -> None:
-        """Let what the session has to say be written."""
+        """Wake the task that sends the session's pending frames."""
 
 
 class RollbackCheck:
-    """Asks neighbours for the own head, and says whether appends may go on.
+    """Asks peers for newer entries of this device, and blocks appends while any may exist.
 
     Args:
-        chains: the own chain, and whose appends are held up.
-        network: who is connected, and who is to be penalised.
-        links: sessions by peer, a live view.
+        chains: the ledger, with which `certain` is registered as a check before each append.
+        network: lists the connected peers, and penalises those that lie.
+        links: returns the current sessions, by peer.
     """
 
     def __init__(
@@ -163,29 +175,29 @@ class RollbackCheck:
         self._network = network
         self._links = links
         self._changed = trio.Event()
-        """Set when a neighbour has answered or gone."""
+        """Set when a peer has answered or its session has ended."""
         self._claims = HeadClaims()
         self._patience = Bucket(
             OWN_HEAD_GIVEN_WITHIN_S / OWN_HEAD_DOUBTED_S,
             OWN_HEAD_GIVEN_WITHIN_S,
             trio.current_time(),
         )
-        """Seconds for which callers that have not answered may yet be waited for."""
+        """A token bucket of the seconds left to spend waiting for silent inbound peers."""
         self.is_confirmed = False
-        """Whether any neighbour has been asked and answered since the start."""
+        """Whether at least one peer has answered since the node started."""
         chains.before_appending(self.certain)
 
     @property
     def _held(self) -> int:
         return self._chains.head_seq(self._chains.author)
 
-    # --- asking ------------------------------------------------------------------------
+    # --- asking peers ------------------------------------------------------------------
 
     def ask(self, link: OwnHeadNeighbour) -> None:
-        """Ask for the entry behind the own head, in a session that has begun."""
+        """Ask a peer for the entry after this device's head. The session must have started."""
         session, author = link.session, self._chains.author
         if session.is_asking(author) or not session.can_ask:
-            # The chain is being fetched; what is named says how far.
+            # The chain is already being fetched, and the peer's announced head says how far.
             self._answered(link)
             return
         following = self._held + 1
@@ -194,11 +206,11 @@ class RollbackCheck:
         link.wake_writer()
 
     def ended(self, link: OwnHeadNeighbour, *, complete: bool) -> None:
-        """Take the answer, or ask again where it says nothing.
+        """Handle the end of a request for our own chain, and ask again if it was inconclusive.
 
         Args:
-            link: the neighbour that was asked for something of the own chain.
-            complete: whether all came that it was asked for.
+            link: the peer to which the request was sent.
+            complete: whether all the requested entries arrived.
         """
         own, held = link.own, self._held
         names_more = link.session.named_seq(self._chains.author) > held
@@ -208,7 +220,7 @@ class RollbackCheck:
             and not self.has_lied(link.peer)
             and (asked_from is None or held >= asked_from)
         ):
-            # More is there; or somebody else's reasons ended it, and this one must say.
+            # The peer has more, or the request that ended was not ours, so the question is open.
             self.ask(link)
             return
         if asked_from is not None and not complete and names_more and not self._is_forked():
@@ -216,7 +228,7 @@ class RollbackCheck:
         self._answered(link)
 
     def gone(self) -> None:
-        """Wait no more for a session that has ended."""
+        """Signal that a session has ended, so that appends stop waiting for its answer."""
         self._changed.set()
 
     def _answered(self, link: OwnHeadNeighbour) -> None:
@@ -227,10 +239,12 @@ class RollbackCheck:
     # --- appending ---------------------------------------------------------------------
 
     async def certain(self) -> None:
-        """Return when the own head here is the newest that any neighbour knows.
+        """Check that no credible peer has newer entries of this device than the ledger has.
+
+        Waits up to `OWN_HEAD_WAIT_S` for peers that have just connected.
 
         Raises:
-            RestoredError: a neighbour names newer entries; they are being fetched.
+            RestoredError: a peer claims to have newer entries, which are being fetched.
         """
         now_s = trio.current_time()
         waits_for_callers = (
@@ -259,10 +273,10 @@ class RollbackCheck:
                     await self._changed.wait()
 
     def _awaited_until_s(self, *, callers: bool) -> float | None:
-        """Return until when somebody who came just now may still answer.
+        """Return the trio time until which to wait for new peers' answers, or None not to wait.
 
         Args:
-            callers: whether those count who dialled us.
+            callers: whether to wait for inbound peers too.
         """
         now_s, links = trio.current_time(), self._links()
         awaited = {
@@ -280,10 +294,10 @@ class RollbackCheck:
             }
         return max(awaited.values(), default=None)
 
-    # --- who is believed ---------------------------------------------------------------
+    # --- judging claims ----------------------------------------------------------------
 
     def _claimed(self, link: OwnHeadNeighbour, held: int) -> int:
-        """Return how much of the own chain a neighbour names, 0 where it is not believed."""
+        """Return the seq that a peer claims for our head if it is higher and credible, else 0."""
         named, now_s = link.session.named_seq(self._chains.author), trio.current_time()
         if named <= held or self._is_forked():
             return 0
@@ -296,7 +310,7 @@ class RollbackCheck:
         return 0 if is_caller and not self._claims.note_caller(held, now_s) else named
 
     def has_lied(self, peer: PeerId) -> bool:
-        """Tell whether the peer has named own entries that it did not show."""
+        """Return whether the peer has claimed entries of ours that it failed to deliver."""
         return self._claims.has_lied(peer)
 
     def _lied(self, link: OwnHeadNeighbour) -> None:
@@ -307,29 +321,31 @@ class RollbackCheck:
             self._network.penalise(link.peer, SCORE_REJECT)
 
     def _is_forked(self) -> bool:
-        # Too late; the chain is refused for that already, and nobody need be doubted.
+        # If our chain is already frozen for a fork, the check is too late and no peer is to blame.
         return self._chains.is_frozen(self._chains.author)
 
 
-# A node that only reads, and how it comes to write again.
+# Read-only mode, and how a node leaves it.
 #
-# The head guard forbids every own entry where the home may be a copy: two nodes with one key would
-# sign two histories. A copy and the only one left look the same from within, so others must say:
+# The rollback guard forbids appends if the data directory may be a copy, because two nodes with one
+# key would sign two histories. A node cannot tell whether it is a copy or the only instance left,
+# so it needs outside confirmation:
 #
-#     the very file, on another machine     neighbours: none of them knows a newer own entry
-#     a copied file, or no guard at all     the person, with the 24 words: no other one is in use
-#     own entries are missing               nobody; they have to come back first
+#     the same guard file on another machine    peers confirm that they know no newer entry
+#     a copied guard file, or none at all       the user confirms, with the recovery phrase,
+#                                               that no other instance is in use
+#     entries of our own chain are missing      no confirmation helps until they are re-synced
 
 
 class ReadingOnly:
-    """Whether this device only reads, and what ends that.
+    """Ends the read-only mode that the rollback guard imposes on a moved or copied node.
 
     Args:
-        refusal: why nothing may be appended to the own chain; None if something may.
-        vouch: tells the head guard that an own head is the newest there is.
-        chains: the own chain.
-        own_head: what neighbours know of it.
-        genesis: gives its first entry, where there is none yet.
+        refusal: returns the error that forbids appends, or None if they are allowed.
+        vouch: tells the rollback guard that the given head is this device's newest entry.
+        chains: gives access to this device's chain.
+        own_head: checks whether peers have newer entries of this device.
+        genesis: returns the draft of the first entry, in case the chain is still empty.
     """
 
     def __init__(
@@ -347,10 +363,11 @@ class ReadingOnly:
         self._genesis = genesis
 
     async def end(self) -> None:
-        """Write again: it is certain that no other node uses this home.
+        """Allow appends again. The caller must be sure that no other node uses this device key.
 
         Raises:
-            RefusedError: own entries are missing here, or nothing forbids to write.
+            RefusedError: entries of this device's chain are missing, or appends are already
+                allowed.
         """
         refusal = self._refusal()
         if refusal is None:
@@ -363,7 +380,10 @@ class ReadingOnly:
             await self._chains.say(lambda _at_ms: [self._genesis()])
 
     async def run(self) -> None:
-        """Write again once neighbours have said that no newer own entry is known."""
+        """After a move to another machine, allow appends once peers know of no newer entry.
+
+        Returns when the node is not, or is no longer, read-only because of a move.
+        """
         while isinstance(self._refusal(), MovedError):
             if self._own_head.is_confirmed:
                 try:

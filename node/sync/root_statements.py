@@ -1,14 +1,17 @@
-"""Heals and seals that travel alone.
+"""Distributes revocations ("seals") and fork resolutions ("heals") outside any chain.
 
-A chain that is frozen everywhere cannot carry its own heal; and the chain that carries a seal may
-interest nobody who keeps the chain that is sealed.
+A chain that is frozen everywhere cannot carry its own fork resolution. A revocation is recorded in
+another device's chain, which the nodes that store the revoked chain may not replicate.
 
-Each neighbour is sent those that are known when a session begins, and others as they come. What
-becomes of one that a neighbour sends:
+Each peer is sent the known statements when its session starts, and new ones as they arrive. A
+statement from a peer is handled as follows:
 
-    its chain is held       kept and sent on, if it is by a root that has a say over the device
-    the chain is not held   waits with the session, until the chain is held, and for a heal until it
-                            is found forked
+    the device's chain is stored       it is stored and forwarded, if its root key has
+                                       authority over the device
+    the device's chain is not stored   it is deferred, for the length of the session, until the
+                                       chain arrives and, for a fork resolution, is frozen
+
+The module also has `FormerSessions`, the state for resuming sync with a peer.
 """
 
 from __future__ import annotations
@@ -31,44 +34,57 @@ from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.root_statements import ForkResolution, Revocation, Statement, parse_statement
 
 PEERS_HEARD_MAX: Final = 256
-"""Peers that need not name all their heads again when they come back; the oldest goes first."""
+"""Maximum number of peers for which the state to resume sync is remembered.
+
+These peers need not announce all their heads again when they reconnect. The oldest is evicted
+first.
+"""
 PROOF_ARRIVES_S: Final = 60
-"""A proof given to a stream that breaks within this may be lost, and is sent again."""
+"""Seconds after which a sent proof is assumed to have arrived.
+
+If the stream breaks sooner, the proof is sent again.
+"""
 STATEMENTS_TOLD_MAX: Final = 1024
-"""Heals and seals sent to a neighbour at the start of a session. Innocent forks are rare; with
-more, the older ones travel in chains alone."""
+"""Maximum number of root statements sent to a peer at the start of a session.
+
+Accidental forks are rare. Beyond the limit, older statements travel only inside chains.
+"""
 HEALS_WAITING_MAX: Final = 64
-"""Heals and seals kept for a session that are of chains not held yet."""
+"""Maximum number of root statements deferred per session because their chain is not stored yet."""
 
 _TOLD_OF_ONE = 2
-"""Heals of one device that are sent: a second one shows that none is valid. As many seals."""
+"""Maximum number of statements of each kind sent per device.
+
+Two fork resolutions are enough to show that neither is valid.
+"""
 
 
 SealOrHeal = ForkResolution | Revocation
 
 
 class DeviceStatements:
-    """The heals and seals known here."""
+    """Tracks the known revocations and fork resolutions, and passes new ones to `tell`."""
 
     def __init__(self, chains: Chains, tell: Callable[[Sequence[bytes]], None]) -> None:
         self._chains = chains
         self._tell = tell
         self._known: dict[bytes, None] | None = None
         self._count: Counter[tuple[bytes, type[SealOrHeal]]] = Counter()
-        """(device, kind) -> how many are known."""
+        """The number of known statements per device and statement type."""
         chains.on_records(self._look_into)
         chains.on_bulk(self._look_into_bulk)
 
     def known(self) -> list[bytes]:
-        """Return those to send to a neighbour, as on the wire."""
+        """Return the statements to send to a peer at the start of a session, in wire format."""
         return list(self._read_known())[-STATEMENTS_TOLD_MAX:]
 
     async def heard(self, raws: Sequence[bytes], waiting: dict[bytes, bytes]) -> None:
-        """Keep what a neighbour sends, or let it wait.
+        """Store the statements that a peer sent, or defer those whose chain is not stored.
 
         Args:
-            raws: as on the wire.
-            waiting: raw -> device of what this neighbour sent of chains not held here.
+            raws: the statements in wire format.
+            waiting: this peer's deferred statements, each mapped to its device key. Updated in
+                place.
         """
         for raw in raws:
             if raw in self._read_known() or raw in waiting:
@@ -82,7 +98,10 @@ class DeviceStatements:
                 waiting[raw] = statement.device
 
     async def look_again(self, waiting: dict[bytes, bytes]) -> None:
-        """Keep what waited for a chain that is held by now, or found forked."""
+        """Store the deferred statements that now apply, and remove them from `waiting`.
+
+        A revocation applies once its chain is stored, and a fork resolution once that is frozen.
+        """
         for raw in [raw for raw, device in waiting.items() if self._chains.head_seq(device)]:
             statement = parse_statement(raw)
             assert isinstance(statement, SealOrHeal), "nothing else waits"
@@ -91,14 +110,15 @@ class DeviceStatements:
                 del waiting[raw]
 
     async def heal(self, statement: ForkResolution) -> None:
-        """Keep a heal of this person's, and send it; see `publish`."""
+        """Store the user's fork resolution and send it to every peer. See `publish`."""
         await self.publish(statement)
 
     async def publish(self, statement: SealOrHeal) -> None:
-        """Keep what this person's root says, and send it to every neighbour.
+        """Store a statement signed by the user's root key, and send it to every peer.
 
         Raises:
-            RefusedError: it is of somebody else's device, or one that is not held.
+            RefusedError: the device belongs to someone else or its chain is not stored, or the
+                statement is redundant.
         """
         if not await self._keep(statement):
             raise RefusedError(
@@ -119,7 +139,7 @@ class DeviceStatements:
         return added
 
     def _note(self, statement: SealOrHeal) -> bool:
-        """Count a statement among those known; False if it is, or need not be sent."""
+        """Add a statement to the known set. Return False if it is known or need not be sent."""
         known, about = self._read_known(), (statement.device, type(statement))
         if statement.raw in known or self._count[about] >= _TOLD_OF_ONE:
             return False
@@ -130,10 +150,10 @@ class DeviceStatements:
         return True
 
     def _counts(self, statement: SealOrHeal) -> bool:
-        """Tell whether its root has a say over the device, which is held.
+        """Return whether the device's chain is stored and the signer has authority over it.
 
-        Anybody may write anything about anybody into a chain; it must not take up the place of
-        what the device's own root says.
+        Anyone can write a statement about any device into a chain. Such statements must not crowd
+        out those by the device's own root key.
         """
         device, reader = statement.device, self._chains.reader
         if not self._chains.head_seq(device):
@@ -148,7 +168,7 @@ class DeviceStatements:
         return self._known
 
     def _look_at(self, statements: Iterable[Statement]) -> list[bytes]:
-        """Count what is new among statements that are kept; return it as on the wire."""
+        """Add stored statements to the known set, and return the new ones in wire format."""
         alone = (statement for statement in statements if isinstance(statement, SealOrHeal))
         return [statement.raw for statement in alone if self._note(statement)]
 
@@ -167,7 +187,7 @@ class DeviceStatements:
             self._tell(fresh)
 
     def _begun(self, author: bytes) -> list[bytes]:
-        # Until now nobody knew whose device it was.
+        # The genesis entry shows who owns the device, so statements about it can now be checked.
         return self._look_at(self._chains.reader.statements(author))
 
     async def _look_into_bulk(self, places: Places) -> None:
@@ -182,36 +202,36 @@ class DeviceStatements:
             self._tell(fresh)
 
 
-# What is remembered of a session when its peer goes, so that the next one need not begin anew.
+# State that outlives a sync session, so that the next one with that peer can resume.
 #
-# which heads it has named       it then names only those that have changed since
-# which proofs it may not have   it will not name again what it holds of an author, and only who
-#                                holds something of an author is sent the proof against it
+#     the heads it announced     it then announces only the heads that have changed since
+#     the proofs it may lack     a proof goes only to peers known to store the accused chain,
+#                                and a resuming peer does not announce that chain again
 
 
 class FormerSessions:
-    """What the last session with each peer came to, for PEERS_HEARD_MAX peers."""
+    """The state needed to resume sync, for up to `PEERS_HEARD_MAX` disconnected peers."""
 
     def __init__(self) -> None:
         self._heard: dict[PeerId, Heard] = {}
         self._to_prove: dict[PeerId, set[bytes]] = {}
-        """Of those in `_heard`: whose lies they may not know of."""
+        """For each peer in `_heard`, the frozen authors whose proofs it may lack."""
 
     def heard(self, peer: PeerId) -> Heard | None:
-        """Return which heads a peer has named, None where it is to name all."""
+        """Return the state for resuming sync with a peer, or None if it must list all its heads."""
         return self._heard.get(peer)
 
     def to_prove(self, peer: PeerId) -> Collection[bytes]:
-        """Return authors proven false of whom a peer may not have the proof."""
+        """Return the frozen authors whose misbehaviour proofs the peer may lack."""
         return self._to_prove.get(peer, ())
 
     def keep(self, peer: PeerId, heard: Heard | None, proven: Mapping[bytes, float]) -> None:
-        """Remember a session that has ended.
+        """Save the state of a session that has ended, replacing any earlier state.
 
         Args:
-            peer: with whom.
-            heard: which heads it has named; None to remember nothing.
-            proven: author -> when a proof against it was given to the stream.
+            peer: the peer of that session.
+            heard: the heads that the peer announced, or None to save nothing.
+            proven: the trio time at which a proof was sent, by accused author.
         """
         self._heard.pop(peer, None)
         self._to_prove.pop(peer, None)
@@ -227,15 +247,15 @@ class FormerSessions:
             self._to_prove[peer] = lost
 
     def proven_false(self, author: bytes, here: Collection[PeerId]) -> None:
-        """Remember to send a proof to those who come back.
+        """Queue a new misbehaviour proof for the peers that are currently disconnected.
 
         Args:
-            author: whom it is against.
-            here: peers with a session, which are sent it now.
+            author: the accused author.
+            here: the peers that have a session, and so are sent the proof immediately.
         """
         for peer in self._heard.keys() - here:
             self._to_prove.setdefault(peer, set()).add(author)
 
     def forget_heard(self) -> None:
-        """Have every peer name all it holds when it comes back."""
+        """Discard the saved heads, so that every peer lists all its heads when it reconnects."""
         self._heard.clear()

@@ -1,12 +1,13 @@
-"""Short ways for the chains of known people: each is followed at the neighbour nearest its author.
+"""Moves the subscription to each known person's chain to the peer nearest its author.
 
-Whoever first names a chain becomes its source, so ways are as long as the order in which nodes met
-has made them: among thirty up to ten hops, where four would do. So each node tells how many hops
-lie between it and an author, and follows the chain where there are fewer than at its source.
+The first peer to announce a chain becomes its source, so path lengths depend on the order in which
+nodes met. Among 30 nodes, paths grow to ten hops where four would do. Each node therefore
+advertises its hop count to each author, and subscribes at a peer with a lower count than its
+current source.
 
-A neighbour may claim any number. If it then keeps news back, it is replaced as any source is
-(`source_choice`), and for CLAIM_KEPT_S gets the chain again only for a smaller claim than its last,
-in whichever session.
+Hop counts cannot be verified. A peer that claims a low count and then withholds entries is replaced
+like any stalled source (see `source_choice`). For `CLAIM_KEPT_S`, it then gets the chain back only
+by claiming a lower count than before, even in a new session.
 """
 
 from __future__ import annotations
@@ -23,23 +24,37 @@ from passby.protocol.limits import SCOPE_AUTHORS_MAX
 from passby.protocol.sync_messages import Scope
 
 HOPS_MAX: Final = 16
-"""A longer way counts as unknown: nodes that follow each other in a circle would count for ever."""
+"""Maximum hop count.
+
+A longer path counts as unknown, or nodes that subscribe to each other in a cycle would count to
+infinity.
+"""
 HOPS_GUESSED: Final = 3
-"""Taken for a source that tells none: it is of an older version, or does not know the author."""
+"""The hop count assumed for a source that advertises none.
+
+Such a source runs an older version or does not know the author.
+"""
 CLAIM_KEPT_S: Final = 600
-"""So long a false claim costs one stall; an honest neighbour that was cut off waits so long."""
+"""Seconds for which a peer's hop count claim is remembered.
+
+A false claim costs at most one stall in this time, and an honest peer that was cut off waits this
+long to be chosen again.
+"""
 CLAIMS_KEPT_MAX: Final = 8 * SCOPE_AUTHORS_MAX
-"""Those of eight neighbours for a whole scope. While so many are kept, no chain is moved."""
+"""Maximum number of hop count claims remembered: a full scope for each of eight peers.
+
+At the limit, no subscription is moved.
+"""
 
 
 class ShortestPaths:
-    """Moves chains to nearer neighbours, and knows how far their authors are.
+    """Tracks the hop count to each author, and moves subscriptions to nearer peers.
 
     Args:
-        links: the sessions that there are: a live view.
-        sources: where each chain is followed.
-        chains: what is held.
-        scope: lists the authors whose ways count.
+        links: a live view of the current sessions.
+        sources: records at which peer each chain is subscribed, and moves subscriptions.
+        chains: the ledger.
+        scope: returns the scope. Only the authors that it lists explicitly are considered.
     """
 
     def __init__(
@@ -54,14 +69,14 @@ class ShortestPaths:
         self._chains = chains
         self._scope = scope
         self._claims: dict[tuple[PeerId, bytes], tuple[int, float]] = {}
-        """(neighbour, author) -> the hops for which the chain was moved there, and when."""
+        """Maps (peer, author) to the claimed hop count that won a subscription, and when."""
         self.hops: dict[bytes, int] = {}
-        """Author -> the hops from there to here, 1 for a neighbour; only those that are known."""
+        """The hop count from each author to this node, where known. A direct peer is 1."""
         self.is_due = False
-        """Whether a source, what a neighbour tells, or the scope has changed since `look`."""
+        """Whether a source, a peer's hop counts or the scope has changed since the last `look`."""
 
     def look(self) -> None:
-        """Follow chains where they come a shorter way, and tell neighbours what has changed."""
+        """If `is_due` is set, move subscriptions to nearer peers and advertise new hop counts."""
         scope = self._scope()
         if not self.is_due or scope is None:
             return
@@ -77,7 +92,10 @@ class ShortestPaths:
                 link.wake_writer()
 
     def _shorten(self, author: bytes) -> int | None:
-        """Move a chain if that is worth it; return the hops to its source then, None if unknown."""
+        """Move a subscription to a nearer peer if possible.
+
+        Returns the hop count from the author to the resulting source, or None if it is unknown.
+        """
         source = self._links.get(self._sources.at.get(author, ""))
         if source is None:
             return None
@@ -92,12 +110,12 @@ class ShortestPaths:
             and told < self._claims.get((link.peer, author), (HOPS_MAX,))[0]
         ]
         if nearer and source.session.named_seq(author) > self._chains.head_seq(author):
-            # What is on its way would come twice.
+            # Entries are in flight and would arrive twice, so try again later.
             self.is_due = True
             return now
         for told, link in sorted(nearer, key=lambda found: found[0]):
             if self._sources.move(author, link):
                 self._claims[link.peer, author] = told, trio.current_time()
-                self._claims.pop((source.peer, author), None)  # it has kept nothing back
+                self._claims.pop((source.peer, author), None)  # the old source withheld nothing
                 return told
         return now
