@@ -80,7 +80,7 @@ class HeadClaims:
 
     def __init__(self) -> None:
         self._by_peer: OrderedDict[PeerId, _HeadClaim] = OrderedDict()
-        self._callers: _HeadClaim | None = None
+        self._inbound_claim: _HeadClaim | None = None
         self.appended_s = 0.0
         """The time at which an append was last allowed."""
 
@@ -117,9 +117,9 @@ class HeadClaims:
 
         Returns False if the time shared by all inbound peers has run out.
         """
-        callers = self._callers
+        callers = self._inbound_claim
         if callers is None or now_s - callers.since_s > OWN_HEAD_DOUBTED_S:
-            self._callers = _HeadClaim(held, now_s)
+            self._inbound_claim = _HeadClaim(held, now_s)
         elif callers.own_seq < held and self.appended_s < callers.since_s:
             # Our head grew without a local append, so some of the claimed entries have arrived.
             callers.own_seq, callers.since_s = held, now_s
@@ -127,10 +127,10 @@ class HeadClaims:
 
     def are_callers_believed(self, now_s: float) -> bool:
         """Return whether claims by inbound peers currently block appends."""
-        if self._callers is None:
+        if self._inbound_claim is None:
             return True
-        since_s = now_s - self._callers.since_s
-        return not OWN_HEAD_GIVEN_WITHIN_S < since_s <= OWN_HEAD_DOUBTED_S
+        elapsed_s = now_s - self._inbound_claim.since_s
+        return not OWN_HEAD_GIVEN_WITHIN_S < elapsed_s <= OWN_HEAD_DOUBTED_S
 
 
 log = logging.getLogger(__name__)
@@ -188,7 +188,7 @@ class RollbackCheck:
         chains.before_appending(self.certain)
 
     @property
-    def _held(self) -> int:
+    def _own_seq(self) -> int:
         return self._chains.head_seq(self._chains.author)
 
     # --- asking peers ------------------------------------------------------------------
@@ -198,11 +198,11 @@ class RollbackCheck:
         session, author = link.session, self._chains.author
         if session.is_asking(author) or not session.can_ask:
             # The chain is already being fetched, and the peer's announced head says how far.
-            self._answered(link)
+            self._mark_answered(link)
             return
-        following = self._held + 1
-        link.own.asked_from = following
-        session.want(author, following, following)
+        next_seq = self._own_seq + 1
+        link.own.asked_from = next_seq
+        session.want(author, next_seq, next_seq)
         link.wake_writer()
 
     def ended(self, link: OwnHeadNeighbour, *, complete: bool) -> None:
@@ -212,26 +212,26 @@ class RollbackCheck:
             link: the peer to which the request was sent.
             complete: whether all the requested entries arrived.
         """
-        own, held = link.own, self._held
-        names_more = link.session.named_seq(self._chains.author) > held
-        asked_from, own.asked_from = own.asked_from, None
+        request, own_seq = link.own, self._own_seq
+        claims_more = link.session.named_seq(self._chains.author) > own_seq
+        asked_from, request.asked_from = request.asked_from, None
         if (
-            names_more
+            claims_more
             and not self.has_lied(link.peer)
-            and (asked_from is None or held >= asked_from)
+            and (asked_from is None or own_seq >= asked_from)
         ):
             # The peer has more, or the request that ended was not ours, so the question is open.
             self.ask(link)
             return
-        if asked_from is not None and not complete and names_more and not self._is_forked():
-            self._lied(link)
-        self._answered(link)
+        if asked_from is not None and not complete and claims_more and not self._is_forked():
+            self._mark_liar(link)
+        self._mark_answered(link)
 
     def gone(self) -> None:
         """Signal that a session has ended, so that appends stop waiting for its answer."""
         self._changed.set()
 
-    def _answered(self, link: OwnHeadNeighbour) -> None:
+    def _mark_answered(self, link: OwnHeadNeighbour) -> None:
         link.own.is_answered = True
         self.is_confirmed = True
         self._changed.set()
@@ -254,12 +254,14 @@ class RollbackCheck:
         )
         if self._awaited_until_s(callers=waits_for_callers) is not None:
             await self._wait_for_answers(callers=waits_for_callers)
-        held = self._held
-        named = max((self._claimed(link, held) for link in self._links().values()), default=0)
-        if named > held:
+        own_seq = self._own_seq
+        claimed_seq = max(
+            (self._credible_claim(link, own_seq) for link in self._links().values()), default=0
+        )
+        if claimed_seq > own_seq:
             raise RestoredError(
-                f"This ledger is not the newest: your own chain ends at entry {held} here, and a"
-                f" neighbour holds {named}.",
+                f"This ledger is not the newest: your own chain ends at entry {own_seq} here, and a"
+                f" neighbour holds {claimed_seq}.",
                 "The disk or the machine was set back to an earlier state. The missing entries are"
                 " being fetched; try again in a moment.",
             )
@@ -286,35 +288,35 @@ class RollbackCheck:
             and (peer not in links or not links[peer].own.is_answered)
         }
         if awaited and not callers:
-            known = self._network.peers()
+            peer_infos = self._network.peers()
             awaited = {
                 peer: until_s
                 for peer, until_s in awaited.items()
-                if peer in known and known[peer].outbound
+                if peer in peer_infos and peer_infos[peer].outbound
             }
         return max(awaited.values(), default=None)
 
     # --- judging claims ----------------------------------------------------------------
 
-    def _claimed(self, link: OwnHeadNeighbour, held: int) -> int:
+    def _credible_claim(self, link: OwnHeadNeighbour, own_seq: int) -> int:
         """Return the seq that a peer claims for our head if it is higher and credible, else 0."""
-        named, now_s = link.session.named_seq(self._chains.author), trio.current_time()
-        if named <= held or self._is_forked():
+        claimed_seq, now_s = link.session.named_seq(self._chains.author), trio.current_time()
+        if claimed_seq <= own_seq or self._is_forked():
             return 0
-        if not self._claims.note(link.peer, held, now_s):
-            self._lied(link)
+        if not self._claims.note(link.peer, own_seq, now_s):
+            self._mark_liar(link)
         if self.has_lied(link.peer):
             return 0
-        found = self._network.peers().get(link.peer)
-        is_caller = found is not None and not found.outbound
-        return 0 if is_caller and not self._claims.note_caller(held, now_s) else named
+        info = self._network.peers().get(link.peer)
+        is_caller = info is not None and not info.outbound
+        return 0 if is_caller and not self._claims.note_caller(own_seq, now_s) else claimed_seq
 
     def has_lied(self, peer: PeerId) -> bool:
         """Return whether the peer has claimed entries of ours that it failed to deliver."""
         return self._claims.has_lied(peer)
 
-    def _lied(self, link: OwnHeadNeighbour) -> None:
-        if self._claims.disbelieve(link.peer, self._held, trio.current_time()):
+    def _mark_liar(self, link: OwnHeadNeighbour) -> None:
+        if self._claims.disbelieve(link.peer, self._own_seq, trio.current_time()):
             log.warning(
                 "%s claims to hold newer entries of this device, but does not send them", link.peer
             )

@@ -52,7 +52,7 @@ Accidental forks are rare. Beyond the limit, older statements travel only inside
 HEALS_WAITING_MAX: Final = 64
 """Maximum number of root statements deferred per session because their chain is not stored yet."""
 
-_TOLD_OF_ONE = 2
+_PER_DEVICE_MAX = 2
 """Maximum number of statements of each kind sent per device.
 
 Two fork resolutions are enough to show that neither is valid.
@@ -67,12 +67,12 @@ class DeviceStatements:
 
     def __init__(self, chains: Chains, tell: Callable[[Sequence[bytes]], None]) -> None:
         self._chains = chains
-        self._tell = tell
+        self._broadcast = tell
         self._known: dict[bytes, None] | None = None
-        self._count: Counter[tuple[bytes, type[SealOrHeal]]] = Counter()
+        self._count_by_device: Counter[tuple[bytes, type[SealOrHeal]]] = Counter()
         """The number of known statements per device and statement type."""
-        chains.on_records(self._look_into)
-        chains.on_bulk(self._look_into_bulk)
+        chains.on_records(self._on_records)
+        chains.on_bulk(self._on_bulk)
 
     def known(self) -> list[bytes]:
         """Return the statements to send to a peer at the start of a session, in wire format."""
@@ -93,7 +93,7 @@ class DeviceStatements:
             if not isinstance(statement, SealOrHeal):
                 continue
             if self._chains.head_seq(statement.device):
-                await self._keep(statement)
+                await self._store(statement)
             elif len(waiting) < HEALS_WAITING_MAX:
                 waiting[raw] = statement.device
 
@@ -106,7 +106,7 @@ class DeviceStatements:
             statement = parse_statement(raw)
             assert isinstance(statement, SealOrHeal), "nothing else waits"
             if isinstance(statement, Revocation) or self._chains.is_frozen(statement.device):
-                await self._keep(statement)
+                await self._store(statement)
                 del waiting[raw]
 
     async def heal(self, statement: ForkResolution) -> None:
@@ -120,14 +120,14 @@ class DeviceStatements:
             RefusedError: the device belongs to someone else or its chain is not stored, or the
                 statement is redundant.
         """
-        if not await self._keep(statement):
+        if not await self._store(statement):
             raise RefusedError(
                 "This is no device of yours that is known here, or it was healed before.",
                 "`passby device list` shows your devices.",
             )
 
-    async def _keep(self, statement: SealOrHeal) -> bool:
-        if not self._note(statement):
+    async def _store(self, statement: SealOrHeal) -> bool:
+        if not self._remember(statement):
             return False
         try:
             added = await self._chains.state(statement)
@@ -135,21 +135,21 @@ class DeviceStatements:
             self._known = None
             raise
         if added:
-            self._tell([statement.raw])
+            self._broadcast([statement.raw])
         return added
 
-    def _note(self, statement: SealOrHeal) -> bool:
+    def _remember(self, statement: SealOrHeal) -> bool:
         """Add a statement to the known set. Return False if it is known or need not be sent."""
-        known, about = self._read_known(), (statement.device, type(statement))
-        if statement.raw in known or self._count[about] >= _TOLD_OF_ONE:
+        known, key = self._read_known(), (statement.device, type(statement))
+        if statement.raw in known or self._count_by_device[key] >= _PER_DEVICE_MAX:
             return False
-        if not self._counts(statement):
+        if not self._has_authority(statement):
             return False
         known[statement.raw] = None
-        self._count[about] += 1
+        self._count_by_device[key] += 1
         return True
 
-    def _counts(self, statement: SealOrHeal) -> bool:
+    def _has_authority(self, statement: SealOrHeal) -> bool:
         """Return whether the device's chain is stored and the signer has authority over it.
 
         Anyone can write a statement about any device into a chain. Such statements must not crowd
@@ -163,43 +163,43 @@ class DeviceStatements:
     def _read_known(self) -> dict[bytes, None]:
         if self._known is None:
             self._known = {}
-            self._count.clear()
-            self._look_at(self._chains.reader.statements())
+            self._count_by_device.clear()
+            self._remember_all(self._chains.reader.statements())
         return self._known
 
-    def _look_at(self, statements: Iterable[Statement]) -> list[bytes]:
+    def _remember_all(self, statements: Iterable[Statement]) -> list[bytes]:
         """Add stored statements to the known set, and return the new ones in wire format."""
-        alone = (statement for statement in statements if isinstance(statement, SealOrHeal))
-        return [statement.raw for statement in alone if self._note(statement)]
+        relevant = (statement for statement in statements if isinstance(statement, SealOrHeal))
+        return [statement.raw for statement in relevant if self._remember(statement)]
 
-    def _look_into(self, records: Sequence[Record]) -> None:
-        fresh: list[bytes] = []
+    def _on_records(self, records: Sequence[Record]) -> None:
+        new_raws: list[bytes] = []
         for record in records:
             match record.entry.body.type:
                 case EntryType.GENESIS:
-                    fresh += self._begun(record.entry.author)
+                    new_raws += self._on_genesis(record.entry.author)
                 case EntryType.STATEMENT:
                     statement = statement_in(record)
-                    fresh += self._look_at([] if statement is None else [statement])
+                    new_raws += self._remember_all([] if statement is None else [statement])
                 case _:
                     pass
-        if fresh:
-            self._tell(fresh)
+        if new_raws:
+            self._broadcast(new_raws)
 
-    def _begun(self, author: bytes) -> list[bytes]:
+    def _on_genesis(self, author: bytes) -> list[bytes]:
         # The genesis entry shows who owns the device, so statements about it can now be checked.
-        return self._look_at(self._chains.reader.statements(author))
+        return self._remember_all(self._chains.reader.statements(author))
 
-    async def _look_into_bulk(self, places: Places) -> None:
-        fresh: list[bytes] = []
-        for at, raw in enumerate(places.statements):
-            fresh += self._look_at([parse_statement(raw)])
-            if at % BULK_SLICE == 0:
+    async def _on_bulk(self, places: Places) -> None:
+        new_raws: list[bytes] = []
+        for index, raw in enumerate(places.statements):
+            new_raws += self._remember_all([parse_statement(raw)])
+            if index % BULK_SLICE == 0:
                 await trio.lowlevel.checkpoint()
         for author in places.begun:
-            fresh += self._begun(author)
-        if fresh:
-            self._tell(fresh)
+            new_raws += self._on_genesis(author)
+        if new_raws:
+            self._broadcast(new_raws)
 
 
 # State that outlives a sync session, so that the next one with that peer can resume.
@@ -213,13 +213,13 @@ class FormerSessions:
     """The state needed to resume sync, for up to `PEERS_HEARD_MAX` disconnected peers."""
 
     def __init__(self) -> None:
-        self._heard: dict[PeerId, Heard] = {}
+        self._resume_state: dict[PeerId, Heard] = {}
         self._to_prove: dict[PeerId, set[bytes]] = {}
-        """For each peer in `_heard`, the frozen authors whose proofs it may lack."""
+        """For each peer in `_resume_state`, the frozen authors whose proofs it may lack."""
 
     def heard(self, peer: PeerId) -> Heard | None:
         """Return the state for resuming sync with a peer, or None if it must list all its heads."""
-        return self._heard.get(peer)
+        return self._resume_state.get(peer)
 
     def to_prove(self, peer: PeerId) -> Collection[bytes]:
         """Return the frozen authors whose misbehaviour proofs the peer may lack."""
@@ -233,18 +233,18 @@ class FormerSessions:
             heard: the heads that the peer announced, or None to save nothing.
             proven: the trio time at which a proof was sent, by accused author.
         """
-        self._heard.pop(peer, None)
+        self._resume_state.pop(peer, None)
         self._to_prove.pop(peer, None)
         if heard is None:
             return
-        while len(self._heard) >= PEERS_HEARD_MAX:
-            oldest = next(iter(self._heard))
-            del self._heard[oldest]
+        while len(self._resume_state) >= PEERS_HEARD_MAX:
+            oldest = next(iter(self._resume_state))
+            del self._resume_state[oldest]
             self._to_prove.pop(oldest, None)
-        self._heard[peer] = heard
+        self._resume_state[peer] = heard
         since_s = trio.current_time() - PROOF_ARRIVES_S
-        if lost := {author for author, at_s in proven.items() if at_s > since_s}:
-            self._to_prove[peer] = lost
+        if maybe_lost := {author for author, at_s in proven.items() if at_s > since_s}:
+            self._to_prove[peer] = maybe_lost
 
     def proven_false(self, author: bytes, here: Collection[PeerId]) -> None:
         """Queue a new misbehaviour proof for the peers that are currently disconnected.
@@ -253,9 +253,9 @@ class FormerSessions:
             author: the accused author.
             here: the peers that have a session, and so are sent the proof immediately.
         """
-        for peer in self._heard.keys() - here:
+        for peer in self._resume_state.keys() - here:
             self._to_prove.setdefault(peer, set()).add(author)
 
     def forget_heard(self) -> None:
         """Discard the saved heads, so that every peer lists all its heads when it reconnects."""
-        self._heard.clear()
+        self._resume_state.clear()

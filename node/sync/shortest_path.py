@@ -83,8 +83,12 @@ class ShortestPaths:
         self.is_due = False
         since_s = trio.current_time() - CLAIM_KEPT_S
         self._claims = {key: claim for key, claim in self._claims.items() if claim[1] > since_s}
-        found = ((author, self._shorten(author)) for author in sorted(scope.authors))
-        hops = {author: far + 1 for author, far in found if far is not None and far < HOPS_MAX}
+        distances = ((author, self._shorten(author)) for author in sorted(scope.authors))
+        hops = {
+            author: distance + 1
+            for author, distance in distances
+            if distance is not None and distance < HOPS_MAX
+        }
         if hops != self.hops:
             self.hops = hops
             for link in self._links.values():
@@ -99,23 +103,23 @@ class ShortestPaths:
         source = self._links.get(self._sources.at.get(author, ""))
         if source is None:
             return None
-        now = 0 if source.author == author else source.session.hops.theirs.get(author)
+        current_hops = 0 if source.author == author else source.session.hops.theirs.get(author)
         if len(self._claims) >= CLAIMS_KEPT_MAX:
-            return now
+            return current_hops
         nearer = [
-            (told, link)
+            (claimed_hops, link)
             for link in self._links.values()
-            if (told := link.session.hops.theirs.get(author, HOPS_MAX))
-            < (HOPS_GUESSED if now is None else now)
-            and told < self._claims.get((link.peer, author), (HOPS_MAX,))[0]
+            if (claimed_hops := link.session.hops.theirs.get(author, HOPS_MAX))
+            < (HOPS_GUESSED if current_hops is None else current_hops)
+            and claimed_hops < self._claims.get((link.peer, author), (HOPS_MAX,))[0]
         ]
         if nearer and source.session.named_seq(author) > self._chains.head_seq(author):
             # Entries are in flight and would arrive twice, so try again later.
             self.is_due = True
-            return now
-        for told, link in sorted(nearer, key=lambda found: found[0]):
+            return current_hops
+        for claimed_hops, link in sorted(nearer, key=lambda candidate: candidate[0]):
             if self._sources.move(author, link):
-                self._claims[link.peer, author] = told, trio.current_time()
+                self._claims[link.peer, author] = claimed_hops, trio.current_time()
                 self._claims.pop((source.peer, author), None)  # the old source withheld nothing
-                return told
-        return now
+                return claimed_hops
+        return current_hops
