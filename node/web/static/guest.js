@@ -1,5 +1,6 @@
-// On the pages of a guest, who lives on a neighbour's machine: keeps the newest backup in the browser,
-// shows the 24 words that are not on paper yet, and blocks this place when the guest leaves.
+// Runs on the pages of a guest, whose node is hosted on a neighbour's machine. It stores the latest
+// backup in the browser, shows the recovery phrase until the guest has written it down, and revokes
+// the hosted device when the guest leaves.
 import { rootOf, seal } from "./keys.js";
 import {
   areOnPaper, areWordsKept, forgetWords, keepCopy, keptWords, listWords, save, savedCopy, sealLink,
@@ -11,14 +12,14 @@ const SOON_MS = 300;
 let due = 0;
 function keepSoon() {
   clearTimeout(due);
-  // Without a way to the host, the next change or page tries again.
+  // If the host is unreachable, the next change or page load tries again.
   due = setTimeout(() => keepCopy(device, name).catch(() => {}), SOON_MS);
 }
 for (const kind of ["offers", "trades"]) document.body.addEventListener(kind, keepSoon);
 keepSoon();
 navigator.serviceWorker?.register("/worker.js");
 
-// What was typed in a form that did not reach the host is there when its page is opened again.
+// Save submitted text, and restore it on the next visit if the form never reached the host.
 const TYPED = "passby-typed";
 const typed = (form) => [...form.querySelectorAll("textarea, input.text")].filter((one) => one.name);
 document.addEventListener("submit", ({ target }) => {
@@ -28,7 +29,7 @@ document.addEventListener("submit", ({ target }) => {
 });
 const [opened] = performance.getEntriesByType("navigation");
 const [page, action, texts] = JSON.parse(sessionStorage.getItem(TYPED) ?? "[]");
-// What follows on the form's page is the answer to the form, which has the texts if it was refused.
+// A navigation from the form's page is the host's response, which repeats any rejected input.
 const isAnswer = opened.type === "navigate" && document.referrer.startsWith(location.origin + page);
 if (isAnswer) sessionStorage.removeItem(TYPED);
 else if (page === location.pathname) {
@@ -43,7 +44,7 @@ function remind() {
 document.addEventListener("htmx:after:swap", remind);
 remind();
 
-// The host gives a copy that the words open. While they are not on paper, they belong into the file.
+// The host's backup needs the recovery phrase. Add the phrase to the file until it is written down.
 document.addEventListener("click", async (event) => {
   const link = event.target.closest("a[href='/node/copy']");
   if (!link || !isUnwritten) return;
@@ -80,7 +81,7 @@ leaving?.addEventListener("submit", async (event) => {
   leaving.querySelector("[data-wrong]").hidden = root !== null;
   if (!root) return;
   const link = sealLink(await seal(root, seals, Number(seq), id));
-  // Shown before the host hears of it, which may hold it back.
+  // Show the revocation before sending it, because the host could withhold it from peers.
   const shown = document.getElementById("sealed");
   shown.querySelector("textarea").value = link;
   shown.querySelector("img").src = `/node/seal.svg?seal=${encodeURIComponent(link)}`;
@@ -88,5 +89,5 @@ leaving?.addEventListener("submit", async (event) => {
   leaving.hidden = true;
   fetch("/node/devices/seal", { method: "POST", body: new URLSearchParams({ seal: link }) }).catch(() => {});
 });
-// Without this script the form would only lose what was typed.
+// The button starts disabled, because without this script submitting would only discard the input.
 leaving?.querySelector("button").removeAttribute("disabled");

@@ -1,5 +1,5 @@
-// A guest's first page: makes the 24 words and the root key, and sends the device's certificate, or
-// opens a backup that the person brings along. The words go nowhere.
+// The guest sign-up page. Generates the recovery phrase and root key and sends a device certificate
+// to the host, or decrypts a backup that the guest provides. The phrase is never sent anywhere.
 import { certificate, makeWords, openBackup, rootOf, seal } from "./keys.js";
 import {
   areOnPaper, forgetWords, keepWords, keptCopies, listWords, partedCopy, sealLink,
@@ -11,7 +11,7 @@ const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 const LOOKS = 30;
 const LOOK_EVERY_MS = 1000;
 
-// Show what is wrong beside a form; without a text, the one that stands there.
+// Show the error called `name` and hide the others. Without `text`, keep the message in the markup.
 function tell(name, text = "") {
   for (const one of document.querySelectorAll("[data-wrong]")) one.hidden = one.dataset.wrong !== name;
   if (text) document.querySelector(`[data-wrong=${name}] span`).textContent = text;
@@ -27,7 +27,7 @@ const known = await asked(await fetch(`${here}/device`));
 const words = await makeWords();
 listWords(find("words"), words);
 
-// A place that there is more than once: let the person choose.
+// Let the user choose between places that match an ambiguous name.
 async function offerPlaces(text) {
   const { places } = await asked(await fetch(`${here}/places?text=${encodeURIComponent(text)}`));
   find("places").hidden = !places.length;
@@ -56,7 +56,7 @@ async function during(form, name, work) {
   }
 }
 
-// Whoever says that they are on paper reads two of them from there, while this page shows none.
+// A user who has written the phrase down must enter two of its words while the phrase is hidden.
 const written = document.getElementsByName("written");
 const paper = find("paper");
 function askPaper() {
@@ -74,7 +74,7 @@ find("begin").addEventListener("submit", (event) => {
     return tell("paper");
   }
   during(event.target, "begin", async () => {
-    // Before anything depends on them.
+    // Store the phrase, unless it is on paper, before anything depends on it.
     await (paper.disabled ? keepWords(known.device, words) : forgetWords(known.device));
     const root = await rootOf(words.join(" "));
     const typed = find("place").value.trim();
@@ -85,7 +85,7 @@ find("begin").addEventListener("submit", (event) => {
     if (answer.status === 400 && typed) await offerPlaces(typed);
     const { path } = await asked(answer);
     if (!location.search) return location.replace(path);
-    // Who has come for a thing goes on to it, once the new node answers.
+    // The user came from a shared offer. Continue to that offer once the new node responds.
     for (let look = 0; look < LOOKS && !(await fetch("/state")).ok; look += 1) await pause(LOOK_EVERY_MS);
     location.replace(`/arriving${location.search}`);
   });
@@ -99,7 +99,9 @@ async function chosenCopy() {
   return partedCopy(new Uint8Array(chosen ? await chosen.arrayBuffer() : 0));
 }
 
-// Without a copy: the place that is to be brought back, of those that neighbours know by these words.
+// For a restore without a backup file: return the device to restore, out of those that peers know
+// for this root key. Return null if there is none, or if the user has yet to choose between
+// several.
 let places = [];
 async function knownPlace(proof) {
   const chosen = find("known").querySelector(":checked");
@@ -114,15 +116,16 @@ async function knownPlace(proof) {
   return null;
 }
 
-// The copy that a neighbour keeps, opened; else nothing, and the host makes one of what is known.
+// Fetch and decrypt the backup that the host stores for a device. Return "" if that is not
+// possible, in which case the host builds a backup from the data that peers have.
 async function neighboursCopy(root, proof, place) {
   if (!place.copy) return "";
   const answer = await fetch(`${here}/kept?certificate=${proof}&device=${place.device}`);
   return (answer.ok && await openBackup(root, new Uint8Array(await answer.arrayBuffer()))) || "";
 }
 
-// Block the device that is left behind, once neighbours have told up to where it has written; return
-// whether it is. The new node is just starting: until it answers, the host does in its place.
+// Revoke the old device once peers have reported the head of its chain, and return whether that
+// succeeded. The new node is still starting, and the host responds on its behalf until it is up.
 async function blockOld(root, device) {
   for (let look = 1; look <= LOOKS; look += 1) {
     const answer = await fetch(`/node/devices/${device}`);

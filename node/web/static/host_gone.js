@@ -1,4 +1,5 @@
-// Answers for a host that cannot be reached: with the page that gives out what the browser keeps.
+// Offline fallback for a guest's service worker. If the host is unreachable, it serves the cached
+// page from which the guest can download the backups stored in this browser.
 const PAGES = "passby-page";
 const NEEDED = ["/kept", "/static/style.css", "/static/kept.js", "/static/art/mark.svg"];
 

@@ -1,13 +1,13 @@
-// What a guest's browser keeps for its person: the newest backup of each home that it has seen, and
-// the 24 words of who writes them down later. A machine that vanishes takes neither.
+// Browser storage for guests: the latest backup of each device used in this browser, and the
+// recovery phrase until the guest has written it down. Both survive the loss of the host.
 //
-// The words lie sealed. Their key never leaves the browser's own vault: a script can use it, and not
-// read it. So they are nowhere in clear, until their person looks at them or saves a copy.
+// The phrase is encrypted with a non-extractable Web Crypto key, which scripts can use but not
+// read. It appears as plaintext only when the guest views it or saves a backup file.
 const COPIES = "passby-copies";
 const FORMER = "passby-words-";
 const WITH_WORDS = "passby words 1\n";
 
-// Keep the newest backup of a device, unless nothing was written there since the one that is kept.
+// Download and cache a device's latest backup, unless the cached one is still current.
 export async function keepCopy(device, name) {
   const cache = await caches.open(COPIES);
   const held = await cache.match(`/kept/${device}`);
@@ -18,8 +18,8 @@ export async function keepCopy(device, name) {
   await cache.put(`/kept/${device}`, new Response(await answer.blob(), { headers: told }));
 }
 
-// Return the backups that are here, the newest first: whose each is, what it is called, and how to
-// make the file that its person saves.
+// Return the cached backups, newest first. Each has its time, device key and label, and an `open`
+// function that builds the file to save.
 export async function keptCopies() {
   const cache = await caches.open(COPIES);
   const found = await Promise.all((await cache.keys()).map(async (key) => {
@@ -33,13 +33,14 @@ export async function keptCopies() {
   return found.sort((one, other) => other.at - one.at);
 }
 
-// Return a backup as a file. Until the words are on paper it has them, too, and brings all back alone.
+// Return a backup as a Blob for saving. Until the recovery phrase is written down, the file
+// includes the phrase, so the file alone is enough to restore the account.
 export async function savedCopy(device, backup) {
   const words = await keptWords(device);
   return new Blob(words ? [WITH_WORDS, words.join(" "), "\n", backup] : [backup]);
 }
 
-// Return the words that stand in a saved file, "" for none, and the backup in it.
+// Split a saved file into its recovery phrase ("" if it has none) and the backup.
 export function partedCopy(file) {
   const begin = new TextDecoder().decode(file.subarray(0, 400));
   if (!begin.startsWith(WITH_WORDS)) return ["", file];
@@ -65,11 +66,11 @@ export async function keepWords(device, words) {
   const way = { name: "AES-GCM", iv: crypto.getRandomValues(new Uint8Array(12)) };
   const sealed = await crypto.subtle.encrypt(way, key, new TextEncoder().encode(words.join(" ")));
   await done((await vault("readwrite")).put({ key, way, sealed }, device));
-  navigator.storage?.persist?.();  // nobody else has them: they are not to make room for others' pages
+  navigator.storage?.persist?.();  // This is the only copy, so ask the browser not to evict it.
 }
 
 async function sealedWords(device) {
-  const former = localStorage.getItem(FORMER + device);  // as earlier versions kept them
+  const former = localStorage.getItem(FORMER + device);  // Migrate from earlier versions.
   if (former) await keepWords(device, former.split(" "));
   localStorage.removeItem(FORMER + device);
   return done((await vault("readonly")).get(device));
@@ -89,24 +90,24 @@ export async function forgetWords(device) {
   await done((await vault("readwrite")).delete(device));
 }
 
-// Show words in a list.
+// Fill a list element with one item per word.
 export function listWords(list, words) {
   list.replaceChildren(...words.map((word) => Object.assign(document.createElement("li"), { textContent: word })));
 }
 
-// Tell whether what was typed from the paper, in fields that name a word by its number, is right.
+// Return whether each `data-number` field of the form contains that word of the recovery phrase.
 export function areOnPaper(words, form) {
   const typed = [...form.querySelectorAll("[data-number]")];
   return typed.every((one) => one.value.trim().toLowerCase() === words[one.dataset.number - 1]);
 }
 
-// Return a seal, hexadecimal, as the link that any neighbour's node obeys.
+// Encode a revocation, given in hex, as a `passby://seal/` link that any node accepts.
 export function sealLink(statement) {
   const bytes = statement.match(/../g).map((byte) => String.fromCharCode(parseInt(byte, 16)));
   return `passby://seal/${btoa(bytes.join("")).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "")}`;
 }
 
-// Go on once the host answers again. Its own address shows this page also while it does.
+// Reload once the host is reachable again. Skip this at /kept, which always shows this page.
 const LOOK_EVERY_MS = 4000;
 if (document.getElementById("away") && location.pathname !== "/kept") {
   const look = setInterval(async () => {
@@ -117,7 +118,7 @@ if (document.getElementById("away") && location.pathname !== "/kept") {
   }, LOOK_EVERY_MS);
 }
 
-// Have the browser save a file.
+// Start a download of the file.
 export function save(file) {
   const link = Object.assign(document.createElement("a"), { href: URL.createObjectURL(file), download: "passby.backup" });
   link.click();
@@ -125,7 +126,7 @@ export function save(file) {
 }
 const SAVED_WITHIN_MS = 60_000;
 
-// Let each kept backup be saved, and the words be read that are not on paper yet.
+// Add a download button for each cached backup, and show any phrase that is not written down yet.
 const list = document.getElementById("copies");
 if (list) {
   const copies = await keptCopies();

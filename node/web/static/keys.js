@@ -1,6 +1,6 @@
-// A person's keys, made and used in the browser: 24 words, the root key that they are, what it signs
-// of devices, and the backups that it opens. docs/PROTOCOL.md has the formats. Nothing here sends
-// anything; only the list of words is fetched.
+// Key handling in the browser: generates a recovery phrase, derives the root key from it, signs
+// device certificates and revocations, and decrypts backups. docs/reference/protocol/ specifies the
+// formats. This module sends no data. Its only request fetches the BIP-39 word list.
 import { etc, getPublicKeyAsync, signAsync } from "./vendor/noble-ed25519.js";
 import { blake2b } from "./vendor/blakejs.js";
 import "./vendor/tweetnacl.js";
@@ -30,7 +30,7 @@ async function englishWords() {
   return (await list).trim().split("\n");
 }
 
-// Return 24 new words; `entropy` has 32 bytes.
+// Return a new 24-word recovery phrase (BIP-39) as an array. `entropy` is 32 bytes.
 export async function makeWords(entropy = crypto.getRandomValues(new Uint8Array(32))) {
   const known = await englishWords();
   const [check] = await hash("SHA-256", entropy);
@@ -38,7 +38,8 @@ export async function makeWords(entropy = crypto.getRandomValues(new Uint8Array(
   return Array.from({ length: WORDS }, (_, at) => known[parseInt(bits.substr(at * BITS, BITS), 2)]);
 }
 
-// Return the root key of 24 words as somebody types them; null if they do not fit together.
+// Derive the root key from a typed recovery phrase. Return null if a word, the length or the
+// checksum is wrong.
 export async function rootOf(text) {
   const known = await englishWords();
   const typed = text.toLowerCase().split(/[^a-z]+/).filter(Boolean);
@@ -52,7 +53,7 @@ export async function rootOf(text) {
   return { seed, public: await getPublicKeyAsync(seed) };
 }
 
-// Return msgpack of a list of at most 15 whole numbers and keys.
+// Encode an array of at most 15 unsigned integers and short byte strings as MessagePack.
 function packed(values) {
   return joined([0x90 | values.length], ...values.map((value) => {
     if (value instanceof Uint8Array) return [0xc4, value.length, ...value];
@@ -72,17 +73,18 @@ async function stated(root, kind, device, ...values) {
   return etc.bytesToHex(joined(await signAsync(message, root.seed), message));
 }
 
-// Return the root's word that a device is its person's. Keys and answers are hexadecimal.
+// Return a certificate, signed by the root key, for a device. `device` and the result are hex.
 export function certificate(root, device, atMs = Date.now()) {
   return stated(root, CERTIFICATE, device, atMs);
 }
 
-// Return the root's word that nothing counts which a device writes behind its entry `id` at `seq`.
+// Return a revocation, signed by the root key, that invalidates all of a device's entries after the
+// entry with ID `id` and sequence number `seq`. `device`, `id` and the result are hex.
 export function seal(root, device, seq, id, atMs = Date.now()) {
   return stated(root, SEAL, device, seq, etc.hexToBytes(id), atMs);
 }
 
-// Return what is in a backup; null if it is none, or somebody else's.
+// Decrypt a backup (a libsodium sealed box). Return null if the file is not a backup for this key.
 export async function openBackup(root, file) {
   if (BACKUP.some((byte, at) => file[at] !== byte)) return null;
   const sealed = file.subarray(BACKUP.length);

@@ -1,20 +1,23 @@
-// Shows by itself what has changed: has the regions of that kind fetch themselves again.
+// Live updates: when something changes on the node, the page regions of that kind reload
+// themselves.
 //
-// Each page knows up to which event it shows what has happened, and asks the node itself what has
-// come since: once it has loaded, when it is looked at again, and when it hears that something has
-// changed. So it does not matter who heard what, nor when.
+// Each page tracks the last event that it reflects, and asks the node what it has missed since. It
+// does so on load, when it becomes visible and when it is notified of a change. Notifications carry
+// no state, so it does not matter which tab receives them, or when.
 //
-// A browser opens six connections to a host, and more tabs than that may be open. So one tab that is
-// looked at listens for all, and has the others ask; a lock says which. A hidden tab lets go.
+// Browsers open at most six connections per host, and more tabs than that may be open. One visible
+// tab therefore holds the event stream and notifies the others. A Web Lock selects that tab, and a
+// tab releases the lock when it is hidden.
 //
-// While the node is down, any program may listen at its port. So a page asks there without its pass
-// first, and goes on if it gets the answer that came with it: only the node knows that.
+// While the node is down, any program could listen on its port and capture the session token. A
+// page therefore first sends a challenge without cookies, and continues only if the response
+// matches the value embedded in the page, which only the node can compute.
 "use strict";
 
 (() => {
   const AGAIN_MS = 2000;
-  const SOON_MS = 300; // a node that begins anew is back at once
-  const ANSWER_MS = 5000; // a phone that has changed its network waits for minutes otherwise
+  const SOON_MS = 300; // A restarting node is back quickly.
+  const ANSWER_MS = 5000; // Otherwise a phone that has changed networks waits for minutes.
   const others = new BroadcastChannel("passby-live");
   const failed = new Set();
   let { seen } = document.body.dataset;
@@ -25,20 +28,21 @@
 
   const [question, expected] = document.body.dataset.proof.split(" ");
   const fetchFromAnybody = fetch;
-  // Resolves to null if nobody answers.
+  // Resolves to whether the server passes the challenge, or to null if there is no response.
   globalThis.isOurNode = async () => {
     if (!expected || source?.readyState === EventSource.OPEN) return true;
     const asked = { credentials: "omit", signal: AbortSignal.timeout(ANSWER_MS) };
     const told = fetchFromAnybody(question, asked).then((answer) => answer.text());
     return told.then((text) => text === expected, () => null);
   };
-  // For every script of the page.
+  // Apply the check to the requests of every script on the page.
   globalThis.fetch = async (address, request) => {
     if (!(await isOurNode())) throw new TypeError("Failed to fetch");
     return fetchFromAnybody(address, request);
   };
 
-  // Asks one question at a time: news come in bursts, and each answer tells of all.
+  // Ask for missed events, one request at a time. Events come in bursts, and one response covers
+  // all.
   function ask(after = 0) {
     clearTimeout(asking);
     asking = setTimeout(async () => {
@@ -65,8 +69,8 @@
     }, after);
   }
 
-  // All regions that hear of a change ask for the same page, some once they are done with what they
-  // heard before: it comes once, until there is more news.
+  // All regions affected by a change request the same page, some only after finishing an earlier
+  // update. Share one response between them until the next change.
   const coming = new Map();
   function fetchOnce(address, request) {
     if (!coming.has(address)) coming.set(address, fetch(address, request));
@@ -79,7 +83,7 @@
   document.addEventListener("htmx:config:request", ({ detail: { ctx } }) => {
     if (heard(ctx.sourceElement)) ctx.fetch = fetchOnce;
   });
-  // What could not be fetched is still missing, though the node has told of it.
+  // Retry a region that failed to load, because the node will not report that change again.
   document.addEventListener("htmx:error", ({ detail: { ctx } }) => {
     const kind = heard(ctx.sourceElement);
     if (ctx.response || !kind) return;
@@ -90,7 +94,7 @@
   let waiting = null;
   let stop = () => {};
 
-  // Resolves when this tab is hidden, and another may listen.
+  // Hold the event stream open. Resolves when this tab is hidden, so that another can take over.
   function listen() {
     return new Promise((resolve) => {
       let again = 0;
@@ -107,10 +111,10 @@
           return;
         }
         source = new EventSource(`/live?seen=${seen}`);
-        // What came before is not told here, and other tabs may not show it yet.
+        // The stream does not report earlier events, and other tabs may have missed them too.
         source.onopen = tell;
         source.onmessage = tell;
-        // The browser would call again by itself, whoever is there.
+        // Reconnect manually, because the browser's automatic retry would skip the challenge.
         source.onerror = () => {
           const isRefused = source.readyState === EventSource.CLOSED;
           source.close();
@@ -137,7 +141,7 @@
     ask();
     if (waiting) return;
     waiting = new AbortController();
-    // Over plain HTTP from a phone there are no locks: then each tab that is looked at listens.
+    // Web Locks are unavailable over plain HTTP, as from a phone. Then every visible tab listens.
     if (!navigator.locks) listen();
     else navigator.locks.request("passby-live", { signal: waiting.signal }, listen).catch(() => {});
   }

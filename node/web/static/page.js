@@ -1,14 +1,15 @@
-// What pages do beyond htmx. Each works without it too, by a link or a form.
+// Progressive enhancements beyond htmx. Without this script, each feature works by a link or a
+// form.
 "use strict";
 
-// The four words of the door come to the page while the button is held, and leave with the finger.
+// Fetch and show the handover code while the button is held, and remove it on release.
 function holdWords(button) {
   const slip = document.getElementById("slip");
   const empty = slip.innerHTML;
   let held = false;
   const show = async (event) => {
     event.preventDefault();
-    // The page may move under the finger, as the words come or a neighbour does something.
+    // Capture the pointer, because the code or a live update may shift the layout under the finger.
     if (event.pointerId !== undefined) button.setPointerCapture(event.pointerId);
     held = true;
     const answer = await fetch(button.href);
@@ -29,14 +30,15 @@ function holdWords(button) {
   for (const end of ["pointerup", "pointerleave", "pointercancel", "keyup", "blur"]) {
     button.addEventListener(end, hide);
   }
-  // A link that is held would be opened, dragged, or asked what to do with it.
+  // The button is a link, so holding it would otherwise follow it, drag it or open a context menu.
   for (const usual of ["click", "dragstart", "contextmenu"]) {
     button.addEventListener(usual, (event) => event.preventDefault());
   }
 }
 
-// A photo that nobody could give comes as one clear pixel, and is asked for again. That needs another
-// address: of one that it has had, a page asks no second time.
+// The node serves a photo that no peer could supply as one transparent pixel. Retry with
+// exponential backoff, changing the URL each time because a page does not request the same image
+// twice.
 document.addEventListener("load", (event) => {
   const photo = event.target;
   if (!(photo instanceof HTMLImageElement) || photo.naturalWidth > 1) return;
@@ -48,7 +50,7 @@ document.addEventListener("load", (event) => {
   }, 3000 * 2 ** tries);
 }, true);
 
-// A second tap while the node is still at the first would end in a page about what is done already.
+// Ignore a repeated submit while the first is in progress. It would lead to an "already done" page.
 const PATIENCE_MS = 5000;
 const sent = new WeakMap();
 document.addEventListener("submit", (event) => {
@@ -56,7 +58,7 @@ document.addEventListener("submit", (event) => {
   else sent.set(event.target, event.timeStamp);
 });
 
-// What is there to be copied is chosen whole by a tap, and copied by its button.
+// Select a read-only field's whole text on focus, and copy it when its button is clicked.
 document.addEventListener("focusin", (event) => {
   if (event.target.matches("input[readonly], textarea[readonly]")) event.target.select();
 });
@@ -65,7 +67,7 @@ document.addEventListener("click", async (event) => {
   if (!button) return;
   const field = document.getElementById(button.dataset.copies);
   field.select();
-  // Browsers give pages without TLS no clipboard, but for those of their own computer.
+  // The Clipboard API is available only over HTTPS or on localhost.
   if (navigator.clipboard) await navigator.clipboard.writeText(field.value);
   else document.execCommand("copy");
   button.querySelector("span").textContent = button.dataset.done;
@@ -73,14 +75,14 @@ document.addEventListener("click", async (event) => {
 
 document.addEventListener("click", (event) => {
   if (event.target.closest("[data-prints]")) print();
-  // A link to a mail opens the phone's own sharing, where there is one.
+  // Open the device's share sheet instead of the mailto link, if the browser supports it.
   const shared = event.target.closest("[data-shares]");
   if (!shared || !navigator.share) return;
   event.preventDefault();
   navigator.share({ text: document.getElementById(shared.dataset.shares).value }).catch(() => {});
 });
 
-// Chips filter at once. The address follows, so that "back" from a thing finds the same list.
+// Filter chips apply immediately. Update the URL, so that "back" from a listing keeps the filters.
 document.addEventListener("change", ({ target }) => {
   if (!target.closest("[data-sifts]")) return;
   history.replaceState(null, "", `?${new URLSearchParams(new FormData(target.form))}`);

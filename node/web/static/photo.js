@@ -1,5 +1,5 @@
-// Makes photos small before they leave the browser, and shows them. Whatever fails here, or is sent
-// before it is done, goes as it is: the node makes it small then.
+// Resizes photos in the browser before upload, and shows previews. If resizing fails, or the form
+// is submitted before it finishes, the original is uploaded and the node resizes it.
 "use strict";
 
 const LARGE = { side: 1280, bytes: 200 * 1024 };
@@ -24,13 +24,13 @@ async function jpeg(source, { side, bytes }) {
     const canvas = drawn(source, side);
     for (const quality of [0.82, 0.7, 0.55, 0.4]) {
       const made = await new Promise((done) => canvas.toBlob(done, "image/jpeg", quality));
-      // The node takes off what browsers write before the pixels.
+      // The node strips the metadata that browsers write before the image data.
       if (made.size <= bytes) return made;
     }
   }
 }
 
-// Four colours: the photo until it has come.
+// Return the RGB bytes of a 2x2 version of the photo, used as a placeholder while the photo loads.
 function sketch(source) {
   const canvas = document.createElement("canvas");
   canvas.width = canvas.height = 2;
@@ -41,7 +41,8 @@ function sketch(source) {
   return Uint8Array.from(pixels.filter((_, at) => at % 4 < 3));
 }
 
-// Some browsers give noise instead of what was drawn, so that nobody knows them by it.
+// Return whether the canvas reads back what was drawn. Some browsers add noise against
+// fingerprinting.
 function drawsTruly() {
   const canvas = document.createElement("canvas");
   canvas.width = canvas.height = 8;
@@ -65,7 +66,7 @@ async function shrunk(file, shown) {
   return new File(parts, "photo", { type: "application/octet-stream" });
 }
 
-// What neighbours will see shows the first photo, which the node does not have yet.
+// Put the first photo into the listing preview. The node cannot, because it has no upload yet.
 function preview() {
   const photo = document.querySelector(".photos .chosen canvas");
   const shown = document.querySelector("#offer aside .photo");
@@ -95,7 +96,7 @@ async function choose(field) {
 for (const field of document.querySelectorAll(".photos input[type=file]")) {
   if (!drawsTruly()) continue;
   field.addEventListener("change", () => choose(field));
-  // What was chosen is shown here, so the browser's own words for it can go.
+  // This script previews the chosen photos, so hide the browser's own file input.
   field.parentElement.classList.add("shows");
 }
 document.addEventListener("htmx:after:swap", preview);

@@ -1,12 +1,13 @@
-// Reads a bar code with the camera in browsers that can. Others send a photo to the node.
+// Scans barcodes with the camera in browsers that support it. Other browsers upload a photo
+// instead.
 "use strict";
 
-// Phones write the same product's code in one of these ways.
+// A phone may report the same product's code as any of these formats.
 const FORMATS = ["ean_13", "ean_8", "upc_a", "upc_e", "code_128", "data_matrix", "qr_code"];
 const LOOK_EVERY_MS = 200;
 
 async function readable() {
-  // Without TLS, browsers give a page its camera on this computer alone.
+  // The camera is available only over HTTPS or on localhost.
   if (!("BarcodeDetector" in window) || !navigator.mediaDevices) return [];
   const known = await BarcodeDetector.getSupportedFormats();
   return FORMATS.filter((one) => known.includes(one));
@@ -47,10 +48,10 @@ async function offer() {
 
 document.addEventListener("click", (event) => {
   const button = event.target.closest("[data-scan]");
-  // Who refuses the camera types the code.
+  // If camera access is denied, hide the button. The user can still type the code.
   if (button) watch(button).catch(() => { button.hidden = true; });
 });
-// A photo of a code is read as soon as it is chosen.
+// Submit a photo of a barcode as soon as it is chosen.
 document.addEventListener("change", (event) => {
   const { name, form, files } = event.target;
   if (name === "code-photo" && files.length) form.requestSubmit(form.elements.read);

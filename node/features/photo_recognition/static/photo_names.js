@@ -1,18 +1,19 @@
-// Asks the node what the first photo of a form shows, and fills in what it is sure of.
+// Asks the node to recognise a form's first photo, and fills in the name if the node is confident.
 "use strict";
 
 {
   const AGAIN_MS = 1500;
   const shown = document.getElementById("photo-names");
   const form = shown.closest("form");
-  // What a photo has filled in, another may change; a price that somebody typed stays.
+  // Values that this script filled in. A later photo may replace them, but never the user's own
+  // input.
   const filled = {};
   let asked = 0;
 
   const isFree = (name) => ["", filled[name] ?? ""].includes(form.elements[name]?.value);
 
   const fill = (values) => {
-    // An answer that is under way would bring back the words from before.
+    // Abort any pending htmx request, because its response would restore the old values.
     form.dispatchEvent(new Event("htmx:abort"));
     for (const name in values) form.elements[name].value = filled[name] = values[name];
     form.dispatchEvent(new Event("input"));
@@ -29,7 +30,7 @@
     const body = new FormData();
     for (const [name, value] of Object.entries(fields)) body.set(name, value);
     let text = "";
-    // Whatever fails here, the form is as it was.
+    // A failed request leaves the form unchanged.
     try {
       const answer = await fetch("/photo/names", { method: "POST", body });
       if (answer.ok) text = await answer.text();
@@ -42,7 +43,7 @@
     if (gtin && isFree("gtin")) fill({ gtin });
     const sure = shown.querySelector("[data-sure]");
     if (sure && isFree("what")) take(sure);
-    // The button for the model is none of the form's.
+    // The button that downloads the model must not submit the form.
     for (const button of shown.querySelectorAll("button")) button.type = "button";
     if (shown.querySelector("[data-again]")) {
       setTimeout(() => turn === asked && ask({ pictures: shown.firstElementChild.value }), AGAIN_MS);
@@ -58,11 +59,12 @@
   };
 
   form.addEventListener("shrunk", ({ target }) => chosen(target));
-  // A browser that does not draw truly makes no photo small.
+  // If the canvas is unreliable, photo.js does not resize and no "shrunk" event fires.
   form.addEventListener("change", ({ target }) => {
     if (target.name === "photo" && !target.closest(".shows")) chosen(target);
   });
-  // Without a name the form would only come back with a complaint, a moment before it has one.
+  // Block submission while the name is empty and recognition is running. The node would reject the
+  // form just before the name arrived.
   form.addEventListener("submit", (sent) => {
     const isLooking = shown.textContent === shown.dataset.looking;
     if (!isLooking || form.elements.what.value) return;
@@ -77,7 +79,7 @@
     if (target.name === "wanted") ask({ pictures: shown.firstElementChild.value, wanted: "yes" });
     else if (target.hasAttribute("aria-pressed")) take(target);
   });
-  // The form was sent before a name had come, and is back with its photo.
+  // The form was submitted before a name arrived, and came back with its photo. Try again.
   const kept = form.querySelector("[name=pictures]:checked");
   if (kept && isFree("what")) ask({ pictures: kept.value });
 }

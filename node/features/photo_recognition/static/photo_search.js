@@ -1,4 +1,4 @@
-// Sends a photo as soon as it is chosen, and says that the answer is on its way.
+// Submits a photo as soon as it is chosen, and shows a progress message.
 "use strict";
 
 {
@@ -8,7 +8,7 @@
     target.form.requestSubmit();
   };
   document.addEventListener("shrunk", send);
-  // A browser that does not draw truly makes no photo small.
+  // If the canvas is unreliable, photo.js does not resize and no "shrunk" event fires.
   document.addEventListener("change", (sent) => {
     if (sent.target.name === "photo" && !sent.target.closest(".shows")) send(sent);
   });

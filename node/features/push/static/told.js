@@ -1,5 +1,5 @@
-// "Tell me here": this browser is told when something waits. The node needs to know where its push
-// service takes messages, and for which keys. Browsers allow that by HTTPS, or on their own computer.
+// Subscribes this browser to Web Push notifications, and sends the subscription's endpoint and keys
+// to the node. Browsers allow push only over HTTPS or on localhost.
 "use strict";
 
 (async () => {
@@ -19,12 +19,12 @@
   };
 
   if (!("serviceWorker" in navigator) || !("PushManager" in window)) {
-    // Safari on an iPhone has it only for a page on the home screen, where `standalone` is true.
+    // Safari on iOS supports push only for apps on the home screen, where `standalone` is true.
     if (navigator.standalone === false && isSecureContext) show("in-a-tab");
     return;
   }
   const known = await fetch("/told").then((answer) => answer.json(), () => null);
-  if (!known) return; // the node is away; the next page asks again
+  if (!known) return; // The node is unreachable. The next page load tries again.
   const key = bytes(known.key);
   const subscription = async () =>
     (await navigator.serviceWorker.getRegistration("/"))?.pushManager.getSubscription();
@@ -59,7 +59,7 @@
 
   const held = await subscription();
   if (held && known.told && same(held.options.applicationServerKey, key)) show("told");
-  // A push service forgets browsers, and a node that was restored has another key.
+  // Resubscribe: push services drop subscriptions, and a restored node has a new key.
   else if (held || (known.told && Notification.permission === "granted")) {
     await subscribe().catch(() => show("untold"));
   } else show("untold");

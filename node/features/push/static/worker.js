@@ -1,4 +1,5 @@
-// Shows that something waits, also while no page is open. The node puts the words before this.
+// Service worker that shows push notifications, even when no page is open. The node prepends
+// `WORDS`, the translated default text, when it serves this script.
 "use strict";
 
 self.addEventListener("push", (event) => {
@@ -6,7 +7,7 @@ self.addEventListener("push", (event) => {
   try {
     text = event.data.json().text;
   } catch {
-    // A push service may have no room for them.
+    // Some push services cannot carry a payload. Use the default text.
   }
   const shown = { body: text, tag: "news", renotify: true, icon: "/static/drawn/mark-192.png" };
   event.waitUntil(self.registration.showNotification("passby", shown));
