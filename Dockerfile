@@ -1,14 +1,16 @@
-# passby in a container. compose.yaml runs it; `make image` tries every step without an engine.
+# Container image for passby, run by compose.yaml. `make image` tests each step without a container
+# engine.
 
 FROM python:3.12-slim AS build
-# fastecdsa has no wheel: pip compiles it. Debian keeps no old versions that could be named here.
+# fastecdsa has no wheel, so pip compiles it. The packages are not pinned, because Debian removes
+# old versions from its archive.
 # hadolint ignore=DL3008
 RUN apt-get update \
     && apt-get install -y --no-install-recommends gcc libc6-dev libgmp-dev \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /source
 COPY . .
-# pip goes in the end, and with it the stubs, for whoever writes programs.
+# Afterwards remove pip and the type stubs, which only developers need.
 RUN python -m venv /opt/passby \
     && /opt/passby/bin/pip install --no-cache-dir --constraint constraints.txt pip \
     && /opt/passby/bin/pip install --no-cache-dir --constraint constraints.txt \
@@ -32,6 +34,6 @@ WORKDIR /data
 VOLUME /data
 EXPOSE 4411
 STOPSIGNAL SIGTERM
-# An upgrade of a large ledger comes before the first answer.
+# The start period is long because a large ledger is migrated before the node first responds.
 HEALTHCHECK --interval=60s --timeout=20s --start-period=600s CMD ["passby", "health"]
 CMD ["start-container"]

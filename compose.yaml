@@ -5,18 +5,19 @@ services:
     image: passby
     init: true
     restart: unless-stopped
-    # If no home can be made, it says why and stays, unhealthy: else it would begin again for ever.
+    # If the data directory cannot be created, print the reason and keep running as unhealthy.
+    # Exiting would cause an endless restart loop.
     command: ["start-container", "--stay"]
-    # The machine's own network: on another, no neighbour at home is found, the router opens no port,
-    # and the pages, which are for this machine alone, open nowhere. Docker Desktop gives it only
-    # with "Enable host networking" in its settings.
+    # Use the host's network. On any other, LAN discovery and router port mapping fail, and the web
+    # app, which listens only on localhost, is unreachable. On Docker Desktop, turn on "Enable host
+    # networking" in the settings.
     network_mode: host
     environment:
-      # The file .env has them. The first two are read at the first start, when the home is made.
+      # Set these in .env. The first two are read only on first start, to create the data directory.
       PASSBY_NAME: ${PASSBY_NAME:-}
       PASSBY_PLACE: ${PASSBY_PLACE:-}
       TZ: ${TZ:-UTC}
-    # As in the Dockerfile: Podman's own format of images keeps no HEALTHCHECK.
+    # Repeated from the Dockerfile, because Podman's default image format drops HEALTHCHECK.
     healthcheck:
       test: ["CMD", "passby", "health"]
       interval: 60s
@@ -31,11 +32,11 @@ services:
       - ALL
     security_opt:
       - no-new-privileges:true
-    # With guests: PASSBY_MEMORY=4g
+    # When hosting guests, set PASSBY_MEMORY=4g.
     mem_limit: ${PASSBY_MEMORY:-1g}
     ulimits:
       nofile: 4096
-    # Guests' nodes end first, which may take 12 s.
+    # Guest nodes are stopped first, which can take 12 seconds.
     stop_grace_period: 30s
 
 volumes:

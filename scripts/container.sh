@@ -1,8 +1,8 @@
 #!/bin/sh
-# What a container runs: the first time it makes the home, and then it is the node.
+# Container entry point: create the data directory on first start, then run the node.
 #
-# What a container prints is kept in its log, so the 24 words stay in the home until somebody has
-# them on paper.
+# A container's output is stored in its log, so the recovery phrase is not printed. It stays in the
+# data directory until the user has written it down.
 set -eu
 make_home() (
     : "${PASSBY_NAME:?is missing: the name that neighbours see}"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Print how many lines of source this checkout adds and takes away beside main, by folder.
+# Print the Python source lines added and removed since the merge base with main, per package.
 cd "$(dirname "$0")/.." || exit
 main=$(git merge-base HEAD origin/main 2>/dev/null || git merge-base HEAD main 2>/dev/null) || exit 0
 git diff --numstat --no-renames "$main" -- 'protocol/*.py' 'ledger/*.py' 'geo/*.py' 'node/*.py' |

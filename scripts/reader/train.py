@@ -74,7 +74,7 @@ LISTED: Final = listed("""
     accept answer ask bid buy cancel close decline edit find handover later paid pause receive
     refund repeat resume status
 """)
-"""Intents that act on a listed listing or trade, which the user may therefore name by its ID."""
+"""Intents that act on an existing listing or trade, which the user may name by its ID."""
 GREETINGS: Final = (
     "hi", "hello", "hey", "hi all", "hello neighbours", "good morning", "good evening", "hallo",
     "guten Tag", "hoi", "goedemorgen", "bonjour", "hola",
