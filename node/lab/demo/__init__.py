@@ -1,4 +1,8 @@
-"""passby demo: a street of five nodes on this machine plays one trade, for real."""
+"""`passby demo`: five real nodes on this machine act out a scripted series of trades.
+
+`story` is the script, with further scenes in `trade_scenes` and `inventory_scenes`. `local_cluster`
+starts and controls the daemons.
+"""
 
 from __future__ import annotations
 
@@ -25,21 +29,22 @@ from passby.protocol.errors import Exit, LocalError
 from passby.protocol.trade_parties import OPEN_STATES
 
 _PAGE_FIRST_S: Final = 3
-"""The browser has the processor to itself, before five more nodes start."""
+"""Seconds to let the browser open the first page before five more nodes compete for the CPU."""
 
 
 def play(*, stay: bool, as_json: bool, data: Path | None, track: Path | None) -> int:
-    """Play the story, on stderr if the result is printed as JSON; return the exit code.
+    """Run the demo and return its exit code.
 
     Args:
-        stay: keep the nodes running until Ctrl-C or SIGTERM, and say what to try with them; without
-            a terminal nobody could, so it ends all the same. With a browser, a page opens first.
-        as_json: print the result on stdout as one JSON object.
-        data: a file of further lots.
-        track: a recorded trip for the passer-by, instead of the one that comes with passby.
+        stay: keep the nodes running until Ctrl-C or SIGTERM, and print commands to try. Ignored
+            unless stdin is a terminal. If a browser is available and `as_json` is false, the demo
+            first opens a page on which the user can take part in a trade.
+        as_json: print the result to stdout as one JSON object, and the narration to stderr.
+        data: a file of additional listings.
+        track: a file with a recorded trip for the route scene, instead of the built-in trip.
 
     Raises:
-        LocalError: something did not happen as it should; the homes are kept for a look.
+        LocalError: a step of the demo failed. The data directories are kept for inspection.
     """
     folder = Path(tempfile.mkdtemp(prefix="passby-demo-"))
     with cleanup_on_signal(folder):
@@ -95,7 +100,7 @@ def _play(folder: Path, *, stay: bool, as_json: bool, data: Path | None, track: 
 
 
 def _welcome(story: Story, newcomer: Newcomer, tell: Tell) -> None:
-    """Open the page on which a neighbour asks for something."""
+    """Start the user's node, have Bo propose a trade and open the web app in a browser."""
     story.start_beside(newcomer.nodes)
     newcomer.ask()
     robin = newcomer.robin
@@ -107,7 +112,7 @@ def _welcome(story: Story, newcomer: Newcomer, tell: Tell) -> None:
 
 
 def _stay(story: Story) -> None:
-    """Say what to try with the nodes, then wait for Ctrl-C or SIGTERM."""
+    """Print links and commands to try on the running nodes, then wait for Ctrl-C or SIGTERM."""
     passby = Path(sys.argv[0])
     program = str(passby) if passby.name == "passby" else "passby"
     first, third = story.nodes[0], story.nodes[2]
@@ -129,12 +134,13 @@ def _stay(story: Story) -> None:
         signal.pause()
 
 
-# Whoever has started the demo gets a home, and a neighbour who asks for something.
+# --- The interactive trade ---
 #
-# The two keep apart from the story until it is over: no click can then get in its way.
+# The user gets a node of their own, and a scripted neighbour who proposes a trade. These two nodes
+# stay disconnected from the story's nodes until the story ends, so that no click can disturb it.
 
 STEP_S: Final = 4.0
-"""From one step of the trade to the next: time to read what the page says of it."""
+"""Seconds between scripted steps of the user's trade, so the user can read each page."""
 _LOOK_S: Final = 0.25
 _JAM: Final[dict[str, Any]] = {
     "side": "offer",
@@ -147,12 +153,12 @@ _JAM: Final[dict[str, Any]] = {
 
 
 class Newcomer:
-    """Robin, whom the person plays, and Bo, who wants a jar of Robin's jam.
+    """The demo's interactive trade: the user plays Robin, whose jam the scripted Bo wants to buy.
 
     Args:
-        folder: where the two homes are made.
-        tell: is told each step as it happens, in words.
-        step_s: seconds between two steps.
+        folder: the directory in which to create the two data directories.
+        tell: the callback that receives a line of narration for each step.
+        step_s: the seconds to wait between steps of the trade.
     """
 
     def __init__(self, folder: Path, tell: Tell, step_s: float = STEP_S) -> None:
@@ -167,7 +173,11 @@ class Newcomer:
         self._thread: threading.Thread | None = None
 
     def ask(self) -> str:
-        """Have Bo ask, once both nodes were started; return the trade. Bo then waits for a yes."""
+        """List Robin's jam, have Bo propose a trade for it and return the trade ID.
+
+        Both nodes must have been started. A background thread completes the trade once the user
+        accepts.
+        """
         for node in self.nodes:
             node.wait_until_up()
         self.bo.post("/v1/join", {"address": self.robin.get("/v1/invite")["link"]})
@@ -181,18 +191,18 @@ class Newcomer:
         return trade
 
     def meet(self, street: Household) -> None:
-        """Let the two see all that is on offer in the street."""
+        """Connect Robin's and Bo's nodes to the story's node `street`, so they see its offers."""
         for node in self.nodes:
             node.post("/v1/join", {"address": street.get("/v1/invite")["link"]})
 
     def end(self) -> None:
-        """Take no further step."""
+        """Stop the background thread that advances the trade."""
         self._is_over.set()
         if self._thread is not None:
             self._thread.join()
 
     def _follow(self, trade: str) -> None:
-        with suppress(LocalError):  # they are only to look at
+        with suppress(LocalError):  # these offers are decoration
             offer_with_photos([self.bo], _list)
         state = partial(self._state, trade)
         while (now := state()) in OPEN_STATES:
@@ -200,13 +210,13 @@ class Newcomer:
             if self._is_over.wait(_LOOK_S if is_waiting else self._step_s):
                 return
             if state() == now:
-                with suppress(LocalError):  # the person has taken this step meanwhile
+                with suppress(LocalError):  # the user took this step meanwhile
                     self._step(trade, now)
         if now == "SETTLED":
             self._tell("Your trade with Bo is settled: both of you have signed a receipt.")
 
     def _state(self, trade: str) -> str:
-        """Return where the trade stands; "" once the person has stopped one of the nodes."""
+        """Return the trade's state on Bo's node, or "" if the request fails (node stopped)."""
         with suppress(LocalError):
             return str(self.bo.get(f"/v1/trades/{trade}")["state"])
         return ""

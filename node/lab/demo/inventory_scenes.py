@@ -1,6 +1,7 @@
-"""The things of the demo: a bottle with one history, and a shelf that says what is left.
+"""Demo scenes about items: a bottle's history, and a shelf sensor that triggers a request.
 
-The bottle is made, sold, opened, shared, recalled and recycled.
+The module also has `Mosquitto`, which runs a private MQTT broker for the sensor scene and for the
+sensor benchmark.
 """
 
 from __future__ import annotations
@@ -33,7 +34,11 @@ def follow_bottle(
     offer: ListStep,
     tell: Tell,
 ) -> dict[str, Any]:
-    """Follow a bottle from its maker to the recycling; return the result."""
+    """Play the item history scene: a bottle is made, sold, opened, shared, recalled and recycled.
+
+    `others` are the nodes that must not be notified of the recall. Returns the number of owners and
+    the millilitres left in the buyer's bottle.
+    """
     product = {"name": "Maple chain oil", "unit": "MLT", "batch": BATCH, "opened_for_s": 31_536_000}
     mint = maker.post("/v1/mints", {"product": product, "first": "F001", "last": "F100"})
     made = {"serials": ["F007"], "amount": BOTTLE_ML}
@@ -75,7 +80,11 @@ def hand_on(
     offer: ListStep,
     request: str | None = None,
 ) -> str:
-    """Have an amount of a thing change hands; return the id of what the taker has then."""
+    """Trade `amount` millilitres of an item for `minor` euro cents, from offer to receipt.
+
+    `request` is the ID of the buyer's request that the trade fulfils, if any. Returns the ID of the
+    new item in the buyer's inventory.
+    """
     whole = giver.get(f"/v1/things/{thing}")
     price = {"minor": minor, "per_amount": amount, "currency": "EUR"}
     lot = offer(
@@ -115,13 +124,13 @@ def _notices(home: Household) -> list[Any]:
     return found
 
 
-# The demo's shelf: a sensor reports it, its node drafts a request, and a neighbour fills it.
+# --- The shelf scene: a low sensor reading drafts a request, and a neighbour fills it ---
 
 SHELF_ML: Final = 1000
 LOW: Final = 18
-"""Per cent that are left when somebody has cooked."""
+"""Shelf level, in per cent, that the sensor reports to trigger the "low" rule."""
 _HEARD_WITHIN_S: Final = 2.5
-"""So soon a node looks at a file again."""
+"""Seconds to wait for a reading to take effect, enough for a node to poll a sensor file."""
 
 
 def fill_shelf(
@@ -132,7 +141,11 @@ def fill_shelf(
     offer: ListStep,
     tell: Tell,
 ) -> dict[str, Any]:
-    """Follow a shelf from full over low to full; return the result."""
+    """Play the sensor scene: the shelf runs low, the node drafts a request and oil is delivered.
+
+    `watch` receives the PIDs of helper processes that must be cleaned up if the demo is killed.
+    Returns a summary for the demo's JSON result.
+    """
     with shelf_sensor(folder, watch) as sensor:
         owner.post("/v1/sources", {"address": sensor.address})
         found = _said(sensor, 90, "the sensor", lambda: owner.get("/v1/sensors")["found"])
@@ -158,7 +171,7 @@ def fill_shelf(
 
 
 def _said(sensor: ShelfSensor, level: int, what: str, look: Callable[[], Any]) -> Any:
-    """Report a level, as a sensor does again and again, until it has done something."""
+    """Report `level` repeatedly until `look` returns a truthy value, and return that value."""
 
     def said() -> Any:
         sensor.say(level)
@@ -182,19 +195,19 @@ def _level(home: Household) -> float | None:
     return value
 
 
-# --- The demo's sensor: through a real Mosquitto where one is installed, else through a file -----
+# --- The demo's sensor: MQTT through Mosquitto if it is installed, otherwise a file ---
 
 _HERE: Final = "127.0.0.1"
 _TOPIC: Final = "kitchen/shelf"
 
 
 class ShelfSensor(NamedTuple):
-    """What measures a shelf.
+    """A simulated sensor that reports how full a shelf is.
 
     Attributes:
-        address: where a node hears it.
-        way: how what it says gets there, for people.
-        say: reports how full the shelf is, per cent.
+        address: the source address (`mqtt://` or `file:`) from which a node reads the sensor.
+        way: the name of the transport, for the narration.
+        say: a function that reports the fill level, in per cent.
     """
 
     address: str
@@ -204,7 +217,10 @@ class ShelfSensor(NamedTuple):
 
 @contextmanager
 def shelf_sensor(folder: Path, watch: Callable[[list[int]], None]) -> Iterator[ShelfSensor]:
-    """Have a sensor until the end, and the broker that it needs."""
+    """Provide a shelf sensor, using a private Mosquitto broker if installed and a file otherwise.
+
+    `watch` receives the broker's PID when it starts, and an empty list after it stops.
+    """
     if mosquitto_program() is None:
         yield _in_file(folder / "shelf.json")
         return
@@ -238,22 +254,22 @@ def _by_mqtt(port: int) -> Callable[[int], None]:
     return say
 
 
-# --- A Mosquitto of one's own: an MQTT broker on this machine alone, started and stopped ---------
+# --- A private Mosquitto MQTT broker on the loopback interface ---
 
 _UP_WITHIN_S: Final = 30.0
 _LOOK_S: Final = 0.05
 
 
 def mosquitto_program() -> str | None:
-    """Return where Mosquitto is installed; None if it is not."""
+    """Return the path of the Mosquitto executable, or None if it is not installed."""
     return shutil.which("mosquitto") or shutil.which("mosquitto", path="/usr/sbin:/usr/local/sbin")
 
 
 class Mosquitto:
-    """A broker with a folder in which it keeps what clients have not acknowledged.
+    """A Mosquitto MQTT broker on a free loopback port, which persists unacknowledged messages.
 
     Args:
-        folder: is there, and belongs to the broker alone.
+        folder: an existing directory for the broker's exclusive use.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -262,20 +278,25 @@ class Mosquitto:
         self._process: subprocess.Popen[bytes] | None = None
         self._config = folder / "mosquitto.conf"
         self._config.write_text(
-            # As root it would give its rights up, and then not reach the folder.
+            # Without "user root", a broker run as root drops privileges and cannot access the
+            # folder.
             f"user root\nlistener {self.port} 127.0.0.1\nallow_anonymous true\npersistence true\n"
             f"persistence_location {folder}/\nautosave_interval 1\nmax_queued_messages 0\n"
         )
 
     def start(self, watch: Callable[[int], None] = lambda _pid: None) -> None:
-        """Start it; it takes connections when this returns."""
+        """Start the broker, pass its PID to `watch` and wait until it accepts connections.
+
+        Raises:
+            LocalError: Mosquitto is not installed or does not start.
+        """
         program = mosquitto_program()
         if program is None:
             raise LocalError(
                 _("Mosquitto is not installed."), "sudo apt-get install mosquitto", Exit.IO
             )
         with (self._folder / "log").open("ab") as log:
-            self._process = subprocess.Popen(  # noqa: S603  # the broker that is installed here
+            self._process = subprocess.Popen(  # noqa: S603 - the installed broker
                 [program, "-c", str(self._config)], stdout=log, stderr=log
             )
         watch(self._process.pid)
@@ -290,7 +311,7 @@ class Mosquitto:
         raise LocalError(_("Mosquitto does not start: {why}", why=why), "", Exit.IO)
 
     def stop(self) -> None:
-        """Stop it, if it runs; it keeps what it holds."""
+        """Stop the broker if it is running. Its queued messages remain on disk."""
         if self._process is not None:
             self._process.terminate()
             self._process.wait()

@@ -1,4 +1,4 @@
-"""A street of real nodes on this machine: their homes, their processes, and what they answer."""
+"""Helpers for running real passby daemons on this machine, for the demo and the benchmarks."""
 
 from __future__ import annotations
 
@@ -30,7 +30,13 @@ POLL_S: Final = 0.05
 
 
 class Household:
-    """One household: a home folder, and the daemon process that runs on it."""
+    """A local test node: a new data directory, its daemon process and an API client.
+
+    Attributes:
+        address: the node's multiaddr, set by `wait_until_up`.
+        heard: the `time.monotonic` time of the first event about each listing, by listing ID.
+        acknowledged: IDs of listings that the node has accepted, filled in by the caller.
+    """
 
     def __init__(self, folder: Path, name: str, cell: str, port: int, now_ms: int) -> None:
         listen = (f"/ip4/127.0.0.1/tcp/{port}",)
@@ -47,10 +53,10 @@ class Household:
         self._process: Popen[bytes] | None = None
 
     def start(self, *module: str) -> None:
-        """Start the daemon; it may not answer yet when this returns.
+        """Start the daemon without waiting for it to be ready (see `wait_until_up`).
 
         Args:
-            module: runs the command line, with arguments of its own before it; by default passby.
+            module: a Python module to run instead of the passby CLI, followed by its own arguments.
         """
         with self.home.log_path.open("ab") as log:
             self._process = Popen(  # noqa: S603  # our own interpreter and module
@@ -61,18 +67,23 @@ class Household:
                 stdin=DEVNULL,
                 stdout=log,
                 stderr=log,
-                # Ctrl-C is for the demo, which then stops its nodes in order.
+                # Use a new session, so that Ctrl-C reaches only the demo, which then stops the
+                # nodes cleanly.
                 start_new_session=True,
             )
 
     @property
     def pid(self) -> int | None:
-        """The daemon's process, while it runs."""
+        """The daemon's process ID, or None if it is not running."""
         running = self._process is not None and self._process.poll() is None
         return self._process.pid if self._process is not None and running else None
 
     def wait_until_up(self) -> None:
-        """Return once the daemon answers."""
+        """Wait until the daemon's API responds, then set `address` and subscribe to its events.
+
+        Raises:
+            LocalError: the daemon exits or does not respond within `START_WITHIN_S` seconds.
+        """
         until_s = time.monotonic() + START_WITHIN_S
         while time.monotonic() < until_s:
             if self._process is None or self._process.poll() is not None:
@@ -87,7 +98,7 @@ class Household:
         raise LocalError(f"{self.name}'s node does not start.", f"See {self.home.log_path}.")
 
     def _listen(self) -> None:
-        """Note when the node told of each lot, until it is gone."""
+        """Record the time of the first event about each listing, until the daemon stops."""
         try:
             for line in self.client.lines("/v1/events"):
                 if line.startswith("data:"):
@@ -104,7 +115,7 @@ class Household:
         return self.client.call("POST", path, body=body or {})
 
     def wait_for_offer(self, lot: str) -> None:
-        """Return once that very offer of somebody else is in the book here."""
+        """Wait until another author's offer with the ID `lot` is in this node's order book."""
         wait_for(
             f"an offer at {self.name}'s node",
             lambda: any(
@@ -113,27 +124,30 @@ class Household:
         )
 
     def wait_for_trade(self, trade: str) -> None:
-        """Return once a trade is known here."""
+        """Wait until this node knows the trade with this ID."""
         wait_for(
             f"a trade at {self.name}'s node",
             lambda: any(one["id"] == trade for one in self.get("/v1/trades")["trades"]),
         )
 
     def wait_for_state(self, trade: str, state: str) -> None:
-        """Return once a trade is in `state` as this node sees it."""
+        """Wait until this node reports that the trade is in `state`."""
         wait_for(
             f"{state} at {self.name}'s node",
             lambda: self.get(f"/v1/trades/{trade}")["state"] == state,
         )
 
     def kill(self) -> None:
-        """End the daemon as a power cut would."""
+        """Kill the daemon with SIGKILL, to simulate a crash."""
         if self._process is not None:
             self._process.send_signal(signal.SIGKILL)
             self._process.wait()
 
     def stop(self) -> int | None:
-        """End the daemon as its owner would; return its exit code."""
+        """Stop the daemon with SIGTERM and return its exit code, or None if it was never started.
+
+        A daemon that has not exited after `STOP_WITHIN_S` seconds is killed.
+        """
         if self._process is None:
             return None
         self._process.terminate()
@@ -144,8 +158,8 @@ class Household:
             return self._process.wait()
 
     def audit(self) -> dict[str, Any]:
-        """Return what `passby audit` says of everything this node holds, and its exit code."""
-        done = run(  # noqa: S603  # as above
+        """Run `passby audit --all` and return its JSON report, with the exit code under "exit"."""
+        done = run(  # noqa: S603 - our own interpreter and module
             [
                 sys.executable,
                 "-m",
@@ -171,18 +185,20 @@ class Household:
 
 
 ListStep = Callable[[Household, dict[str, Any]], str]
-"""Lists a lot of a household, and returns its id."""
+"""Callback that publishes a listing on a node and returns the listing's ID."""
 Tell = Callable[[str], None]
-"""Is told each step as it happens, in words."""
+"""Callback that receives one line of the demo's narration."""
 
 
 _PORTS: Final = range(20_000, 32_768)
-"""Below those that a system gives to whoever asks for any port: one of these would be gone by the
-time its node starts, or starts again."""
+"""Ports to choose from, all below the system's ephemeral range.
+
+An ephemeral port could be assigned to another socket before a node starts or restarts.
+"""
 
 
 def free_ports(count: int) -> list[int]:
-    """Return ports of the loopback interface that nobody listens on now."""
+    """Return up to `count` random loopback ports that are currently free, without reserving them."""
     found: list[int] = []
     for port in SystemRandom().sample(_PORTS, 10 * count + 100):
         if len(found) == count:
@@ -193,7 +209,11 @@ def free_ports(count: int) -> list[int]:
 
 
 def wait_for(what: str, look: Callable[[], T | None], within_s: float = WAIT_WITHIN_S) -> T:
-    """Return the first true answer of `look`."""
+    """Poll `look` until it returns a truthy value, and return that value.
+
+    Raises:
+        LocalError: `within_s` seconds have passed. The message names the awaited event, `what`.
+    """
     until_s = time.monotonic() + within_s
     while True:
         found = look()

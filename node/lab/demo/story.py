@@ -1,4 +1,9 @@
-"""The story: a quart of brake fluid, a neighbour who wants half of it, and a node that dies."""
+"""The demo's script, and the watchdog that cleans up if the demo is killed.
+
+In the main plot, one household offers a quart of brake fluid, a neighbour buys half of it, and a
+third node is killed and recovers. Scenes from `trade_scenes` and `inventory_scenes` are played in
+between, and every node is audited at the end.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +36,7 @@ from passby.node.lab.demo.trade_scenes import (
 from passby.protocol.errors import LocalError
 
 AMSTERDAM: Final = (52.375, 4.884)
-"""The Jordaan; the households live in cells around it."""
+"""Latitude and longitude of the Jordaan district, around which the demo's households live."""
 NAMES: Final = ("Noor", "Milan", "Sanne", "Youssef", "Famke")
 WEEK_MS: Final = 7 * 24 * 3600 * 1000
 QUART_ML: Final = 946
@@ -40,14 +45,14 @@ AUDITS_AT_ONCE: Final = 2
 
 
 class Story:
-    """Five nodes and what happens between them. `result` is what `demo --json` prints.
+    """The demo's five nodes and their script. `result` collects the output of `demo --json`.
 
     Args:
-        folder: where the homes are made.
-        tell: is told each step as it happens, in words.
-        guard: takes care of the nodes if nobody else can.
-        data: a file of further lots, or None.
-        track: a recorded trip for the passer-by; None for the one that is shipped.
+        folder: the directory in which to create the data directories.
+        tell: the callback that receives a line of narration for each step.
+        guard: the watchdog that stops the nodes if the demo is killed.
+        data: a file of additional listings, or None.
+        track: a file with a recorded trip for the route scene, or None for the built-in trip.
     """
 
     def __init__(
@@ -60,7 +65,7 @@ class Story:
         self._folder = folder
         around = ring(cell_at(*AMSTERDAM), 1)
         ports = free_ports(len(NAMES))
-        # Six cells surround one; in order, each is the neighbour of the next.
+        # Order the six surrounding cells so that consecutive households are adjacent.
         cells = _in_a_circle(around)[: len(NAMES)]
         self.nodes = [
             Household(folder / name.lower(), name, cell_text(cell), port, machine_clock())
@@ -71,11 +76,11 @@ class Story:
         self.result: dict[str, Any] = {"nodes": len(self.nodes)}
 
     def play(self) -> None:
-        """Play it from the first start to the last audit."""
+        """Start the nodes, play all scenes and finish with an audit of every node."""
         self._gather()
         self._fill_the_shelves()
         noor, milan, sanne, youssef, famke = self.nodes
-        # Its deadline passes while the others go on.
+        # Start the no-show scene first, so that its deadline passes during the other scenes.
         no_show = NoShow(milan, noor, sanne, self._list, self._tell)
         no_show.begin()
         offer, wish = self._list_the_fluid()
@@ -96,18 +101,18 @@ class Story:
         self._audit()
 
     def leave_half_done(self) -> None:
-        """Leave something to see and to do for whoever looks at the pages of the first node."""
+        """Add offers with photos, and pending trades for the user to answer on the first node."""
         offer_with_photos(self.nodes[1:], self._list)
         leave_half_done(self.nodes[0], self.nodes[1], self._list)
 
     def stop(self) -> list[int | None]:
-        """Stop every node at once; return their exit codes."""
+        """Stop all nodes concurrently and return their exit codes."""
         nodes = [*self.nodes, *self._beside]
         with ThreadPoolExecutor(len(nodes)) as pool:
             return list(pool.map(Household.stop, nodes))
 
     def start_beside(self, nodes: Iterable[Household]) -> None:
-        """Start nodes that take no part in the story, but end with it."""
+        """Start extra nodes that take no part in the story but are stopped along with it."""
         for node in nodes:
             self._beside.append(node)
             self._start(node)
@@ -117,11 +122,11 @@ class Story:
         self._watch([])
 
     def _watch(self, others: list[int]) -> None:
-        """Have the guard take care of all nodes, and of other processes."""
+        """Register the PIDs of all running nodes, and the `others`, with the watchdog."""
         nodes = (pid for each in (*self.nodes, *self._beside) if (pid := each.pid) is not None)
         self._guard.watch([*nodes, *others])
 
-    # --- the parts ---------------------------------------------------------------------
+    # --- Scenes ---
 
     def _gather(self) -> None:
         for node in self.nodes:
@@ -131,7 +136,7 @@ class Story:
             self._tell(f"{node.name}'s node is running, in map cell {node.cell}.")
         for node, following in zip(self.nodes, (*self.nodes[1:], self.nodes[0]), strict=True):
             node.post("/v1/join", {"address": following.get("/v1/invite")["link"]})
-            # For the day that this node has to start again.
+            # Set a bootstrap peer, so that the node reconnects after a restart.
             config = node.home.config_path.read_text()
             node.home.write_config(with_value(config, "bootstrap", following.address))
         for node in self.nodes:
@@ -158,7 +163,7 @@ class Story:
         self._see_everywhere()
 
     def _see_everywhere(self) -> None:
-        """Wait until every node has heard of every lot, and keep how long each took."""
+        """Wait until every node has received every listing, and record the propagation times."""
         wait_for(
             "every lot at every node",
             lambda: all(node.heard.keys() >= self._posted.keys() for node in self.nodes),
@@ -180,7 +185,7 @@ class Story:
         )
 
     def _list(self, node: Household, lot: dict[str, Any]) -> str:
-        """List one lot; from the moment this asks, the clock runs."""
+        """Publish a listing, record its start time for the propagation figures and return its ID."""
         asked_s = time.monotonic()
         (answer,) = node.post("/v1/lots", {"lots": [lot]})["results"]
         if "error" in answer:
@@ -248,7 +253,7 @@ class Story:
         return trade
 
     def _pull_the_plug(self) -> list[str]:
-        """Kill a node right after it has acknowledged an entry; return all it acknowledged."""
+        """Kill a node just after it accepts a listing, and return the IDs of all its listings."""
         victim = self.nodes[4]
         self._list(
             victim,
@@ -354,7 +359,7 @@ def _find_match(node: Household, offer: str, wish: str) -> dict[str, Any] | None
 
 
 def _in_a_circle(cells: tuple[int, ...]) -> list[int]:
-    """Return the cells of a ring so that each touches the next."""
+    """Order the cells of an H3 ring so that each is adjacent to the next."""
     left = list(cells)
     circle = [left.pop(0)]
     while left:
@@ -364,9 +369,11 @@ def _in_a_circle(cells: tuple[int, ...]) -> list[int]:
     return circle
 
 
-# --- Whatever ends the demo: its nodes do not stay behind ----------------------------------------
-# SIGKILL and a closed terminal leave the demo no time to stop its nodes, which have sessions of
-# their own. So a shell waits at the other end of a pipe: when the demo ends, its input ends.
+# --- Watchdog that stops the nodes however the demo ends ---
+#
+# After SIGKILL or a closed terminal, the demo cannot stop its nodes, which run in their own
+# sessions. A shell therefore waits on a pipe from the demo, and cleans up when it reads end of
+# file.
 
 _WAIT: Final = """
 while read -r line; do nodes=$line; done
@@ -378,14 +385,17 @@ done
 for node in $nodes; do kill -9 "$node"; done
 rm -rf "$1"
 """
-"""Each line names the nodes that run now. A node may take 10 s to stop; it gets 20."""
+"""The watchdog's shell script. Each input line replaces the list of PIDs to stop.
+
+A node may take 10 s to shut down, so the script waits up to 20 s before sending SIGKILL.
+"""
 
 
 class DemoGuard:
-    """A process that ends the nodes and removes `folder` if the demo cannot."""
+    """A watchdog process that stops the nodes and removes `folder` if the demo dies."""
 
     def __init__(self, folder: Path) -> None:
-        self._shell = subprocess.Popen(  # noqa: S603 - our own lines, and a folder we made
+        self._shell = subprocess.Popen(  # noqa: S603 - our own script and directory
             ["/bin/sh", "-c", _WAIT, "passby-demo-guard", str(folder)],
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
@@ -394,14 +404,14 @@ class DemoGuard:
         )
 
     def watch(self, pids: Iterable[int]) -> None:
-        """Take care of these nodes, and of no other from now on."""
+        """Replace the list of processes that the watchdog stops if the demo dies."""
         if self._shell.stdin is not None:
-            with suppress(BrokenPipeError):  # somebody ended the guard: the demo goes on
+            with suppress(BrokenPipeError):  # the demo can run without it
                 self._shell.stdin.write((" ".join(map(str, pids)) + "\n").encode())
                 self._shell.stdin.flush()
 
     def dismiss(self) -> None:
-        """Go: the demo stops its nodes itself."""
+        """Terminate the watchdog without triggering its cleanup."""
         self._shell.kill()
         self._shell.wait()
         if self._shell.stdin is not None:

@@ -1,6 +1,7 @@
-"""The deals of the demo, each a scene of its story, and what its visitors find.
+"""Demo scenes about trades: a delivery by carrier, a no-show and a pickup along a route.
 
-The first is a delivery: a giver, somebody on the way, and a taker who stays at home.
+The module also creates the sample offers and pending trades that the user finds in the web app
+afterwards.
 """
 
 from __future__ import annotations
@@ -28,7 +29,10 @@ def deliver(
     post: ListStep,
     tell: Tell,
 ) -> dict[str, Any]:
-    """Bring paint by way of a carrier, from the offer to both receipts; return the result."""
+    """Play the delivery scene: `carrier` brings a tin of paint from `giver` to `taker`.
+
+    The trade runs from the offers to settlement. Returns a summary for the demo's JSON result.
+    """
     here = (giver, carrier, taker)
     paint = post(
         giver,
@@ -104,15 +108,18 @@ def _sees_with(node: Household, path: str, holder: Household) -> bool:
     return bool(node.get(path)["custody"][0]["holder_name"] == holder.name)
 
 
-# --- The demo's no-show: whoever was first does not come, and the next in the queue gets it ------
+# --- The no-show scene: the first buyer does not come, so the next in the queue gets the goods ---
 
 WITHIN_S: Final = 6
-"""How long the first has to come. Long enough to agree on a slow machine, and to wait out."""
+"""Seconds that the first buyer has to collect the bread.
+
+Long enough to agree on the trade on a slow machine, and short enough to wait for.
+"""
 WAITS_S: Final = 3600
 
 
 class NoShow:
-    """Bread for two who want it, one of whom forgets to come."""
+    """The no-show scene: the first buyer misses the pickup, and a queued buyer gets the bread."""
 
     def __init__(
         self,
@@ -129,7 +136,7 @@ class NoShow:
         self._next = ""
 
     def begin(self) -> None:
-        """Agree with the first, and queue the second; the deadline runs from here."""
+        """Offer the bread, accept the first buyer and queue the second. This starts the deadline."""
         bread = self._post(
             self._giver,
             {
@@ -156,7 +163,7 @@ class NoShow:
         )
 
     def finish(self) -> dict[str, Any]:
-        """Wait the deadline out, and hand the bread to the second; return the result."""
+        """Wait for the deadline, complete the trade with the second buyer and return a summary."""
         giver, second, path = self._giver, self._second, f"/v1/trades/{self._next}"
         for node in (giver, second):
             node.wait_for_state(self._next, "CONFIRMED")
@@ -187,7 +194,7 @@ def _has_heard(node: Household, lot: str) -> bool:
     return lot in node.heard
 
 
-# The demo's passer-by: a real trip, an offer beside it, and nothing told before the proposal.
+# --- The route scene: finding an offer along a real trip without publishing the route ---
 
 CATEGORY: Final = "garden/pumpkins"
 LEAVES_IN_MS: Final = 10 * 60_000
@@ -195,7 +202,7 @@ DETOUR_S: Final = 300
 
 
 def real_trip(path: Path | None) -> list[TrackPoint]:
-    """Return the fixes of the first trip in a file, or of the one that comes with passby."""
+    """Return the GPS fixes of the first trip in `path`, or of the built-in trip if it is None."""
     if path is None:
         with as_file(files("passby.node.lab.data") / "ride.csv") as shipped:
             return real_trip(shipped)
@@ -209,14 +216,16 @@ def pass_by(
     post: ListStep,
     tell: Tell,
 ) -> dict[str, Any]:
-    """Let a passer-by hear of a gift beside its way and fetch it; return the result.
+    """Play the route scene: a traveller finds a gift near their route and collects it.
+
+    Returns a summary for the demo's JSON result.
 
     Args:
-        passer: makes the trip, laid so that it begins at home, ten minutes from now.
-        giver: lists something once the ride is known; it hears of nobody until the proposal.
-        trip: recorded fixes.
-        post: lists a lot and returns its id.
-        tell: is told each step in words.
+        passer: the traveller. The trip is shifted to start at their home in ten minutes.
+        giver: the node that lists the gift. It learns of the traveller only from the proposal.
+        trip: the recorded GPS fixes.
+        post: the callback that publishes a listing and returns its ID.
+        tell: the callback that receives a line of narration for each step.
     """
     home = centre_of(parse_cell(passer.cell))
     track = laid(trip, home, machine_clock() + LEAVES_IN_MS)
@@ -289,13 +298,13 @@ def _stop(node: Household, ride_id: str, lot: str) -> dict[str, Any] | None:
     return None
 
 
-# What a visitor of the demo's pages finds: a request to answer, a trade agreed, a question.
+# --- Pending activity for the user to find in the web app ---
 
 _DAY_S: Final = 24 * 3600
 
 
 def leave_half_done(first: Household, second: Household, offer: ListStep) -> None:
-    """Have `second` want things of `first`, for whoever looks at its pages to answer."""
+    """Give `first` an accepted trade, a pending proposal and a question, all from `second`."""
     ladder = offer(first, _free("Wooden ladder, four metres", lent_s=2 * _DAY_S))
     canes = offer(first, _free("Raspberry canes"))
     jam = offer(first, _free("Plum jam", amount=3))
@@ -314,7 +323,7 @@ def _free(name: str, amount: int = 1, **more: object) -> dict[str, Any]:
     return {"side": "offer", "name": name, "unit": "H87", "amount": amount, "price": price, **more}
 
 
-# --- What the demo's neighbours offer with a photo, listed as anybody lists it -------------------
+# --- Sample offers with photos, published through the ordinary API ---
 
 _WEEK_S: Final = 7 * 24 * 3600
 _OFFERS: Final[tuple[tuple[str, str, int, dict[str, Any]], ...]] = (
@@ -327,11 +336,11 @@ _OFFERS: Final[tuple[tuple[str, str, int, dict[str, Any]], ...]] = (
     ("sunflower", "Sunflowers from the garden", 100, {"amount": 6}),
     ("pancakes", "Pancakes, still warm", 200, {"amount": 3}),
 )
-"""A photo in `photos/`, what its owner calls the thing, the price of one in cents, and the rest."""
+"""Sample offers: (photo in `photos/`, title, price per piece in cents, extra listing fields)."""
 
 
 def offer_with_photos(households: Sequence[Household], offer: ListStep) -> list[str]:
-    """Have these households offer the things in turn; return the ids, the newest last."""
+    """Publish the sample offers on `households` in rotation, and return their IDs in order."""
     photos = files("passby.node.lab.demo") / "photos"
     listed = []
     for home, (file, name, minor, more) in zip(cycle(households), _OFFERS, strict=False):

@@ -1,8 +1,14 @@
-"""Whole neighbourhoods in one process: the node's own code on virtual time, from one seed.
+"""`passby simulate`: many nodes in one process, running production code on virtual time.
 
-- `network` and `network_stream` stand in for libp2p, with its faults.
-- `village` holds the nodes, says who lives where, and makes a seed repeat itself; `liars` are
-  those that break the rules.
-- `scenario` is what is asked for, `town` runs it, `measure` counts and checks.
-- `sweep` runs many and draws them.
+The seed determines every random choice, so the same seed reproduces the same run. See
+docs/reference/simulator.md for usage.
+
+- `memory_network` and `memory_stream` replace libp2p with an in-memory network that injects faults.
+- `node_cluster` creates the nodes and their topology, and makes runs deterministic.
+- `byzantine_nodes` has the nodes that violate the protocol.
+- `scenario` defines network scenarios, `scenario_runner` runs them, and `metrics` measures and
+  checks the runs.
+- `parameter_sweep` repeats a scenario at different sizes and draws charts.
+- `random_trading`, `random_user` and `invariants` test trading with random user actions.
+- `recall` and `counterfeit_market` simulate a product recall and second-hand fraud.
 """

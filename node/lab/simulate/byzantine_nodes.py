@@ -1,4 +1,7 @@
-"""Nodes that break the rules, each in its own way; otherwise they speak the real protocol."""
+"""Malicious nodes for the simulator: forkers, withholders, replayers and spammers.
+
+Each misbehaves in one specific way and otherwise speaks the real protocol.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ _DAY_MS: Final = 24 * 3600 * 1000
 
 
 class Forker:
-    """One key in two places; what it writes in one, it has not written in the other."""
+    """An attacker that forks its chain by running two nodes with the same device key."""
 
     def __init__(self, village: Village, name: str, home: int) -> None:
         self.one = Villager(village, name, home=home)
@@ -40,7 +43,10 @@ class Forker:
         self.has_forked = False
 
     async def fork(self, nursery: trio.Nursery, to: Sequence[Villager]) -> None:
-        """Come up again elsewhere with the same chain, go on in both, then show the other."""
+        """Copy the chain to the second node, and append a different entry on each node.
+
+        The second node then connects to the peers in `to`, which exposes them to its branch.
+        """
         held = self.one.store.log(self.one.key.public, None, RUN_MAX)[::-1]
         await InlineStorage(self.other.store, self.one.key.public).admit(held, SignatureCheck.EACH)
         await self.other.start(nursery)
@@ -52,49 +58,49 @@ class Forker:
 
 
 class Withholder(Villager):
-    """Names every head it hears of, and hands on nothing but its own chain."""
+    """An attacker that announces other authors' heads but serves only its own chain."""
 
     def __post_init__(self) -> None:
-        """Take a store that gives nothing."""
+        """Replace the store with one that withholds other authors' entries."""
         super().__post_init__()
         self.store = _Closed(self.key.public)
 
     async def start(self, nursery: trio.Nursery) -> None:
-        """Take part, with nothing at hand but what the store gives."""
+        """Start the node without its cache of recent records, which would bypass the store."""
         await super().start(nursery)
         self.participant.chains.recent = _Forgetful()
 
     def make_network(self) -> MemoryNetwork:
-        """Return a network that hands on no gossip."""
+        """Return a network that receives gossip but never forwards it."""
         return _Silent(self.village.world, self.name)
 
 
 class _Closed(MemoryStore):
-    """A store of which only the own chain is read for others."""
+    """A store that serves only its owner's chain to peers."""
 
     def __init__(self, own: bytes) -> None:
         super().__init__()
         self._own = own
 
     def packed_run(self, author: bytes, from_seq: int, to_seq: int, max_bytes: int) -> list[bytes]:
-        """As `Reader.packed_run`, but for others' chains."""
+        """Return packed entries of the owner's chain, and an empty list for any other author."""
         if author != self._own:
             return []
         return super().packed_run(author, from_seq, to_seq, max_bytes)
 
 
 class _Forgetful(Recent):
-    """Holds nothing."""
+    """A cache of recent records that always stays empty."""
 
     def take(self, record: Record) -> None:
-        """As `Recent.take`."""
+        """Discard the record."""
 
 
 class _Silent(MemoryNetwork):
-    """Hears gossip, and says that it was nothing new."""
+    """An in-memory network node that processes gossip but never forwards it."""
 
     def on_gossip(self, judge: Judge) -> None:
-        """As `Network.on_gossip`; what is accepted goes no further."""
+        """Pass each gossip message to `judge`, but always report the verdict as IGNORE."""
 
         def keep(topic: str, data: bytes, sender: PeerId) -> GossipVerdict:
             judge(topic, data, sender)
@@ -104,7 +110,7 @@ class _Silent(MemoryNetwork):
 
 
 class Loud:
-    """A bare node that only gossips: what it heard, again and again, or what it makes up."""
+    """An attacker without a ledger that floods gossip with replayed or fabricated messages."""
 
     def __init__(
         self, world: MemoryWorld, name: str, home: int, per_s: float, dice: random.Random
@@ -124,7 +130,11 @@ class Loud:
         return GossipVerdict.ACCEPT
 
     async def run(self, topics: Sequence[int], to: Sequence[Villager], *, replay: bool) -> None:
-        """Connect, then be loud until cancelled."""
+        """Subscribe to `topics`, connect to the peers in `to` and publish until cancelled.
+
+        With `replay`, the node republishes messages that it has received. Otherwise it publishes
+        offers signed with throwaway keys, and occasionally random bytes.
+        """
         async with self.network.run():
             for cell in topics:
                 await self.network.subscribe(topic_for(cell))
@@ -150,7 +160,7 @@ class Loud:
 
 
 def stranger(home: int, at_ms: int, dice: random.Random) -> list[Record]:
-    """Return the chain of a key that was made up for it: a genesis and an offer."""
+    """Return a genesis entry and an offer in the cell `home`, signed with a new throwaway key."""
     key = SigningKey(dice.randbytes(32))
     first = sign(key, Body(key.public, 1, None, at_ms, EntryType.GENESIS, facts=(bytes(32),)))
     packed = encode_payload(
