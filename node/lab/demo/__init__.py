@@ -28,7 +28,7 @@ from passby.node.lab.signal_cleanup import cleanup_on_signal, spare_new_children
 from passby.protocol.errors import Exit, LocalError
 from passby.protocol.trade_parties import OPEN_STATES
 
-_PAGE_FIRST_S: Final = 3
+_BROWSER_HEAD_START_S: Final = 3
 """Seconds to let the browser open the first page before five more nodes compete for the CPU."""
 
 
@@ -55,8 +55,8 @@ def _play(folder: Path, *, stay: bool, as_json: bool, data: Path | None, track: 
     started_s = time.monotonic()
     out = sys.stderr if as_json else sys.stdout
 
-    def tell(words: str) -> None:
-        print(f"{time.monotonic() - started_s:6.1f} s  {words}", file=out, flush=True)
+    def tell(message: str) -> None:
+        print(f"{time.monotonic() - started_s:6.1f} s  {message}", file=out, flush=True)
 
     guard = DemoGuard(folder)
     story = Story(folder, tell, guard, data, track)
@@ -73,7 +73,7 @@ def _play(folder: Path, *, stay: bool, as_json: bool, data: Path | None, track: 
         if newcomer is not None:
             newcomer.meet(story.nodes[0])
         if stay:
-            _stay(story)
+            _wait_interactively(story)
     except LocalError as error:
         keep = True
         raise LocalError(
@@ -88,7 +88,7 @@ def _play(folder: Path, *, stay: bool, as_json: bool, data: Path | None, track: 
             shutil.rmtree(folder)
     if any(code != 0 for code in codes):
         raise LocalError(f"The nodes ended with {codes}.", f"Their logs are in {folder}.")
-    good = (
+    succeeded = (
         story.result["audit"]["exit"] == 0
         and story.result["trade"]["state"] == "SETTLED"
         and story.result["delivery"]["state"] == "SETTLED"
@@ -96,7 +96,7 @@ def _play(folder: Path, *, stay: bool, as_json: bool, data: Path | None, track: 
         and story.result["passing_by"]["state"] == "SETTLED"
         and story.result["restart"]["acknowledged_lost"] == 0
     )
-    return Exit.DONE if good else Exit.FAILED
+    return Exit.DONE if succeeded else Exit.FAILED
 
 
 def _welcome(story: Story, newcomer: Newcomer, tell: Tell) -> None:
@@ -108,10 +108,10 @@ def _welcome(story: Story, newcomer: Newcomer, tell: Tell) -> None:
         show_page(robin.post("/v1/page")["link"], robin.home.path)
     tell("In your browser you are Robin, and Bo asks for a jar of your jam. Say yes!")
     tell(f"If no page has opened: {robin.post('/v1/page')['link']}")
-    time.sleep(_PAGE_FIRST_S)
+    time.sleep(_BROWSER_HEAD_START_S)
 
 
-def _stay(story: Story) -> None:
+def _wait_interactively(story: Story) -> None:
     """Print links and commands to try on the running nodes, then wait for Ctrl-C or SIGTERM."""
     passby = Path(sys.argv[0])
     program = str(passby) if passby.name == "passby" else "passby"
@@ -141,7 +141,7 @@ def _stay(story: Story) -> None:
 
 STEP_S: Final = 4.0
 """Seconds between scripted steps of the user's trade, so the user can read each page."""
-_LOOK_S: Final = 0.25
+_POLL_INTERVAL_S: Final = 0.25
 _JAM: Final[dict[str, Any]] = {
     "side": "offer",
     "name": "Plum jam",
@@ -167,9 +167,9 @@ class Newcomer:
             Household(folder / name.lower(), name, cell, port, machine_clock())
             for name, port in zip(("Robin", "Bo"), free_ports(2), strict=True)
         ]
-        self._tell = tell
+        self._narrate = tell
         self._step_s = step_s
-        self._is_over = threading.Event()
+        self._stopping = threading.Event()
         self._thread: threading.Thread | None = None
 
     def ask(self) -> str:
@@ -181,12 +181,16 @@ class Newcomer:
         for node in self.nodes:
             node.wait_until_up()
         self.bo.post("/v1/join", {"address": self.robin.get("/v1/invite")["link"]})
-        jam = _list(self.robin, _JAM)
+        jam = _publish(self.robin, _JAM)
         self.bo.wait_for_offer(jam)
-        asked = {"lot": jam, "amount": 1, "text": "For Sunday’s breakfast. I can come right now."}
-        trade = str(self.bo.post("/v1/trades", asked)["id"])
+        proposal = {
+            "lot": jam,
+            "amount": 1,
+            "text": "For Sunday’s breakfast. I can come right now.",
+        }
+        trade = str(self.bo.post("/v1/trades", proposal)["id"])
         self.robin.wait_for_trade(trade)
-        self._thread = threading.Thread(target=self._follow, args=[trade], daemon=True)
+        self._thread = threading.Thread(target=self._drive_trade, args=[trade], daemon=True)
         self._thread.start()
         return trade
 
@@ -197,23 +201,23 @@ class Newcomer:
 
     def end(self) -> None:
         """Stop the background thread that advances the trade."""
-        self._is_over.set()
+        self._stopping.set()
         if self._thread is not None:
             self._thread.join()
 
-    def _follow(self, trade: str) -> None:
+    def _drive_trade(self, trade: str) -> None:
         with suppress(LocalError):  # these offers are decoration
-            offer_with_photos([self.bo], _list)
-        state = partial(self._state, trade)
-        while (now := state()) in OPEN_STATES:
-            is_waiting = now in ("PROPOSED", "RESERVED")
-            if self._is_over.wait(_LOOK_S if is_waiting else self._step_s):
+            offer_with_photos([self.bo], _publish)
+        read_state = partial(self._state, trade)
+        while (current := read_state()) in OPEN_STATES:
+            is_waiting = current in ("PROPOSED", "RESERVED")
+            if self._stopping.wait(_POLL_INTERVAL_S if is_waiting else self._step_s):
                 return
-            if state() == now:
+            if read_state() == current:
                 with suppress(LocalError):  # the user took this step meanwhile
-                    self._step(trade, now)
-        if now == "SETTLED":
-            self._tell("Your trade with Bo is settled: both of you have signed a receipt.")
+                    self._step(trade, current)
+        if current == "SETTLED":
+            self._narrate("Your trade with Bo is settled: both of you have signed a receipt.")
 
     def _state(self, trade: str) -> str:
         """Return the trade's state on Bo's node, or "" if the request fails (node stopped)."""
@@ -226,12 +230,12 @@ class Newcomer:
         if state == "CONFIRMED":
             code = self.bo.get(path)["code"]
             self.robin.post(f"{path}/handover", {"code": code})
-            self._tell(f"Bo is at your door, and says the four words for the jam: {code}")
+            self._narrate(f"Bo is at your door, and says the four words for the jam: {code}")
         elif state == "IN_CUSTODY":
             self.bo.post(f"{path}/receive")
         elif state == "DELIVERED":
             self.robin.post(f"{path}/paid")
 
 
-def _list(node: Household, lot: dict[str, Any]) -> str:
+def _publish(node: Household, lot: dict[str, Any]) -> str:
     return str(node.post("/v1/lots", {"lots": [lot]})["results"][0]["id"])

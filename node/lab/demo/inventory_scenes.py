@@ -41,8 +41,8 @@ def follow_bottle(
     """
     product = {"name": "Maple chain oil", "unit": "MLT", "batch": BATCH, "opened_for_s": 31_536_000}
     mint = maker.post("/v1/mints", {"product": product, "first": "F001", "last": "F100"})
-    made = {"serials": ["F007"], "amount": BOTTLE_ML}
-    (bottle,) = maker.post(f"/v1/mints/{mint['id']}/make", made)["things"]
+    units = {"serials": ["F007"], "amount": BOTTLE_ML}
+    (bottle,) = maker.post(f"/v1/mints/{mint['id']}/make", units)["things"]
     tell(
         f"{maker.name} makes a hundred bottles of chain oil: one entry, and each can prove itself."
     )
@@ -50,10 +50,10 @@ def follow_bottle(
     buyer.post(f"/v1/things/{bought}/happened", {"kind": "opened"})
     tell(f"{buyer.name} buys bottle F007 and opens it; its history has come along.")
     shared = hand_on(buyer, neighbour, bought, SHARED_ML, 0, offer)
-    seen = neighbour.get(f"/v1/things/{shared}")
+    shared_item = neighbour.get(f"/v1/things/{shared}")
     tell(
         f"{neighbour.name} gets {SHARED_ML} ml of it, and knows what has happened before:"
-        f" {', '.join(event['kind'].replace('_', ' ') for event in seen['events'])}."
+        f" {', '.join(event['kind'].replace('_', ' ') for event in shared_item['events'])}."
     )
     recall = {"kind": "recall", "text": "The cap may leak. Keep it upright.", "batch": BATCH}
     maker.post("/v1/own-notices", recall)
@@ -66,9 +66,9 @@ def follow_bottle(
         f" nobody else; {maker.name} does not learn who has any."
     )
     neighbour.post(f"/v1/things/{shared}/happened", {"kind": "recycled", "what": "Glass"})
-    left = buyer.get(f"/v1/things/{bought}")["amount"]
-    tell(f"{neighbour.name} recycles the rest; {left} ml are still in the bottle.")
-    return {"owners": seen["owners"], "left_ml": left}
+    left_ml = buyer.get(f"/v1/things/{bought}")["amount"]
+    tell(f"{neighbour.name} recycles the rest; {left_ml} ml are still in the bottle.")
+    return {"owners": shared_item["owners"], "left_ml": left_ml}
 
 
 def hand_on(
@@ -85,13 +85,13 @@ def hand_on(
     `request` is the ID of the buyer's request that the trade fulfils, if any. Returns the ID of the
     new item in the buyer's inventory.
     """
-    whole = giver.get(f"/v1/things/{thing}")
+    item = giver.get(f"/v1/things/{thing}")
     price = {"minor": minor, "per_amount": amount, "currency": "EUR"}
     lot = offer(
         giver,
         {
             "side": "offer",
-            "name": whole["product"]["name"],
+            "name": item["product"]["name"],
             "unit": "MLT",
             "amount": amount,
             "price": price,
@@ -99,8 +99,8 @@ def hand_on(
         },
     )
     wait_for(f"the oil at {taker.name}'s node", lambda: lot in taker.heard)
-    asked = {"lot": lot, **({"request": request} if request else {})}
-    trade = str(taker.post("/v1/trades", asked)["id"])
+    proposal = {"lot": lot, **({"request": request} if request else {})}
+    trade = str(taker.post("/v1/trades", proposal)["id"])
     giver.wait_for_trade(trade)
     giver.post(f"/v1/trades/{trade}/accept")
     for node in (giver, taker):
@@ -112,16 +112,20 @@ def hand_on(
     if minor:
         giver.wait_for_state(trade, "DELIVERED")
         giver.post(f"/v1/trades/{trade}/paid")
-    (came,) = wait_for(
+    (received,) = wait_for(
         f"the oil among {taker.name}'s things",
-        lambda: [one for one in taker.get("/v1/things")["things"] if one["amount"] == amount],
+        lambda: [
+            candidate
+            for candidate in taker.get("/v1/things")["things"]
+            if candidate["amount"] == amount
+        ],
     )
-    return str(came["id"])
+    return str(received["id"])
 
 
-def _notices(home: Household) -> list[Any]:
-    found: list[Any] = home.get("/v1/maker-notices")["notices"]
-    return found
+def _notices(node: Household) -> list[Any]:
+    notices: list[Any] = node.get("/v1/maker-notices")["notices"]
+    return notices
 
 
 # --- The shelf scene: a low sensor reading drafts a request, and a neighbour fills it ---
@@ -129,7 +133,7 @@ def _notices(home: Household) -> list[Any]:
 SHELF_ML: Final = 1000
 LOW: Final = 18
 """Shelf level, in per cent, that the sensor reports to trigger the "low" rule."""
-_HEARD_WITHIN_S: Final = 2.5
+_REPORT_TIMEOUT_S: Final = 2.5
 """Seconds to wait for a reading to take effect, enough for a node to poll a sensor file."""
 
 
@@ -148,56 +152,62 @@ def fill_shelf(
     """
     with shelf_sensor(folder, watch) as sensor:
         owner.post("/v1/sources", {"address": sensor.address})
-        found = _said(sensor, 90, "the sensor", lambda: owner.get("/v1/sensors")["found"])
-        oil = _thing(owner, SHELF_ML)
-        owner.post("/v1/sensors", {"sensor": found[0]["sensor"], "thing": oil})
+        discovered = _report_until(
+            sensor, 90, "the sensor", lambda: owner.get("/v1/sensors")["found"]
+        )
+        oil = _add_oil(owner, SHELF_ML)
+        owner.post("/v1/sensors", {"sensor": discovered[0]["sensor"], "thing": oil})
         owner.post("/v1/rules", {"words": "low"})
         tell(f"{owner.name}'s node listens to the kitchen shelf, through {sensor.way}.")
-        (draft,) = _said(sensor, LOW, "a draft", lambda: owner.get("/v1/drafts")["drafts"])
-        much = draft["lot"]["amount"]
-        tell(f"The shelf says {LOW} %: the node proposes to ask neighbours for {much} ml of oil.")
+        (draft,) = _report_until(sensor, LOW, "a draft", lambda: owner.get("/v1/drafts")["drafts"])
+        amount_ml = draft["lot"]["amount"]
+        tell(
+            f"The shelf says {LOW} %: the node proposes to ask neighbours for {amount_ml} ml of oil."
+        )
         request = owner.post(f"/v1/drafts/{draft['id']}/agree")["entry"]
         wait_for(f"the request at {neighbour.name}'s node", lambda: request in neighbour.heard)
         tell(f"{owner.name} says yes, and {neighbour.name}'s node hears of it.")
-        hand_on(neighbour, owner, _thing(neighbour, much), much, 0, offer, request)
+        hand_on(neighbour, owner, _add_oil(neighbour, amount_ml), amount_ml, 0, offer, request)
         wait_for(
             "the end of the request",
             lambda: request not in str(owner.get("/v1/book", own=1, side="request")["lots"]),
         )
-        _said(sensor, 100, "a full shelf", lambda: _level(owner) == 100)  # per cent
+        _report_until(sensor, 100, "a full shelf", lambda: _level(owner) == 100)  # per cent
     tell(f"{neighbour.name} brings the oil. The shelf is full, and nobody is asked any more.")
     drafts = len(owner.get("/v1/drafts")["drafts"])
-    return {"by": sensor.way, "low_percent": LOW, "asked_ml": much, "drafts": drafts}
+    return {"by": sensor.way, "low_percent": LOW, "asked_ml": amount_ml, "drafts": drafts}
 
 
-def _said(sensor: ShelfSensor, level: int, what: str, look: Callable[[], Any]) -> Any:
+def _report_until(
+    sensor: ShelfSensor, level: int, description: str, poll: Callable[[], Any]
+) -> Any:
     """Report `level` repeatedly until `look` returns a truthy value, and return that value."""
 
-    def said() -> Any:
+    def report_and_poll() -> Any:
         sensor.say(level)
-        until_s = time.monotonic() + _HEARD_WITHIN_S
-        while not (found := look()) and time.monotonic() < until_s:
+        deadline_s = time.monotonic() + _REPORT_TIMEOUT_S
+        while not (result := poll()) and time.monotonic() < deadline_s:
             time.sleep(0.1)
-        return found
+        return result
 
-    return wait_for(what, said)
-
-
-def _thing(home: Household, amount: int) -> str:
-    thing = {"product": {"name": "Olive oil", "unit": "MLT"}, "amount": amount}
-    (made,) = home.post("/v1/things", {"things": [thing]})["things"]
-    return str(made["id"])
+    return wait_for(description, report_and_poll)
 
 
-def _level(home: Household) -> float | None:
-    (sensor,) = home.get("/v1/sensors")["sensors"]
+def _add_oil(node: Household, amount: int) -> str:
+    item = {"product": {"name": "Olive oil", "unit": "MLT"}, "amount": amount}
+    (created,) = node.post("/v1/things", {"things": [item]})["things"]
+    return str(created["id"])
+
+
+def _level(node: Household) -> float | None:
+    (sensor,) = node.get("/v1/sensors")["sensors"]
     value: float | None = sensor["value"]
     return value
 
 
 # --- The demo's sensor: MQTT through Mosquitto if it is installed, otherwise a file ---
 
-_HERE: Final = "127.0.0.1"
+_LOOPBACK: Final = "127.0.0.1"
 _TOPIC: Final = "kitchen/shelf"
 
 
@@ -222,42 +232,44 @@ def shelf_sensor(folder: Path, watch: Callable[[list[int]], None]) -> Iterator[S
     `watch` receives the broker's PID when it starts, and an empty list after it stops.
     """
     if mosquitto_program() is None:
-        yield _in_file(folder / "shelf.json")
+        yield _file_sensor(folder / "shelf.json")
         return
-    kept = folder / "mosquitto"
-    kept.mkdir()
-    broker = Mosquitto(kept)
+    broker_folder = folder / "mosquitto"
+    broker_folder.mkdir()
+    broker = Mosquitto(broker_folder)
     try:
         broker.start(lambda pid: watch([pid]))
-        yield ShelfSensor(f"mqtt://{_HERE}:{broker.port}", "Mosquitto", _by_mqtt(broker.port))
+        yield ShelfSensor(
+            f"mqtt://{_LOOPBACK}:{broker.port}", "Mosquitto", _mqtt_reporter(broker.port)
+        )
     finally:
         broker.stop()
         watch([])
 
 
-def _in_file(path: Path) -> ShelfSensor:
+def _file_sensor(path: Path) -> ShelfSensor:
     path.touch()
 
-    def say(level: int) -> None:
+    def report(level: int) -> None:
         with path.open("a") as file:
             file.write(json.dumps({"level": level}) + "\n")
 
-    return ShelfSensor(f"file:{path}", "a file", say)
+    return ShelfSensor(f"file:{path}", "a file", report)
 
 
-def _by_mqtt(port: int) -> Callable[[int], None]:
+def _mqtt_reporter(port: int) -> Callable[[int], None]:
     from paho.mqtt.publish import single
 
-    def say(level: int) -> None:
-        single(_TOPIC, json.dumps({"level": level}), qos=1, hostname=_HERE, port=port)
+    def report(level: int) -> None:
+        single(_TOPIC, json.dumps({"level": level}), qos=1, hostname=_LOOPBACK, port=port)
 
-    return say
+    return report
 
 
 # --- A private Mosquitto MQTT broker on the loopback interface ---
 
-_UP_WITHIN_S: Final = 30.0
-_LOOK_S: Final = 0.05
+_START_TIMEOUT_S: Final = 30.0
+_POLL_INTERVAL_S: Final = 0.05
 
 
 def mosquitto_program() -> str | None:
@@ -300,15 +312,15 @@ class Mosquitto:
                 [program, "-c", str(self._config)], stdout=log, stderr=log
             )
         watch(self._process.pid)
-        until_s = time.monotonic() + _UP_WITHIN_S
-        while time.monotonic() < until_s:
-            with socket.socket() as tried:
-                if tried.connect_ex(("127.0.0.1", self.port)) == 0:
+        deadline_s = time.monotonic() + _START_TIMEOUT_S
+        while time.monotonic() < deadline_s:
+            with socket.socket() as probe:
+                if probe.connect_ex(("127.0.0.1", self.port)) == 0:
                     return
-            time.sleep(_LOOK_S)
+            time.sleep(_POLL_INTERVAL_S)
         self.stop()
-        why = (self._folder / "log").read_text(errors="replace")
-        raise LocalError(_("Mosquitto does not start: {why}", why=why), "", Exit.IO)
+        log_text = (self._folder / "log").read_text(errors="replace")
+        raise LocalError(_("Mosquitto does not start: {why}", why=log_text), "", Exit.IO)
 
     def stop(self) -> None:
         """Stop the broker if it is running. Its queued messages remain on disk."""

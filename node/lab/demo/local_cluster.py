@@ -84,8 +84,8 @@ class Household:
         Raises:
             LocalError: the daemon exits or does not respond within `START_WITHIN_S` seconds.
         """
-        until_s = time.monotonic() + START_WITHIN_S
-        while time.monotonic() < until_s:
+        deadline_s = time.monotonic() + START_WITHIN_S
+        while time.monotonic() < deadline_s:
             if self._process is None or self._process.poll() is not None:
                 break
             try:
@@ -93,11 +93,11 @@ class Household:
             except (LocalError, IndexError):
                 time.sleep(POLL_S)
             else:
-                threading.Thread(target=self._listen, daemon=True).start()
+                threading.Thread(target=self._record_events, daemon=True).start()
                 return
         raise LocalError(f"{self.name}'s node does not start.", f"See {self.home.log_path}.")
 
-    def _listen(self) -> None:
+    def _record_events(self) -> None:
         """Record the time of the first event about each listing, until the daemon stops."""
         try:
             for line in self.client.lines("/v1/events"):
@@ -119,7 +119,7 @@ class Household:
         wait_for(
             f"an offer at {self.name}'s node",
             lambda: any(
-                one["id"] == lot for one in self.get("/v1/book", own=0, limit=1000)["lots"]
+                offer["id"] == lot for offer in self.get("/v1/book", own=0, limit=1000)["lots"]
             ),
         )
 
@@ -127,7 +127,7 @@ class Household:
         """Wait until this node knows the trade with this ID."""
         wait_for(
             f"a trade at {self.name}'s node",
-            lambda: any(one["id"] == trade for one in self.get("/v1/trades")["trades"]),
+            lambda: any(known["id"] == trade for known in self.get("/v1/trades")["trades"]),
         )
 
     def wait_for_state(self, trade: str, state: str) -> None:
@@ -159,7 +159,7 @@ class Household:
 
     def audit(self) -> dict[str, Any]:
         """Run `passby audit --all` and return its JSON report, with the exit code under "exit"."""
-        done = run(  # noqa: S603 - our own interpreter and module
+        process = run(  # noqa: S603 - our own interpreter and module
             [
                 sys.executable,
                 "-m",
@@ -175,13 +175,13 @@ class Household:
             env={**os.environ, "NO_COLOR": "1"},
         )
         try:
-            report: dict[str, Any] = json.loads(done.stdout.splitlines()[-1])
+            report: dict[str, Any] = json.loads(process.stdout.splitlines()[-1])
         except (IndexError, ValueError):
             raise LocalError(
                 f"The audit of {self.name}'s node gave no result.",
-                done.stderr.decode(errors="replace")[-500:],
+                process.stderr.decode(errors="replace")[-500:],
             ) from None
-        return {**report, "exit": done.returncode}
+        return {**report, "exit": process.returncode}
 
 
 ListStep = Callable[[Household, dict[str, Any]], str]
@@ -199,13 +199,13 @@ An ephemeral port could be assigned to another socket before a node starts or re
 
 def free_ports(count: int) -> list[int]:
     """Return up to `count` random loopback ports that are currently free, without reserving them."""
-    found: list[int] = []
+    ports: list[int] = []
     for port in SystemRandom().sample(_PORTS, 10 * count + 100):
-        if len(found) == count:
+        if len(ports) == count:
             break
         with suppress(OSError), socket.create_server(("127.0.0.1", port)):
-            found.append(port)
-    return found
+            ports.append(port)
+    return ports
 
 
 def wait_for(what: str, look: Callable[[], T | None], within_s: float = WAIT_WITHIN_S) -> T:
@@ -214,11 +214,11 @@ def wait_for(what: str, look: Callable[[], T | None], within_s: float = WAIT_WIT
     Raises:
         LocalError: `within_s` seconds have passed. The message names the awaited event, `what`.
     """
-    until_s = time.monotonic() + within_s
+    deadline_s = time.monotonic() + within_s
     while True:
-        found = look()
-        if found:
-            return found
-        if time.monotonic() > until_s:
+        result = look()
+        if result:
+            return result
+        if time.monotonic() > deadline_s:
             raise LocalError(f"This did not happen within {within_s:.0f} s: {what}.")
         time.sleep(POLL_S)

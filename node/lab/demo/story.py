@@ -59,62 +59,62 @@ class Story:
         self, folder: Path, tell: Tell, guard: DemoGuard, data: Path | None, track: Path | None
     ) -> None:
         self._trip = real_trip(track)
-        self._tell = tell
+        self._narrate = tell
         self._guard = guard
         self._data = data
         self._folder = folder
-        around = ring(cell_at(*AMSTERDAM), 1)
+        surrounding = ring(cell_at(*AMSTERDAM), 1)
         ports = free_ports(len(NAMES))
         # Order the six surrounding cells so that consecutive households are adjacent.
-        cells = _in_a_circle(around)[: len(NAMES)]
+        cells = _ring_order(surrounding)[: len(NAMES)]
         self.nodes = [
             Household(folder / name.lower(), name, cell_text(cell), port, machine_clock())
             for name, cell, port in zip(NAMES, cells, ports, strict=True)
         ]
-        self._beside: list[Household] = []
+        self._extra_nodes: list[Household] = []
         self._posted: dict[str, float] = {}
         self.result: dict[str, Any] = {"nodes": len(self.nodes)}
 
     def play(self) -> None:
         """Start the nodes, play all scenes and finish with an audit of every node."""
-        self._gather()
-        self._fill_the_shelves()
+        self._connect_nodes()
+        self._publish_listings()
         noor, milan, sanne, youssef, famke = self.nodes
         # Start the no-show scene first, so that its deadline passes during the other scenes.
-        no_show = NoShow(milan, noor, sanne, self._list, self._tell)
+        no_show = NoShow(milan, noor, sanne, self._publish, self._narrate)
         no_show.begin()
-        offer, wish = self._list_the_fluid()
-        trade = self._agree(offer, wish)
-        acknowledged = self._pull_the_plug()
+        offer, request = self._list_brake_fluid()
+        trade = self._agree(offer, request)
+        acknowledged = self._kill_node()
         self._hand_over(trade)
-        self.result["delivery"] = deliver(milan, youssef, noor, self._list, self._tell)
-        self._plug_in_again(acknowledged)
-        self.result["passing_by"] = pass_by(famke, sanne, self._trip, self._list, self._tell)
+        self.result["delivery"] = deliver(milan, youssef, noor, self._publish, self._narrate)
+        self._restart_node(acknowledged)
+        self.result["passing_by"] = pass_by(famke, sanne, self._trip, self._publish, self._narrate)
         self.result["bottle"] = follow_bottle(
-            famke, noor, youssef, (milan, sanne), self._list, self._tell
+            famke, noor, youssef, (milan, sanne), self._publish, self._narrate
         )
         self.result["shelf"] = fill_shelf(
-            sanne, milan, self._folder, self._watch, self._list, self._tell
+            sanne, milan, self._folder, self._watch, self._publish, self._narrate
         )
         self.result["no_show"] = no_show.finish()
-        self._look_back(offer, trade)
+        self._check_remaining_stock(offer, trade)
         self._audit()
 
     def leave_half_done(self) -> None:
         """Add offers with photos, and pending trades for the user to answer on the first node."""
-        offer_with_photos(self.nodes[1:], self._list)
-        leave_half_done(self.nodes[0], self.nodes[1], self._list)
+        offer_with_photos(self.nodes[1:], self._publish)
+        leave_half_done(self.nodes[0], self.nodes[1], self._publish)
 
     def stop(self) -> list[int | None]:
         """Stop all nodes concurrently and return their exit codes."""
-        nodes = [*self.nodes, *self._beside]
+        nodes = [*self.nodes, *self._extra_nodes]
         with ThreadPoolExecutor(len(nodes)) as pool:
             return list(pool.map(Household.stop, nodes))
 
     def start_beside(self, nodes: Iterable[Household]) -> None:
         """Start extra nodes that take no part in the story but are stopped along with it."""
         for node in nodes:
-            self._beside.append(node)
+            self._extra_nodes.append(node)
             self._start(node)
 
     def _start(self, node: Household) -> None:
@@ -123,46 +123,48 @@ class Story:
 
     def _watch(self, others: list[int]) -> None:
         """Register the PIDs of all running nodes, and the `others`, with the watchdog."""
-        nodes = (pid for each in (*self.nodes, *self._beside) if (pid := each.pid) is not None)
-        self._guard.watch([*nodes, *others])
+        node_pids = (
+            pid for node in (*self.nodes, *self._extra_nodes) if (pid := node.pid) is not None
+        )
+        self._guard.watch([*node_pids, *others])
 
     # --- Scenes ---
 
-    def _gather(self) -> None:
+    def _connect_nodes(self) -> None:
         for node in self.nodes:
             self._start(node)
         for node in self.nodes:
             node.wait_until_up()
-            self._tell(f"{node.name}'s node is running, in map cell {node.cell}.")
-        for node, following in zip(self.nodes, (*self.nodes[1:], self.nodes[0]), strict=True):
-            node.post("/v1/join", {"address": following.get("/v1/invite")["link"]})
+            self._narrate(f"{node.name}'s node is running, in map cell {node.cell}.")
+        for node, next_node in zip(self.nodes, (*self.nodes[1:], self.nodes[0]), strict=True):
+            node.post("/v1/join", {"address": next_node.get("/v1/invite")["link"]})
             # Set a bootstrap peer, so that the node reconnects after a restart.
             config = node.home.config_path.read_text()
-            node.home.write_config(with_value(config, "bootstrap", following.address))
+            node.home.write_config(with_value(config, "bootstrap", next_node.address))
         for node in self.nodes:
             wait_for(
                 f"{node.name} in step with two neighbours",
-                partial(_is_in_step, node, 2),
+                partial(_is_synced, node, 2),
             )
-        self._tell("The five nodes are connected in a ring: each was invited by the next.")
+        self._narrate("The five nodes are connected in a ring: each was invited by the next.")
 
-    def _fill_the_shelves(self) -> None:
+    def _publish_listings(self) -> None:
         reading = Reading(now_ms=machine_clock(), tz=UTC, measure=None, currency="EUR")
         with as_file(files("passby.node.lab.data") / "neighbourhood.jsonld") as shipped:
             drafts = list(read_file(shipped, reading))
         if self._data is not None:
             drafts += read_file(self._data, reading)
         by_name = {node.name: node for node in self.nodes}
-        for place, draft in enumerate(drafts):
+        for index, draft in enumerate(drafts):
             if isinstance(draft, BadRow):
-                self._tell(f"Line {draft.line} of the file is left out: {draft.reason}")
+                self._narrate(f"Line {draft.line} of the file is left out: {draft.reason}")
                 continue
-            node = by_name.get(draft.who or "", self.nodes[place % len(self.nodes)])
-            self._list(node, lot_of(draft))
-        self._tell(f"Five households have listed {len(self._posted)} offers and requests.")
-        self._see_everywhere()
+            node = by_name.get(draft.who or "", self.nodes[index % len(self.nodes)])
+            self._publish(node, lot_of(draft))
+        self._narrate(f"Five households have listed {len(self._posted)} offers and requests.")
+        self._measure_propagation()
 
-    def _see_everywhere(self) -> None:
+    def _measure_propagation(self) -> None:
         """Wait until every node has received every listing, and record the propagation times."""
         wait_for(
             "every lot at every node",
@@ -180,27 +182,27 @@ class Story:
             "p99": round(delays_ms[len(delays_ms) * 99 // 100], 1),
         }
         p50, p99 = self.result["propagation_ms"].values()
-        self._tell(
+        self._narrate(
             f"Every node has seen all of them: half within {p50:.0f} ms, 99 % within {p99:.0f} ms."
         )
 
-    def _list(self, node: Household, lot: dict[str, Any]) -> str:
+    def _publish(self, node: Household, lot: dict[str, Any]) -> str:
         """Publish a listing, record its start time for the propagation figures and return its ID."""
-        asked_s = time.monotonic()
-        (answer,) = node.post("/v1/lots", {"lots": [lot]})["results"]
-        if "error" in answer:
-            raise LocalError(answer["error"]["message"], answer["error"]["hint"])
-        lot_id = str(answer["id"])
+        started_s = time.monotonic()
+        (result,) = node.post("/v1/lots", {"lots": [lot]})["results"]
+        if "error" in result:
+            raise LocalError(result["error"]["message"], result["error"]["hint"])
+        lot_id = str(result["id"])
         node.acknowledged.append(lot_id)
-        self._posted[lot_id] = asked_s
+        self._posted[lot_id] = started_s
         return lot_id
 
-    def _list_the_fluid(self) -> tuple[str, str]:
-        giver, taker = self.nodes[0], self.nodes[2]
+    def _list_brake_fluid(self) -> tuple[str, str]:
+        seller, buyer = self.nodes[0], self.nodes[2]
         now_ms = machine_clock()
-        fluid = {"category": "fluids/brake-fluid", "unit": "MLT", "cell": giver.cell}
-        offer = self._list(
-            giver,
+        fluid = {"category": "fluids/brake-fluid", "unit": "MLT", "cell": seller.cell}
+        offer = self._publish(
+            seller,
             {
                 **fluid,
                 "side": "offer",
@@ -211,51 +213,51 @@ class Story:
                 "pay": ["cash"],
             },
         )
-        self._tell(
-            f"{giver.name} offers a quart ({QUART_ML} ml) of brake fluid, good for five weeks."
+        self._narrate(
+            f"{seller.name} offers a quart ({QUART_ML} ml) of brake fluid, good for five weeks."
         )
-        wish = self._list(
-            taker,
+        request = self._publish(
+            buyer,
             {
                 **fluid,
                 "side": "request",
-                "cell": taker.cell,
+                "cell": buyer.cell,
                 "name": "Brake fluid DOT 4, half a quart",
                 "amount": HALF_ML,
                 "price": {"minor": 500, "per_amount": HALF_ML, "currency": "EUR"},
             },
         )
-        self._tell(
-            f"{taker.name}, who lives two map cells away, asks for half of it ({HALF_ML} ml)."
+        self._narrate(
+            f"{buyer.name}, who lives two map cells away, asks for half of it ({HALF_ML} ml)."
         )
-        for node in (giver, taker):
-            found = wait_for(
+        for node in (seller, buyer):
+            match = wait_for(
                 f"the match at {node.name}'s node",
-                partial(_find_match, node, offer, wish),
+                partial(_find_match, node, offer, request),
             )
-            self._tell(
-                f"{node.name}'s node finds the match: {found['amount']} ml for "
-                f"{found['total_minor'] / 100:.2f} {found['currency']}, "
-                f"{found['distance_m']} m away."
+            self._narrate(
+                f"{node.name}'s node finds the match: {match['amount']} ml for "
+                f"{match['total_minor'] / 100:.2f} {match['currency']}, "
+                f"{match['distance_m']} m away."
             )
-        return offer, wish
+        return offer, request
 
-    def _agree(self, offer: str, wish: str) -> str:
-        giver, taker = self.nodes[0], self.nodes[2]
-        trade = str(taker.post("/v1/trades", {"lot": offer, "request": wish})["id"])
-        self._tell(f"{taker.name} proposes a trade.")
-        giver.wait_for_trade(trade)
-        giver.post(f"/v1/trades/{trade}/accept")
-        self._tell(f"{giver.name} accepts, and {HALF_ML} ml are set aside.")
-        for node in (giver, taker):
+    def _agree(self, offer: str, request: str) -> str:
+        seller, buyer = self.nodes[0], self.nodes[2]
+        trade = str(buyer.post("/v1/trades", {"lot": offer, "request": request})["id"])
+        self._narrate(f"{buyer.name} proposes a trade.")
+        seller.wait_for_trade(trade)
+        seller.post(f"/v1/trades/{trade}/accept")
+        self._narrate(f"{seller.name} accepts, and {HALF_ML} ml are set aside.")
+        for node in (seller, buyer):
             node.wait_for_state(trade, "CONFIRMED")
-        self._tell("Both nodes confirm the trade by themselves.")
+        self._narrate("Both nodes confirm the trade by themselves.")
         return trade
 
-    def _pull_the_plug(self) -> list[str]:
+    def _kill_node(self) -> list[str]:
         """Kill a node just after it accepts a listing, and return the IDs of all its listings."""
         victim = self.nodes[4]
-        self._list(
+        self._publish(
             victim,
             {
                 "side": "offer",
@@ -268,35 +270,35 @@ class Story:
             },
         )
         victim.kill()
-        self._tell(
+        self._narrate(
             f"{victim.name}'s node is killed as by a power cut, just after it has listed a lot."
         )
         return victim.acknowledged
 
     def _hand_over(self, trade: str) -> None:
-        giver, taker = self.nodes[0], self.nodes[2]
-        code = taker.get(f"/v1/trades/{trade}")["code"]
-        self._tell(
-            f"At the door, {taker.name} tells {giver.name} the four words for the goods: {code}"
+        seller, buyer = self.nodes[0], self.nodes[2]
+        code = buyer.get(f"/v1/trades/{trade}")["code"]
+        self._narrate(
+            f"At the door, {buyer.name} tells {seller.name} the four words for the goods: {code}"
         )
-        giver.post(f"/v1/trades/{trade}/handover", {"code": code})
-        taker.wait_for_state(trade, "IN_CUSTODY")
-        taker.post(f"/v1/trades/{trade}/receive")
-        giver.wait_for_state(trade, "DELIVERED")
-        giver.post(f"/v1/trades/{trade}/paid")
-        for node in (giver, taker):
+        seller.post(f"/v1/trades/{trade}/handover", {"code": code})
+        buyer.wait_for_state(trade, "IN_CUSTODY")
+        buyer.post(f"/v1/trades/{trade}/receive")
+        seller.wait_for_state(trade, "DELIVERED")
+        seller.post(f"/v1/trades/{trade}/paid")
+        for node in (seller, buyer):
             node.wait_for_state(trade, "SETTLED")
-        self._tell("Handed over, received and paid: the trade is settled on both nodes.")
+        self._narrate("Handed over, received and paid: the trade is settled on both nodes.")
 
-    def _plug_in_again(self, acknowledged: list[str]) -> None:
+    def _restart_node(self, acknowledged: list[str]) -> None:
         victim = self.nodes[4]
         self._start(victim)
         victim.wait_until_up()
-        own = victim.get("/v1/ledger/log", limit=1000)["entries"]
-        lost = set(acknowledged) - {entry["id"] for entry in own}
+        own_entries = victim.get("/v1/ledger/log", limit=1000)["entries"]
+        lost = set(acknowledged) - {entry["id"] for entry in own_entries}
         wait_for("the same heads at every node", self._heads_agree)
         self.result["restart"] = {"caught_up": True, "acknowledged_lost": len(lost)}
-        self._tell(
+        self._narrate(
             f"{victim.name}'s node runs again; of the {len(acknowledged)} lots that it had "
             f"listed, {len(lost) or 'none'} are lost."
         )
@@ -306,29 +308,33 @@ class Story:
             {head["author"]: head["id"] for head in node.get("/v1/ledger/heads")["heads"]}
             for node in self.nodes
         ]
-        return all(len(held) == len(self.nodes) and held == heads[0] for held in heads)
+        return all(
+            len(node_heads) == len(self.nodes) and node_heads == heads[0] for node_heads in heads
+        )
 
-    def _look_back(self, offer: str, trade: str) -> None:
+    def _check_remaining_stock(self, offer: str, trade: str) -> None:
         remaining: set[int] = set()
         for node in self.nodes:
-            entry = next(
+            listing = next(
                 lot
                 for lot in node.get("/v1/book", category="fluids", limit=1000)["lots"]
                 if lot["id"] == offer
             )
-            remaining.add(entry["remaining"])
+            remaining.add(listing["remaining"])
         if len(remaining) != 1:
             raise LocalError(f"The nodes differ about what is left: {sorted(remaining)} ml.")
-        shown = self.nodes[2].get(f"/v1/trades/{trade}")
+        trade_details = self.nodes[2].get(f"/v1/trades/{trade}")
         left_ml = remaining.pop()
         self.result["trade"] = {
             "id": trade,
-            "state": shown["state"],
+            "state": trade_details["state"],
             "lot_ml": QUART_ML,
-            "taken_ml": shown["legs"][0]["amount"],
+            "taken_ml": trade_details["legs"][0]["amount"],
             "remaining_ml": left_ml,
         }
-        self._tell(f"{left_ml} ml of the brake fluid stay on offer; all five nodes say the same.")
+        self._narrate(
+            f"{left_ml} ml of the brake fluid stay on offer; all five nodes say the same."
+        )
 
     def _audit(self) -> None:
         with ThreadPoolExecutor(AUDITS_AT_ONCE) as pool:
@@ -340,32 +346,32 @@ class Story:
         }
         audited = self.result["audit"]
         verdict = "nothing is wrong" if audited["exit"] == 0 else f"exit {audited['exit']}"
-        self._tell(
+        self._narrate(
             f"Every node checks all that it holds: {audited['chains']} chains with "
             f"{audited['entries']} entries, {verdict}."
         )
 
 
-def _is_in_step(node: Household, peers: int) -> bool:
+def _is_synced(node: Household, peers: int) -> bool:
     return sum(bool(peer["synced"]) for peer in node.get("/v1/peers")["peers"]) >= peers
 
 
-def _find_match(node: Household, offer: str, wish: str) -> dict[str, Any] | None:
+def _find_match(node: Household, offer: str, request: str) -> dict[str, Any] | None:
     for match in node.get("/v1/matches", limit=100)["matches"]:
-        if match["offer"]["id"] == offer and match["request"]["id"] == wish:
-            found: dict[str, Any] = match
-            return found
+        if match["offer"]["id"] == offer and match["request"]["id"] == request:
+            result: dict[str, Any] = match
+            return result
     return None
 
 
-def _in_a_circle(cells: tuple[int, ...]) -> list[int]:
+def _ring_order(cells: tuple[int, ...]) -> list[int]:
     """Order the cells of an H3 ring so that each is adjacent to the next."""
-    left = list(cells)
-    circle = [left.pop(0)]
-    while left:
-        following = next(cell for cell in left if cell in ring(circle[-1], 1))
-        left.remove(following)
-        circle.append(following)
+    remaining = list(cells)
+    circle = [remaining.pop(0)]
+    while remaining:
+        next_cell = next(cell for cell in remaining if cell in ring(circle[-1], 1))
+        remaining.remove(next_cell)
+        circle.append(next_cell)
     return circle
 
 
@@ -375,7 +381,7 @@ def _in_a_circle(cells: tuple[int, ...]) -> list[int]:
 # sessions. A shell therefore waits on a pipe from the demo, and cleans up when it reads end of
 # file.
 
-_WAIT: Final = """
+_WATCHDOG_SCRIPT: Final = """
 while read -r line; do nodes=$line; done
 for node in $nodes; do kill "$node"; done
 left=100
@@ -396,7 +402,7 @@ class DemoGuard:
 
     def __init__(self, folder: Path) -> None:
         self._shell = subprocess.Popen(  # noqa: S603 - our own script and directory
-            ["/bin/sh", "-c", _WAIT, "passby-demo-guard", str(folder)],
+            ["/bin/sh", "-c", _WATCHDOG_SCRIPT, "passby-demo-guard", str(folder)],
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,

@@ -33,7 +33,7 @@ def deliver(
 
     The trade runs from the offers to settlement. Returns a summary for the demo's JSON result.
     """
-    here = (giver, carrier, taker)
+    parties = (giver, carrier, taker)
     paint = post(
         giver,
         {
@@ -46,7 +46,7 @@ def deliver(
             "cell": giver.cell,
         },
     )
-    room = post(
+    capacity = post(
         carrier,
         {
             "side": "offer",
@@ -61,10 +61,10 @@ def deliver(
     )
     wait_for(
         "the paint and the room at all three nodes",
-        lambda: all({paint, room} <= node.heard.keys() for node in here),
+        lambda: all({paint, capacity} <= node.heard.keys() for node in parties),
     )
-    asked = {"lot": paint, "carriers": [{"lot": room}]}
-    trade = str(taker.post("/v1/trades", asked)["id"])
+    proposal = {"lot": paint, "carriers": [{"lot": capacity}]}
+    trade = str(taker.post("/v1/trades", proposal)["id"])
     path = f"/v1/trades/{trade}"
     tell(
         f"{taker.name} proposes one trade: {giver.name}'s paint, "
@@ -73,38 +73,40 @@ def deliver(
     for node in (giver, carrier):
         node.wait_for_trade(trade)
         node.post(f"{path}/accept")
-    for node in here:
+    for node in parties:
         node.wait_for_state(trade, "CONFIRMED")
     custody: list[str] = []
-    for hand, to in ((giver, carrier), (carrier, taker)):
-        code = to.get(path)["code"]
-        hand.post(f"{path}/handover", {"code": code})
-        for node in here:
+    for sender, recipient in ((giver, carrier), (carrier, taker)):
+        code = recipient.get(path)["code"]
+        sender.post(f"{path}/handover", {"code": code})
+        for node in parties:
             wait_for(
-                f"the hand-over to {to.name} at {node.name}'s node",
-                partial(_sees_with, node, path, to),
+                f"the hand-over to {recipient.name} at {node.name}'s node",
+                partial(_reports_holder, node, path, recipient),
             )
-        custody.append(to.name)
-        tell(f"{hand.name} hands the paint to {to.name}, who signs for it with four words: {code}")
+        custody.append(recipient.name)
+        tell(
+            f"{sender.name} hands the paint to {recipient.name}, who signs for it with four words: {code}"
+        )
     taker.post(f"{path}/receive")
     for node in (giver, carrier):
         node.wait_for_state(trade, "DELIVERED")
         node.post(f"{path}/paid")
-    for node in here:
+    for node in parties:
         node.wait_for_state(trade, "SETTLED")
     tell("The paint is there, and both are paid: settled on all three nodes.")
-    shown = taker.get(path)
+    details = taker.get(path)
     return {
         "id": trade,
-        "state": shown["state"],
-        "parties": len(here),
+        "state": details["state"],
+        "parties": len(parties),
         "custody": custody,
-        "paid_minor": [leg["total_minor"] for leg in shown["legs"]],
-        "faults": len(shown["faults"]),
+        "paid_minor": [leg["total_minor"] for leg in details["legs"]],
+        "faults": len(details["faults"]),
     }
 
 
-def _sees_with(node: Household, path: str, holder: Household) -> bool:
+def _reports_holder(node: Household, path: str, holder: Household) -> bool:
     return bool(node.get(path)["custody"][0]["holder_name"] == holder.name)
 
 
@@ -130,14 +132,14 @@ class NoShow:
         tell: Tell,
     ) -> None:
         self._giver, self._first, self._second = giver, first, second
-        self._post = post
-        self._tell = tell
-        self._late = ""
-        self._next = ""
+        self._publish = post
+        self._narrate = tell
+        self._first_trade = ""
+        self._backup_trade = ""
 
     def begin(self) -> None:
         """Offer the bread, accept the first buyer and queue the second. This starts the deadline."""
-        bread = self._post(
+        bread = self._publish(
             self._giver,
             {
                 "side": "offer",
@@ -150,47 +152,49 @@ class NoShow:
             },
         )
         for taker in (self._first, self._second):
-            wait_for(f"the bread at {taker.name}'s node", partial(_has_heard, taker, bread))
+            wait_for(f"the bread at {taker.name}'s node", partial(_has_received, taker, bread))
         until_ms = machine_clock() + WITHIN_S * 1000
-        self._late = self._propose(self._first, {"lot": bread, "handover_until_ms": until_ms})
-        self._giver.post(f"/v1/trades/{self._late}/accept")
-        asked = {"lot": bread, "backup": True, "respond_within_s": WAITS_S}
-        self._next = self._propose(self._second, asked)
-        self._giver.post(f"/v1/trades/{self._next}/queue")
-        self._tell(
+        self._first_trade = self._propose(
+            self._first, {"lot": bread, "handover_until_ms": until_ms}
+        )
+        self._giver.post(f"/v1/trades/{self._first_trade}/accept")
+        proposal = {"lot": bread, "backup": True, "respond_within_s": WAITS_S}
+        self._backup_trade = self._propose(self._second, proposal)
+        self._giver.post(f"/v1/trades/{self._backup_trade}/queue")
+        self._narrate(
             f"{self._giver.name} gives bread away. {self._first.name} is to fetch it within "
             f"{WITHIN_S} s, and {self._second.name} is next in the queue."
         )
 
     def finish(self) -> dict[str, Any]:
         """Wait for the deadline, complete the trade with the second buyer and return a summary."""
-        giver, second, path = self._giver, self._second, f"/v1/trades/{self._next}"
+        giver, second, path = self._giver, self._second, f"/v1/trades/{self._backup_trade}"
         for node in (giver, second):
-            node.wait_for_state(self._next, "CONFIRMED")
-        gone = giver.get(f"/v1/trades/{self._late}")
-        self._tell(
-            f"{self._first.name} has not come ({gone['state']}): {giver.name}'s node sets the "
+            node.wait_for_state(self._backup_trade, "CONFIRMED")
+        missed_trade = giver.get(f"/v1/trades/{self._first_trade}")
+        self._narrate(
+            f"{self._first.name} has not come ({missed_trade['state']}): {giver.name}'s node sets the "
             f"bread aside for {second.name} by itself."
         )
         giver.post(f"{path}/handover", {"code": second.get(path)["code"]})
-        second.wait_for_state(self._next, "IN_CUSTODY")
+        second.wait_for_state(self._backup_trade, "IN_CUSTODY")
         second.post(f"{path}/receive")
         for node in (giver, second):
-            node.wait_for_state(self._next, "SETTLED")
-        self._tell(f"{second.name} has the bread: settled, and nobody is at fault.")
+            node.wait_for_state(self._backup_trade, "SETTLED")
+        self._narrate(f"{second.name} has the bread: settled, and nobody is at fault.")
         return {
-            "first": gone["state"],
+            "first": missed_trade["state"],
             "backup": second.get(path)["state"],
-            "faults": len(gone["faults"]) + len(second.get(path)["faults"]),
+            "faults": len(missed_trade["faults"]) + len(second.get(path)["faults"]),
         }
 
-    def _propose(self, taker: Household, asked: dict[str, Any]) -> str:
-        trade = str(taker.post("/v1/trades", asked)["id"])
+    def _propose(self, taker: Household, proposal: dict[str, Any]) -> str:
+        trade = str(taker.post("/v1/trades", proposal)["id"])
         self._giver.wait_for_trade(trade)
         return trade
 
 
-def _has_heard(node: Household, lot: str) -> bool:
+def _has_received(node: Household, lot: str) -> bool:
     return lot in node.heard
 
 
@@ -229,9 +233,9 @@ def pass_by(
     """
     home = centre_of(parse_cell(passer.cell))
     track = laid(trip, home, machine_clock() + LEAVES_IN_MS)
-    before = _own_entries(passer)
-    asked = {"track": track, "limit_s": DETOUR_S, "category": CATEGORY}
-    ride = passer.post("/v1/rides", asked)
+    initial_entries = _own_entries(passer)
+    ride_request = {"track": track, "limit_s": DETOUR_S, "category": CATEGORY}
+    ride = passer.post("/v1/rides", ride_request)
     minutes = (track[-1][2] - track[0][2]) / 60_000
     tell(
         f"{passer.name} will drive for {minutes:.0f} min, as somebody really did once. "
@@ -249,14 +253,16 @@ def pass_by(
             "cell": giver.cell,
         },
     )
-    stop = wait_for(f"the stop at {passer.name}'s node", partial(_stop, passer, ride["id"], lot))
-    entries = _own_entries(passer) - before
+    stop = wait_for(
+        f"the stop at {passer.name}'s node", partial(_find_stop, passer, ride["id"], lot)
+    )
+    new_entries = _own_entries(passer) - initial_entries
     tell(
         f"{passer.name}'s node finds {giver.name}'s pumpkins near the way, a detour of "
         f"{-(-stop['detour_s'] // 60)} min."
     )
     tell(
-        f"For that it has published {entries or 'no'} entries, "
+        f"For that it has published {new_entries or 'no'} entries, "
         f"and listened to {len(ride['listens']) or 'no'} more areas than at home."
     )
     trade = str(passer.post("/v1/trades", {"lot": lot, "amount": 1})["id"])
@@ -280,7 +286,7 @@ def pass_by(
         "fixes": len(track),
         "detour_s": stop["detour_s"],
         "likelihood": stop["likelihood"],
-        "told_before_propose": {"entries": entries, "topics": len(ride["listens"])},
+        "told_before_propose": {"entries": new_entries, "topics": len(ride["listens"])},
         "faults": len(passer.get(path)["faults"]),
     }
 
@@ -289,12 +295,12 @@ def _own_entries(node: Household) -> int:
     return len(node.get("/v1/ledger/log", limit=1000)["entries"])
 
 
-def _stop(node: Household, ride_id: str, lot: str) -> dict[str, Any] | None:
+def _find_stop(node: Household, ride_id: str, lot: str) -> dict[str, Any] | None:
     for ride in node.get("/v1/rides", limit=20)["rides"]:
         for stop in ride["stops"] if ride["id"] == ride_id else ():
             if stop["lot"]["id"] == lot:
-                found: dict[str, Any] = stop
-                return found
+                result: dict[str, Any] = stop
+                return result
     return None
 
 
@@ -342,8 +348,8 @@ _OFFERS: Final[tuple[tuple[str, str, int, dict[str, Any]], ...]] = (
 def offer_with_photos(households: Sequence[Household], offer: ListStep) -> list[str]:
     """Publish the sample offers on `households` in rotation, and return their IDs in order."""
     photos = files("passby.node.lab.demo") / "photos"
-    listed = []
-    for home, (file, name, minor, more) in zip(cycle(households), _OFFERS, strict=False):
+    offer_ids = []
+    for node, (file, name, minor, fields) in zip(cycle(households), _OFFERS, strict=False):
         photo = (photos / f"{file}.jpg").read_bytes()
         lot = {
             "side": "offer",
@@ -351,8 +357,8 @@ def offer_with_photos(households: Sequence[Household], offer: ListStep) -> list[
             "unit": "H87",
             "amount": 1,
             "price": {"minor": minor, "per_amount": 1, "currency": "EUR"},
-            "pictures": [home.client.call("POST", "/v1/pictures", body=photo)["picture"]],
-            **more,
+            "pictures": [node.client.call("POST", "/v1/pictures", body=photo)["picture"]],
+            **fields,
         }
-        listed.append(offer(home, lot))
-    return listed
+        offer_ids.append(offer(node, lot))
+    return offer_ids

@@ -29,7 +29,7 @@ from passby.protocol.payloads import Offer, encode_payload
 from passby.protocol.price import Price
 from passby.protocol.units import Unit
 
-_HEARD_MAX: Final = 1_000
+_RECORDED_MAX: Final = 1_000
 _DAY_MS: Final = 24 * 3600 * 1000
 
 
@@ -47,12 +47,14 @@ class Forker:
 
         The second node then connects to the peers in `to`, which exposes them to its branch.
         """
-        held = self.one.store.log(self.one.key.public, None, RUN_MAX)[::-1]
-        await InlineStorage(self.other.store, self.one.key.public).admit(held, SignatureCheck.EACH)
+        records = self.one.store.log(self.one.key.public, None, RUN_MAX)[::-1]
+        await InlineStorage(self.other.store, self.one.key.public).admit(
+            records, SignatureCheck.EACH
+        )
         await self.other.start(nursery)
         with suppress(LocalError):
-            said = [await self.other.offer("sold here"), await self.one.offer("sold there")]
-            self.has_forked = said[0] != said[1]
+            entry_ids = [await self.other.offer("sold here"), await self.one.offer("sold there")]
+            self.has_forked = entry_ids[0] != entry_ids[1]
         for neighbour in to:
             nursery.start_soon(self.other.seek, neighbour)
 
@@ -63,19 +65,19 @@ class Withholder(Villager):
     def __post_init__(self) -> None:
         """Replace the store with one that withholds other authors' entries."""
         super().__post_init__()
-        self.store = _Closed(self.key.public)
+        self.store = _WithholdingStore(self.key.public)
 
     async def start(self, nursery: trio.Nursery) -> None:
         """Start the node without its cache of recent records, which would bypass the store."""
         await super().start(nursery)
-        self.participant.chains.recent = _Forgetful()
+        self.participant.chains.recent = _EmptyRecent()
 
     def make_network(self) -> MemoryNetwork:
         """Return a network that receives gossip but never forwards it."""
-        return _Silent(self.village.world, self.name)
+        return _NonForwardingNetwork(self.village.world, self.name)
 
 
-class _Closed(MemoryStore):
+class _WithholdingStore(MemoryStore):
     """A store that serves only its owner's chain to peers."""
 
     def __init__(self, own: bytes) -> None:
@@ -89,24 +91,24 @@ class _Closed(MemoryStore):
         return super().packed_run(author, from_seq, to_seq, max_bytes)
 
 
-class _Forgetful(Recent):
+class _EmptyRecent(Recent):
     """A cache of recent records that always stays empty."""
 
     def take(self, record: Record) -> None:
         """Discard the record."""
 
 
-class _Silent(MemoryNetwork):
+class _NonForwardingNetwork(MemoryNetwork):
     """An in-memory network node that processes gossip but never forwards it."""
 
     def on_gossip(self, judge: Judge) -> None:
         """Pass each gossip message to `judge`, but always report the verdict as IGNORE."""
 
-        def keep(topic: str, data: bytes, sender: PeerId) -> GossipVerdict:
+        def judge_and_ignore(topic: str, data: bytes, sender: PeerId) -> GossipVerdict:
             judge(topic, data, sender)
             return GossipVerdict.IGNORE
 
-        super().on_gossip(keep)
+        super().on_gossip(judge_and_ignore)
 
 
 class Loud:
@@ -116,17 +118,17 @@ class Loud:
         self, world: MemoryWorld, name: str, home: int, per_s: float, dice: random.Random
     ) -> None:
         self.network = MemoryNetwork(world, name)
-        self.network.on_gossip(self._hear)
+        self.network.on_gossip(self._record)
         self.home = home
         self._per_s = per_s
-        self._dice = dice
-        self._heard: list[tuple[str, bytes]] = []
+        self._rng = dice
+        self._recorded: list[tuple[str, bytes]] = []
         self.sent = 0
 
-    def _hear(self, topic: str, data: bytes, sender: PeerId) -> GossipVerdict:
+    def _record(self, topic: str, data: bytes, sender: PeerId) -> GossipVerdict:
         del sender
-        if len(self._heard) < _HEARD_MAX:
-            self._heard.append((topic, data))
+        if len(self._recorded) < _RECORDED_MAX:
+            self._recorded.append((topic, data))
         return GossipVerdict.ACCEPT
 
     async def run(self, topics: Sequence[int], to: Sequence[Villager], *, replay: bool) -> None:
@@ -142,28 +144,28 @@ class Loud:
                 with suppress(LocalError):
                     await self.network.connect(f"/memory/{neighbour.name}/p2p/{neighbour.name}")
             while True:
-                await trio.sleep(self._dice.expovariate(self._per_s))
-                topic, data = self._again() if replay else self._made_up()
+                await trio.sleep(self._rng.expovariate(self._per_s))
+                topic, data = self._replayed_message() if replay else self._fabricated_message()
                 if data:
                     await self.network.publish(topic, data)
                     self.sent += 1
 
-    def _again(self) -> tuple[str, bytes]:
-        return self._dice.choice(self._heard) if self._heard else ("", b"")
+    def _replayed_message(self) -> tuple[str, bytes]:
+        return self._rng.choice(self._recorded) if self._recorded else ("", b"")
 
-    def _made_up(self) -> tuple[str, bytes]:
+    def _fabricated_message(self) -> tuple[str, bytes]:
         topic = topic_for(topic_cell(self.home))
-        if self._dice.random() < 0.05:
-            return topic, self._dice.randbytes(200)
+        if self._rng.random() < 0.05:
+            return topic, self._rng.randbytes(200)
         now_ms = EPOCH_MS + round(trio.current_time() * 1000)
-        return topic, b"".join(map(encode_record, stranger(self.home, now_ms, self._dice)))
+        return topic, b"".join(map(encode_record, stranger(self.home, now_ms, self._rng)))
 
 
 def stranger(home: int, at_ms: int, dice: random.Random) -> list[Record]:
     """Return a genesis entry and an offer in the cell `home`, signed with a new throwaway key."""
     key = SigningKey(dice.randbytes(32))
-    first = sign(key, Body(key.public, 1, None, at_ms, EntryType.GENESIS, facts=(bytes(32),)))
-    packed = encode_payload(
+    genesis = sign(key, Body(key.public, 1, None, at_ms, EntryType.GENESIS, facts=(bytes(32),)))
+    payload = encode_payload(
         Offer(
             name="bargain", category="things", unit=Unit.PIECE, price=Price(1, 1, "EUR"), cell=home
         )
@@ -172,12 +174,12 @@ def stranger(home: int, at_ms: int, dice: random.Random) -> list[Record]:
     body = Body(
         key.public,
         2,
-        first.id,
+        genesis.id,
         at_ms,
         EntryType.OFFER,
         stock=(2, 0, 0, 5, 5, 0),
         facts=(topic_cell(home), at_ms + _DAY_MS),
-        payload_len=len(packed),
-        payload_hash=payload_hash(salt, packed),
+        payload_len=len(payload),
+        payload_hash=payload_hash(salt, payload),
     )
-    return [Record(first), Record(sign(key, body), salt, packed)]
+    return [Record(genesis), Record(sign(key, body), salt, payload)]
