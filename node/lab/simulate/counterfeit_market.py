@@ -1,13 +1,16 @@
-"""A market day: three makers sell what they have numbered, homes sell it on, and four cheat.
+"""The second-hand fraud scenario (`passby simulate market`).
 
-    copied code      offers two jars of which it has only photographed the codes
-    stolen history   offers a stool with the history from its owner's file
-    forged recall    recalls another maker's syrup
-    recalled goods   offers honey that its maker has recalled, without a word
+Three makers sell items with serial numbers, households resell them, and four cheats each try one
+fraud:
 
-Every home looks at each second-hand offer as soon as it has it, as a buyer does before the yes.
-One honest seller has paid cash, so that nothing shows how the jar came, until its maker hands it
-over again.
+- Copied code: offers two jars after merely photographing their codes.
+- Stolen history: offers a stool with a history copied from its real owner's file.
+- Forged recall: recalls another maker's syrup.
+- Recalled goods: offers honey that its maker has recalled, without saying so.
+
+Every household inspects each second-hand offer as soon as it arrives, as a buyer would before
+proposing a trade. One honest seller bought a jar for cash, so no signed handover proves ownership
+until the maker hands the jar over again.
 """
 
 from __future__ import annotations
@@ -46,14 +49,14 @@ from passby.protocol.trade import TradeState
 
 HOMES: Final = 40
 HOMES_LEAST: Final = 6
-"""One for each part that is played."""
+"""Minimum number of households: one for each role in the scenario."""
 SHOWN_WITHIN_S: Final = 60.0
-"""Until everybody sees an honest offer unmarked, once it shows how the thing came."""
+"""Seconds within which all warnings must clear once an honest offer proves its ownership."""
 _PATIENCE_S: Final = 600.0
 _SPREAD_S: Final = 10.0
-"""For neighbours to know each other, and for a recall to reach all of them."""
+"""Seconds to wait for peers to meet, or for a recall to reach all nodes."""
 _SOLD_ON: Final = 9
-"""Of the first so many things that were bought, all but the honey are offered again."""
+"""Number of purchases considered for resale. All of these except the honey are resold."""
 _DEGREE: Final = 3
 _DAY_MS: Final = 86_400_000
 _GOODS: Final = (
@@ -64,18 +67,23 @@ _GOODS: Final = (
 
 
 class MarketDay(msgspec.Struct, kw_only=True):
-    """What came of a market day.
+    """The result of one run of the second-hand fraud scenario.
+
+    A view is one household inspecting one offer.
 
     Attributes:
-        seed, homes: what was simulated.
-        trades: things that changed hands.
-        cheats_seen: looks at the offers of cheats; so many of them were `unwarned`.
-        honest_seen: looks at honest offers that show their way, or have no rival; so many of them
-            were `marked`.
-        informed: looks that told of the forged recall, as no more than somebody's word.
-        unchecked: looks that said that the history could not be had yet, and were repeated.
-        both_marked: homes that saw the jar that was paid cash marked, while it had a copy.
-        cleared_s: until the last home saw it unmarked, after it was offered with its way.
+        seed, homes: the random seed and the number of households.
+        trades: the number of completed handovers.
+        cheats_seen: views of fraudulent offers.
+        unwarned: views of fraudulent offers that showed no serious warning.
+        honest_seen: views of honest offers that prove their ownership or have no rival claim.
+        marked: views of such honest offers that wrongly showed a serious warning.
+        informed: views that reported the forged recall as not coming from the maker.
+        unchecked: views that were repeated because the item's history was not available yet.
+        both_marked: households that saw a warning on the jar bought for cash while a copy was on
+            offer.
+        cleared_s: seconds until all households had viewed that jar again, once it was offered with
+            proof of ownership.
     """
 
     seed: int
@@ -92,7 +100,11 @@ class MarketDay(msgspec.Struct, kw_only=True):
 
     @property
     def holds(self) -> bool:
-        """Whether every promise was kept."""
+        """Whether the run passed: all frauds were flagged, and honest offers were not.
+
+        The jar bought for cash must be flagged while it is disputed, and cleared in time
+        afterwards.
+        """
         return (
             not self.unwarned
             and not self.marked
@@ -101,7 +113,7 @@ class MarketDay(msgspec.Struct, kw_only=True):
         )
 
     def lines(self) -> list[str]:
-        """Return it as people read it."""
+        """Return the result as human-readable lines of text."""
         return [
             f"{self.homes} homes, {self.trades} trades, seed {self.seed}: "
             + ("holds" if self.holds else "FAILS"),
@@ -115,7 +127,7 @@ class MarketDay(msgspec.Struct, kw_only=True):
 
 
 def market_day(size: int, seed: int, note: Callable[[str], None] = lambda _text: None) -> MarketDay:
-    """Simulate a market day among so many homes, at least HOMES_LEAST."""
+    """Run the second-hand fraud scenario with `size` households, at least `HOMES_LEAST`."""
 
     async def story(dice: random.Random) -> MarketDay:
         with at_once(dice):
@@ -135,7 +147,7 @@ async def _until(look: Callable[[], Any]) -> None:
 
 
 class _Stall:
-    """A node with the features for things and makers."""
+    """A simulated node with the item and maker features enabled."""
 
     def __init__(self, villager: Villager, nursery: trio.Nursery) -> None:
         self.villager, self.node = villager, villager.participant
@@ -185,14 +197,15 @@ class _Day:
         for maker, product in zip(makers, _GOODS, strict=True):
             serials = [str(number) for number in range(1, len(self.homes) // 3 + 4)]
             self.mints[maker] = await maker.makers.minting.mint(product, serials)
-        # A sale is six entries, and of a stranger nodes keep and pass on only 64 on the first day.
+        # Everybody vouches for the makers and the forger. A sale takes six entries, and nodes store
+        # and forward only 64 entries of a stranger on the first day.
         for home in (*self.homes, *makers, copier, thief, forger, silent):
             for known in (*makers, forger):
                 if known is not home:
                     await home.node.circle.vouch(known.node.chains.author, stands=True)
         note("the makers sell")
         cash, plain, *others = self.homes
-        # Each maker numbers from 1, so that different things have the same number.
+        # Each maker's serial numbers start at 1, so different items share a serial number.
         bought = [
             (home, await self._buy(makers[at % 3], str(1 + at // 3), home))
             for at, home in enumerate(others)
@@ -232,7 +245,7 @@ class _Day:
             await self._trade(seller, lots[seller], thing, plain)
 
     async def _settle(self, nursery: trio.Nursery) -> list[_Stall]:
-        """Start everybody, and let them meet; return makers and cheats."""
+        """Start and connect all nodes, set `homes`, and return the three makers and four cheats."""
         village = Village(MemoryWorld(self.found.seed, NetworkFaults((0.005, 0.05))), self.dice, 0)
         at, stalls = homes(self.found.homes + 7, 1, self.dice), []
         for number, cell in enumerate(at):
@@ -282,7 +295,10 @@ class _Day:
         self.found.unwarned += seen.count(False)
 
     async def _looks(self, lot: bytes) -> list[bool]:
-        """Have all homes look at an offer once they have it; return who was gravely warned."""
+        """Have each household view an offer, and return for each whether it saw a serious warning.
+
+        The seller's own household is skipped.
+        """
         seen: list[bool] = []
 
         async def look(home: _Stall) -> None:

@@ -1,7 +1,7 @@
-"""What must hold between neighbours at rest: pure, over what their local APIs say.
+"""Consistency checks between users' views of trades and offers, once the network is quiet.
 
-`disagreements` looks at what each sees of the trades and offers of all. It judges nodes in this
-process, real ones, and the answers that a test writes down.
+The checks are pure functions of local API responses. They therefore work on simulated nodes, on
+real nodes and on responses written by a test.
 """
 
 from __future__ import annotations
@@ -28,7 +28,10 @@ _WAYS_OUT: Final = frozenset({"cancel", "release", "adjust"})
 
 
 class SeenMarket(NamedTuple):
-    """What a person sees: the key of their device, `GET /v1/trades`, and both books of offers."""
+    """A snapshot of one user's API responses: their trades, own listings and nearby listings.
+
+    `author` is the user's device key, and `now_ms` the time of the snapshot.
+    """
 
     author: str
     now_ms: int
@@ -39,7 +42,10 @@ class SeenMarket(NamedTuple):
 
 
 def disagreements(seen: Mapping[str, SeenMarket]) -> list[str]:
-    """Return in plain words what does not fit, of those who are up and have heard each other."""
+    """Return a description of each inconsistency in the users' snapshots, without duplicates.
+
+    `seen` maps user names to snapshots. The users' nodes must be running and in sync.
+    """
     found = [
         *_of_trades(seen),
         *_of_offers(seen),
@@ -49,7 +55,10 @@ def disagreements(seen: Mapping[str, SeenMarket]) -> list[str]:
 
 
 def lost(name: str, before: SeenMarket, after: SeenMarket) -> list[str]:
-    """Return what somebody's node had said before it ended, and has forgotten once it is back."""
+    """Return a description of each trade, trade step or offer that a node lost in a restart.
+
+    `before` and `after` are the snapshots of the user `name` around the restart.
+    """
     trades = {trade["id"]: trade for trade in after.trades}
     offers = {lot["id"] for lot in after.own}
     found = []
@@ -95,7 +104,7 @@ def _of_trades(seen: Mapping[str, SeenMarket]) -> Iterator[str]:
 
 
 def title(trade: Json) -> str:
-    """Return how people would call a trade."""
+    """Return a readable label for a trade, such as "ladder and saw for Ann"."""
     things = " and ".join(leg["name"] or "something" for leg in trade["legs"])
     return f"{things} for {trade['taker_name']}"
 
@@ -114,7 +123,7 @@ def _differences(what: str, one: str, here: Json, other: str, there: Json) -> It
 
 
 def _of_turns(what: str, view: Mapping[str, Json], names: Mapping[str, str]) -> Iterator[str]:
-    """Compare for whom each waits with what those are told."""
+    """Check that each step a user is waiting for is offered to the party who must take it."""
     for name, trade in view.items():
         has_turn = any(step["step"] not in _WAYS_OUT for step in trade["your_turn"])
         for wait in () if has_turn else trade["waiting_for"]:
@@ -141,7 +150,7 @@ def _of_words(
     view: Mapping[str, Json],
     names: Mapping[str, str],
 ) -> Iterator[str]:
-    """Look whether who is to say four words at the door has them."""
+    """Check that the recipient of a pending handover or return has the handover code."""
     if step["step"] not in {"handover", "return"}:
         return
     leg = trade["legs"][step["number"] - 1]
@@ -155,7 +164,7 @@ def _of_words(
 
 
 def _is_stuck(view: Mapping[str, Json], now_ms: int) -> str | None:
-    """Say why a trade goes on for nobody, and never ends; None if it does."""
+    """Return a message if an open trade has no possible step and no pending deadline, else None."""
     trade = next(iter(view.values()))
     if trade["state"] not in OPEN:
         return None
@@ -175,7 +184,7 @@ def _is_stuck(view: Mapping[str, Json], now_ms: int) -> str | None:
 
 
 def _of_offers(seen: Mapping[str, SeenMarket]) -> Iterator[str]:
-    """Compare what each offers with what the others see of it."""
+    """Check that each user's active offers look the same to every other user."""
     for name, one in seen.items():
         paused = {lot["id"] for lot in one.paused}
         mine = {lot["id"]: lot for lot in one.own if lot["id"] not in paused}
@@ -197,14 +206,14 @@ def _of_offers(seen: Mapping[str, SeenMarket]) -> Iterator[str]:
 
 
 def _of_stock(name: str, one: SeenMarket) -> Iterator[str]:
-    """Compare what is set aside of an offer with the trades for which it is."""
+    """Check that no offer has more stock reserved than its trades account for."""
     held: dict[str, int] = {}
     for trade in one.trades:
         for leg in trade["legs"]:
             if leg["own"] and leg["reserved"] and not leg["released"] and not leg["handed_over"]:
                 held[leg["first"]] = held.get(leg["first"], 0) + leg["amount"]
     for lot in one.own:
-        # What was promised before an offer was changed is set aside of the entry of then.
+        # Less is allowed: reservations made before an offer was edited stay with its earlier entry.
         if lot["side"] == "offer" and lot["reserved"] > held.get(lot["id"], 0):
             yield (
                 f"{lot['name']}: {name} has set aside {lot['reserved']} of it,"

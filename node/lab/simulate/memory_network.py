@@ -1,12 +1,12 @@
-"""The Network contract inside one process, on trio's clock, with faults from one seed.
+"""An in-memory implementation of the `Network` interface, with seeded fault injection.
 
-For simulations: many nodes on a `MockClock`, where messages are lost, late, doubled and out
-of order, the net is partitioned and nodes crash. All chance comes from the world's dice and
-all time from trio, so that one seed gives one run (with `village.deterministic`).
+Simulations use it to run many nodes in one process on trio's `MockClock`. All randomness comes from
+the world's seeded generator and all time from trio, so with `node_cluster.deterministic` a seed
+always gives the same run.
 
-The faults: gossip is lost, doubled and delayed message by message, so that a later one may come
-first. Streams are delayed and stay in order, as TCP makes them; instead of losing bytes a stream
-breaks (GONE at both ends), by chance, at a partition or at a crash.
+Each gossip message is lost, duplicated and delayed independently, so messages can be reordered.
+Streams are delayed but stay in order, like TCP. A stream never loses bytes silently. Instead it
+breaks (GONE at both ends) at random, in a partition or in a crash.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ _PORT: Final = 4411
 
 
 class MemoryWorld:
-    """Everybody there is, and who reaches whom."""
+    """A simulated network: the running nodes, the partitions between them and the fault model."""
 
     def __init__(
         self, seed: int, weather: NetworkFaults | None = None, trace: NetworkTrace | None = None
@@ -63,14 +63,18 @@ class MemoryWorld:
     def node(
         self, peer_id: PeerId, gate: Gate | None = None, ip: str | None = None
     ) -> MemoryNetwork:
-        """Make a node; a new one may take the id of one that left or crashed.
+        """Create a network node. It may reuse the peer ID of a node that has stopped or crashed.
 
-        With an IPv4 address it is found there, until it moves; else wherever it is.
+        With `ip`, the node is reachable at that IPv4 address until it moves. Otherwise its address
+        is derived from its peer ID.
         """
         return MemoryNetwork(self, peer_id, gate, ip)
 
     def partition(self, groups: Iterable[Iterable[PeerId]]) -> None:
-        """Cut the links between the groups; whoever is in none is in one more group."""
+        """Split the network into `groups`, cutting all connections between different groups.
+
+        Peers that are in none of the groups form one more group.
+        """
         self._group = {peer: n for n, group in enumerate(groups, 1) for peer in group}
         for node in list(self._up.values()):
             for peer in list(node.links):
@@ -78,17 +82,17 @@ class MemoryWorld:
                     node.links[peer].cut()
 
     def heal(self) -> None:
-        """Let everybody reach everybody; kept peers find each other by redialling."""
+        """Remove all partitions. Nodes reconnect to their persistent peers by redialling."""
         self._group = {}
 
     def crash(self, peer: PeerId) -> None:
-        """Take a node off the net without a goodbye. Its tasks are for its owner to cancel."""
+        """Disconnect a node abruptly. The caller must cancel the node's tasks."""
         node = self._up.pop(peer, None)
         if node is not None:
             node.fall_silent()
 
     def reaches(self, one: PeerId, other: PeerId) -> bool:
-        """Whether no partition lies between the two."""
+        """Return whether two peers are on the same side of every partition."""
         return self._group.get(one, 0) == self._group.get(other, 0)
 
     def find(self, peer: PeerId) -> MemoryNetwork | None:
@@ -100,19 +104,19 @@ class MemoryWorld:
         self._up[node.peer_id] = node
 
     def leave(self, node: MemoryNetwork) -> None:
-        """Take a node down, if it is up."""
+        """Remove a node from the running nodes, if it is still registered."""
         if self._up.get(node.peer_id) is node:
             del self._up[node.peer_id]
 
 
 class _MemoryConnection:
-    """A connection between two nodes, and the streams on it."""
+    """A connection between two simulated nodes, with its open streams."""
 
     def __init__(self, dialler: MemoryNetwork, dialled: MemoryNetwork) -> None:
         self.dialler = dialler
         self.dialled = dialled
         self.since_s = trio.current_time()
-        # A dict, since the order of a set would differ from run to run.
+        # A dict used as an ordered set, because set order would differ between runs.
         self.streams: dict[MemoryStream, None] = {}
         self.is_up = True
 
@@ -130,7 +134,7 @@ class _MemoryConnection:
 
 
 class MemoryNetwork:
-    """A node of a `MemoryWorld`; `passby.node.network.interface.Network` has what it promises."""
+    """One node's endpoint in a `MemoryWorld`. Implements `network.interface.Network`."""
 
     def __init__(
         self, world: MemoryWorld, peer_id: PeerId, gate: Gate | None = None, ip: str | None = None
@@ -155,11 +159,11 @@ class MemoryNetwork:
         self._nursery: trio.Nursery | None = None
         self._has_run = False
 
-    # --- running -----------------------------------------------------------------------
+    # --- Lifecycle ---
 
     @asynccontextmanager
     async def run(self) -> AsyncIterator[None]:
-        """See `passby.node.network.interface.Network`."""
+        """Join the simulated network for the duration of the block. May be called only once."""
         if self._has_run:
             raise RuntimeError("a network runs once")
         self._has_run = True
@@ -171,11 +175,12 @@ class MemoryNetwork:
                 self._keeper.start(nursery)
                 try:
                     yield
-                except Exception as error:  # noqa: BLE001  # raised again, outside a group
+                except Exception as error:  # noqa: BLE001 - re-raised outside the group
                     failure = error
                 finally:
                     self.world.leave(self)
-                    # Before the nursery closes: a cut link would start a redial in it.
+                    # Stop before the nursery closes, or a cut connection would start a redial in
+                    # it.
                     self.fall_silent()
                     nursery.cancel_scope.cancel()
         finally:
@@ -184,38 +189,45 @@ class MemoryNetwork:
             raise failure
 
     def fall_silent(self) -> None:
-        """Cut every link and do nothing more."""
+        """Cut all connections and stop redialling and serving streams."""
         self._nursery = None
         self._keeper.stop()
         for link in list(self.links.values()):
             link.cut()
 
     def addresses(self) -> list[str]:
-        """See `passby.node.network.interface.Network`."""
+        """Return this node's simulated multiaddr in a list, or an empty list if it is not running."""
         return [f"{self._at}/p2p/{self.peer_id}"] if self._nursery else []
 
     def move(self, ip: str) -> None:
-        """Take another IPv4 address, as a home does overnight: every connection breaks."""
+        """Change the node's IPv4 address, as a nightly DSL reconnect does, cutting all connections."""
         self._at = f"/ip4/{ip}/tcp/{_PORT}"
         for link in list(self.links.values()):
             link.cut()
 
-    # --- relays: everybody is reached without ------------------------------------------
+    # --- Relaying (not needed, because every simulated node is directly reachable) ---
 
     def relay_for(self, serves: Callable[[PeerId], bool]) -> None:
-        """See `passby.node.network.interface.RelayingNetwork`."""
+        """Do nothing, because the simulated network needs no relays."""
 
     def relay_use(self) -> RelayUse:
-        """See `passby.node.network.interface.RelayingNetwork`."""
+        """Return empty relay statistics, because the simulated network needs no relays."""
         return RelayUse((), 0, 0)
 
     async def turn_away(self) -> None:
-        """See `passby.node.network.interface.RelayingNetwork`."""
+        """Do nothing, because the simulated network has no relayed peers to disconnect."""
 
-    # --- peers -------------------------------------------------------------------------
+    # --- Peers ---
 
     async def connect(self, address: str, *, keep: bool = True) -> PeerId:
-        """See `passby.node.network.interface.Network`."""
+        """Connect to the peer at `address` unless already connected, and return its peer ID.
+
+        With `keep`, the peer is redialled whenever the connection is lost.
+
+        Raises:
+            UsageError: the address is malformed or is this node's own.
+            LocalError: the peer is unreachable, or either side's connection gate refuses.
+        """
         self._running()
         peer = _peer_in(address)
         if peer == self.peer_id:
@@ -228,7 +240,7 @@ class MemoryNetwork:
         return peer
 
     async def probe(self, address: str) -> None:
-        """See `passby.node.network.interface.Network`."""
+        """Raise `LocalError` if the peer at `address` is unreachable. Does not connect to it."""
         peer = _peer_in(address)
         await trio.sleep(2 * self._air.delay_s())
         if self._find_at(address, peer) is None:
@@ -244,7 +256,7 @@ class MemoryNetwork:
                 f"Nobody who speaks passby answers at {address}.",
                 "check that the neighbour is up and reachable from here",
             )
-        # Both may have dialled at once: one link is enough.
+        # Both sides may have dialled at the same time, and one connection is enough.
         if peer not in self.links:
             link = _MemoryConnection(self, target)
             self._air.note("up", self.peer_id, peer)
@@ -252,7 +264,7 @@ class MemoryNetwork:
             target.link_up(link, self.peer_id, None)
 
     def _find_at(self, address: str, peer: PeerId) -> MemoryNetwork | None:
-        """Return the peer if it answers at an address that was dialled from here."""
+        """Return the peer's node if it is running at `address` and reachable, else None."""
         target = self.world.find(peer)
         if target is None or not self.world.reaches(self.peer_id, peer):
             return None
@@ -274,16 +286,16 @@ class MemoryNetwork:
                 self._nursery.start_soon(self._keep_out, peer)
 
     async def _keep_out(self, peer: PeerId) -> None:
-        """Hang up on a peer that the gate refuses; the gate refuses its redials until it opens."""
+        """Disconnect a peer that the gate refuses. Redials fail until the gate admits it again."""
         await self.disconnect(peer, forget=False)
 
     def link_up(self, link: _MemoryConnection, peer: PeerId, address: str | None) -> None:
-        """Learn that a link stands."""
+        """Register a new connection to `peer` and emit `PeerConnected`."""
         self.links[peer] = link
         self._tell(PeerConnected(peer, address, outbound=link.dialler is self))
 
     def link_down(self, link: _MemoryConnection, peer: PeerId) -> None:
-        """Learn that a link is gone."""
+        """Remove a lost connection, emit `PeerDisconnected` and redial if the peer is persistent."""
         if self.links.get(peer) is link:
             del self.links[peer]
             self._air.note("down", self.peer_id, peer)
@@ -295,7 +307,7 @@ class MemoryNetwork:
             self._events_in.send_nowait(event)
 
     async def disconnect(self, peer: PeerId, *, forget: bool = True) -> None:
-        """See `passby.node.network.interface.Network`."""
+        """Cut the connection to `peer`, if any. With `forget`, also stop redialling the peer."""
         if forget:
             self._keeper.forget(peer)
         link = self.links.get(peer)
@@ -304,7 +316,7 @@ class MemoryNetwork:
         await trio.lowlevel.checkpoint()
 
     def peers(self) -> dict[PeerId, PeerConnection]:
-        """See `passby.node.network.interface.Network`."""
+        """Return the addresses, direction, round-trip time and score of each connected peer."""
         now_s = trio.current_time()
         return {
             peer: PeerConnection(
@@ -318,18 +330,23 @@ class MemoryNetwork:
         }
 
     def connected_since(self) -> dict[PeerId, float]:
-        """See `passby.node.network.interface.Network`."""
+        """Return the trio time at which each current peer connected."""
         return {peer: link.since_s for peer, link in self.links.items()}
 
     def penalise(self, peer: PeerId, amount: float) -> None:
-        """See `passby.node.network.interface.Network`."""
+        """Lower a peer's score by `amount`, and disconnect the peer if that gets it banned."""
         if self.gate.blame(peer, amount, None) and self._nursery is not None:
             self._nursery.start_soon(self._keep_out, peer)
 
-    # --- streams -----------------------------------------------------------------------
+    # --- Streams ---
 
     async def open_stream(self, peer: PeerId, protocol: str) -> MemoryStream:
-        """See `passby.node.network.interface.Network`."""
+        """Open a stream to a connected peer, after one simulated round trip.
+
+        Raises:
+            RemoteError: VERSION if the peer does not support `protocol`, and GONE if either side is
+                disconnected or the peer has too many open streams.
+        """
         if self._has_run and self._nursery is None:
             raise RemoteError(Code.GONE, "this node leaves the network", penalty=0)
         self._running()
@@ -354,7 +371,11 @@ class MemoryNetwork:
         return protocol in self._handlers
 
     def serve(self, stream: MemoryStream) -> bool:
-        """Start the handler of a stream that a peer opened, if there is room."""
+        """Start the handler for an inbound stream, and return whether the stream was accepted.
+
+        A stream is refused if this node is stopped or the peer has `STREAMS_PER_PEER_MAX` streams
+        open.
+        """
         if self._nursery is None or self._serving[stream.peer] >= limits.STREAMS_PER_PEER_MAX:
             return False
         self._serving[stream.peer] += 1
@@ -368,33 +389,38 @@ class MemoryNetwork:
             self._serving[stream.peer] -= 1
 
     def handle(self, protocol: str, handler: StreamHandler) -> None:
-        """See `passby.node.network.interface.Network`."""
+        """Register the handler for inbound streams of `protocol`."""
         self._handlers[protocol] = handler
 
-    # --- gossip ------------------------------------------------------------------------
+    # --- Gossip ---
 
     async def subscribe(self, topic: str) -> None:
-        """See `passby.node.network.interface.Network`."""
+        """Start receiving gossip messages on `topic`. Idempotent."""
         self._running()
         self.topics.add(topic)
         await trio.lowlevel.checkpoint()
 
     async def unsubscribe(self, topic: str) -> None:
-        """See `passby.node.network.interface.Network`."""
+        """Stop receiving gossip messages on `topic`. Idempotent."""
         self._running()
         self.topics.discard(topic)
         await trio.lowlevel.checkpoint()
 
     async def publish(self, topic: str, data: bytes) -> None:
-        """See `passby.node.network.interface.Network`."""
+        """Send a gossip message to all connected peers that subscribe to `topic`.
+
+        Raises:
+            ValueError: `data` is larger than `GOSSIP_BUNDLE_MAX`.
+        """
         if not self._has_run:
             self._running()
-        # Of a node that has crashed the tasks run on until their owner's cancel reaches them;
-        # it has no links by then, and nobody hears.
+        # A crashed node's tasks can still publish until they are cancelled. That is harmless,
+        # because the node has no connections left.
         if len(data) > GOSSIP_BUNDLE_MAX:
             raise ValueError("a gossip message is at most GOSSIP_BUNDLE_MAX")
         self._published += 1
-        # With the time, or a node that returns would begin again with ids that were seen.
+        # Include the time, so that a restarted node does not reuse message IDs that peers have
+        # seen.
         message = (self.peer_id, self._published + int(trio.current_time() * 1_000_000))
         self._seen.is_new(message, trio.current_time())
         self._spread(message, topic, data, came_from=self.peer_id)
@@ -417,7 +443,11 @@ class MemoryNetwork:
     def hear(
         self, link: _MemoryConnection, message: MessageId, topic: str, data: bytes, sender: PeerId
     ) -> None:
-        """Let a gossip message arrive."""
+        """Receive a gossip message, validate it and forward it if it is accepted.
+
+        Duplicates and messages from muted peers are dropped. A rejected message lowers the sender's
+        score.
+        """
         if not link.is_up or topic not in self.topics or self.gate.is_muted(sender):
             return
         if not self._seen.is_new(message, trio.current_time()):
@@ -430,7 +460,7 @@ class MemoryNetwork:
             self.penalise(sender, limits.SCORE_REJECT)
 
     def on_gossip(self, judge: Judge) -> None:
-        """See `passby.node.network.interface.Network`."""
+        """Set the callback that validates each new gossip message."""
         self._judge = judge
 
     def _running(self) -> None:

@@ -1,4 +1,7 @@
-"""A stream of the network in memory: two ends, whose bytes stay in order until it breaks."""
+"""Streams, fault injection and delayed delivery for the in-memory network.
+
+A stream is a pair of `MemoryStream` ends, and delivers its bytes in order until it breaks.
+"""
 
 from __future__ import annotations
 
@@ -19,17 +22,18 @@ from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import STREAM_WRITE_MAX
 
 _WINDOW: Final = 256 * 1024
-"""Bytes of a stream under way or unread; yamux begins with the same."""
+"""Maximum bytes in flight or unread on a stream. The same as yamux's initial window."""
 
 
 class MemoryStream:
-    """One end of a stream; see `passby.node.network.interface.Stream`.
+    """One end of a simulated stream. Implements `network.interface.Stream`.
 
     Args:
-        air: what it goes through.
-        me: whose end this is; `peer` has the other.
-        protocol: what is spoken on it.
-        streams: those of its link, among which it is while it is open.
+        air: the fault model that delays the data and may break the stream.
+        me: the peer ID of the node that owns this end.
+        peer: the peer ID of the node at the other end.
+        protocol: the protocol ID of the stream.
+        streams: the connection's open streams. This end registers itself there while it is open.
     """
 
     def __init__(
@@ -57,7 +61,11 @@ class MemoryStream:
         streams[self] = None
 
     async def receive_some(self, max_bytes: int = limits.STREAM_READ_MAX) -> bytes:
-        """See `passby.node.network.interface.Stream`."""
+        """Wait for data and return up to `max_bytes` bytes, or b"" once the peer has closed.
+
+        Raises:
+            RemoteError: GONE, if the stream is broken and no data is buffered.
+        """
         if max_bytes < 1:
             raise ValueError("max_bytes must be at least 1")
         await trio.lowlevel.checkpoint()
@@ -75,7 +83,12 @@ class MemoryStream:
         return b""
 
     async def send_all(self, data: bytes) -> None:
-        """See `passby.node.network.interface.Stream`."""
+        """Send `data`, waiting while the peer's window is full. Cancellation resets the stream.
+
+        Raises:
+            RemoteError: GONE, if the stream is closed, breaks or stalls for `STREAM_STALL_S`
+                seconds.
+        """
         async with self._writing:
             try:
                 for start in range(0, len(data), STREAM_WRITE_MAX):
@@ -100,13 +113,13 @@ class MemoryStream:
         partner.under_way += len(piece)
 
     def _post(self, deliver: Callable[[], None]) -> None:
-        """Put something on its way, behind all that went before it."""
+        """Schedule a delayed delivery, never ahead of earlier deliveries on this stream."""
         due_s = max(self._last_due_s, trio.current_time() + self._air.delay_s())
         self._last_due_s = due_s
         self._air.post.put(due_s, deliver)
 
     async def close(self) -> None:
-        """See `passby.node.network.interface.Stream`."""
+        """Close the sending direction. Data from the peer can still be read."""
         await trio.lowlevel.checkpoint_if_cancelled()
         if self._is_closed or self._is_broken:
             return
@@ -117,7 +130,7 @@ class MemoryStream:
         self._let_go()
 
     async def reset(self) -> None:
-        """See `passby.node.network.interface.Stream`."""
+        """Break this end immediately, and the peer's end after the network delay."""
         if self._is_broken:
             return
         was_whole = not (self._is_closed and self._is_eof)
@@ -126,7 +139,7 @@ class MemoryStream:
             self._post(self.partner.broken)
 
     async def finish(self) -> None:
-        """See `passby.node.network.interface.ServedStream`."""
+        """Close the stream, and reset it unless the peer closes within `STREAM_LINGER_S` seconds."""
         await self.close()
         with trio.move_on_after(limits.STREAM_LINGER_S):
             try:
@@ -138,33 +151,33 @@ class MemoryStream:
             await self.reset()
 
     def can_send(self) -> bool:
-        """Whether neither end has broken it nor we have closed it."""
+        """Return whether this end is neither closed nor broken."""
         return not (self._is_closed or self._is_broken)
 
     def is_full(self) -> bool:
-        """Whether this end has as much unread as it may."""
+        """Return whether the unread and in-flight bytes for this end have filled its window."""
         return self.under_way + len(self._buffer) >= _WINDOW
 
     def take(self, piece: bytes) -> None:
-        """Let a piece arrive."""
+        """Add a chunk that has arrived from the peer to the receive buffer."""
         self.under_way -= len(piece)
         if not self._is_broken:
             self._buffer += piece
             self.wake()
 
     def end(self) -> None:
-        """Let the other end's close arrive."""
+        """Handle the arrival of the peer's close: readers get end of file after the buffered data."""
         self._is_eof = True
         self.wake()
         self._let_go()
 
     def snap(self) -> None:
-        """Break with the link, unread bytes and all."""
+        """Break this end because its connection was cut, discarding unread data."""
         self._buffer.clear()
         self.broken()
 
     def broken(self) -> None:
-        """Let a reset arrive."""
+        """Mark this end as broken, remove it from its connection and wake both ends."""
         self._is_broken = True
         self._streams.pop(self, None)
         self.wake()
@@ -176,7 +189,7 @@ class MemoryStream:
             self._streams.pop(self, None)
 
     def wake(self) -> None:
-        """Let whoever waits on this end look again."""
+        """Wake all tasks that are waiting for this end's state to change."""
         if self._changed is not None:
             self._changed.set()
             self._changed = None
@@ -190,26 +203,30 @@ class MemoryStream:
         return RemoteError(Code.GONE, f"{self.protocol} with {self.peer}: broken", penalty=0)
 
 
-# The faults of the network in memory: what is delayed, lost and doubled on its way.
+# --- Fault injection and delayed delivery ---
 
 _SEEN_MAX: Final = 65_536
-"""Message ids a node remembers, for GOSSIP_SEEN_S each."""
+"""Maximum number of gossip message IDs that a node remembers for deduplication."""
 
 MessageId = tuple[PeerId, int]
-"""Author, and a number that only grows."""
+"""The ID of a gossip message: the publisher's peer ID and an increasing number."""
 NetworkTrace = Callable[[float, str, PeerId, PeerId, int], None]
-"""(at_s, what, from, to, bytes): sent (gossip leaves), gossip (is news), stream, up, down."""
+"""Callback for network events, called with (time, event, source, target, bytes).
+
+The events are "sent" (a gossip message leaves), "gossip" (a new one arrives), "stream" (stream data
+leaves), "up" and "down" (a connection opens or closes).
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class NetworkFaults:
-    """How bad the net is.
+    """The delays and fault probabilities of a simulated network.
 
     Args:
-        delay_s: shortest and longest time under way, one direction.
-        loss: chance that a neighbour does not hear a gossip message.
-        duplication: chance that it hears it twice.
-        stream_break: chance, for each piece written, that the stream breaks instead.
+        delay_s: the minimum and maximum one-way delay, in seconds.
+        loss: the probability that a gossip message to one peer is lost.
+        duplication: the probability that a gossip message arrives twice.
+        stream_break: the probability that a stream breaks, for each chunk written.
     """
 
     delay_s: tuple[float, float] = (0.005, 0.05)
@@ -219,9 +236,10 @@ class NetworkFaults:
 
 
 class InTransit:
-    """What is under way to everybody, delivered by one task in order of arrival.
+    """The queue of all in-flight messages, which one task delivers in order of arrival time.
 
-    Things arrive on the next full millisecond, so that a busy world has fewer moments.
+    Arrival times are rounded up to whole milliseconds, so that a busy simulation needs fewer
+    wake-ups.
     """
 
     def __init__(self) -> None:
@@ -231,12 +249,12 @@ class InTransit:
         self._asleep = trio.CancelScope()
 
     def put(self, at_s: float, deliver: Callable[[], None]) -> None:
-        """Have something arrive at that time; `deliver` must not raise."""
+        """Schedule a call of `deliver` at the trio time `at_s`. `deliver` must not raise."""
         self._count += 1
         heapq.heappush(self._due, (math.ceil(at_s * 1000) / 1000, self._count, deliver))
         if not self._is_carrying:
             self._is_carrying = True
-            # No node's: what a node has sent arrives though it has gone.
+            # Use a system task, so that messages still arrive after their sender has stopped.
             trio.lowlevel.spawn_system_task(self._carry)
         elif self._due[0][1] == self._count:
             self._asleep.deadline = self._due[0][0]
@@ -254,26 +272,26 @@ class InTransit:
 
 
 class FaultyAir:
-    """What lies between the nodes: the faults, and the messages on their way.
+    """The medium between simulated nodes: draws delays and faults, and queues messages.
 
     Args:
-        seed: of the dice; one seed gives one run.
-        weather: the faults; they may change.
-        trace: is told of all that leaves and arrives.
+        seed: the seed of the random number generator.
+        weather: the delays and fault probabilities, which may be replaced during a run.
+        trace: an optional callback for network events.
     """
 
     def __init__(self, seed: int, weather: NetworkFaults, trace: NetworkTrace | None) -> None:
         self.weather = weather
-        self.dice = random.Random(seed)  # noqa: S311  # faults, not a secret
+        self.dice = random.Random(seed)  # noqa: S311 - simulation, not a secret
         self.post = InTransit()
         self._trace = trace
 
     def delay_s(self) -> float:
-        """Roll how long something is under way."""
+        """Draw a random one-way delay, in seconds."""
         return self.dice.uniform(*self.weather.delay_s)
 
     def happens(self, chance: float) -> bool:
-        """Roll whether something of that chance happens; no chance takes no roll."""
+        """Return True with probability `chance`. A probability of 0 uses no random number."""
         return chance > 0 and self.dice.random() < chance
 
     def note(self, what: str, source: PeerId, target: PeerId, size: int = 0) -> None:
@@ -283,12 +301,12 @@ class FaultyAir:
 
 @dataclass(slots=True)
 class SeenMessages:
-    """Message ids of the last GOSSIP_SEEN_S."""
+    """A bounded cache of the gossip message IDs seen in the last `GOSSIP_SEEN_S` seconds."""
 
     _at_s: OrderedDict[MessageId, float] = field(default_factory=OrderedDict)
 
     def is_new(self, message: MessageId, now_s: float) -> bool:
-        """Whether the message was not seen yet; from now on it is."""
+        """Return whether a message ID is not in the cache, and add it."""
         while self._at_s:
             oldest, at_s = next(iter(self._at_s.items()))
             if now_s - at_s <= limits.GOSSIP_SEEN_S and len(self._at_s) < _SEEN_MAX:

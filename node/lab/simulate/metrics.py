@@ -1,4 +1,4 @@
-"""What a run is judged by: who heard of what when, and what that took."""
+"""Measurements and final checks of a simulated run: delivery, latency, traffic and safety."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from passby.node.network.interface import PeerId
 from passby.protocol.entry import Record
 
 IN_TIME_S: Final = 5.0
-"""What is later than this is late: somebody waits before a screen."""
+"""Maximum latency in seconds for a delivery to count as in time for a waiting user."""
 
 
 class Deliveries:
-    """When each acknowledged entry reached each node that it concerns."""
+    """Tracks the latency with which each acknowledged entry reaches each node that needs it."""
 
     def __init__(self) -> None:
         self.said_at_s: dict[bytes, float] = {}
@@ -29,7 +29,7 @@ class Deliveries:
         self.late_s: dict[PeerId, array[float]] = {}
 
     def watch(self, villager: Villager) -> None:
-        """Note what reaches this participant from now on."""
+        """Start recording deliveries to a node. Call this again each time the node restarts."""
         delays = self.late_s.setdefault(villager.name, array("d"))
         waiting, said_at_s, name = self._waiting, self.said_at_s, villager.name
 
@@ -43,17 +43,20 @@ class Deliveries:
         villager.participant.chains.on_records(heard)
 
     def said(self, entry_id: bytes, at_s: float, to: Iterable[PeerId]) -> None:
-        """Take an entry that was acknowledged, whom it concerns, and when its saying began."""
+        """Register an acknowledged entry that must reach the nodes in `to`.
+
+        `at_s` is the virtual time at which the append began.
+        """
         self.said_at_s[entry_id] = at_s
         self._waiting[entry_id] = dict.fromkeys(to)
         self.concerned[entry_id] = len(self._waiting[entry_id])
 
     def missing(self, villagers: Sequence[Villager]) -> int:
-        """Return how many entries are still lacking, over all nodes."""
+        """Return the number of outstanding deliveries, after checking the nodes' stores."""
         by_name = {villager.name: villager for villager in villagers}
         for entry_id, names in self._waiting.items():
             for name in list(names):
-                # What was told of while its node was down has come as well.
+                # Count entries that are in the store although the callback did not report them.
                 if by_name[name].store.record(entry_id) is not None:
                     del names[name]
                     self.late_s[name].append(trio.current_time() - self.said_at_s[entry_id])
@@ -61,7 +64,7 @@ class Deliveries:
 
 
 class Traffic:
-    """Bytes and messages that each node has sent; a `NetworkTrace`."""
+    """A `NetworkTrace` callback that counts the bytes and messages sent by each node."""
 
     def __init__(self) -> None:
         self.bytes: Counter[PeerId] = Counter()
@@ -74,13 +77,13 @@ class Traffic:
             self.messages[source] += 1
 
     def clear(self) -> None:
-        """Begin again."""
+        """Reset all counters."""
         self.bytes.clear()
         self.messages.clear()
 
 
 class NodeFigures(msgspec.Struct, frozen=True, kw_only=True):
-    """What one node saw and did while entries were made."""
+    """One node's received entries, latency and outgoing traffic in a simulated run."""
 
     name: str
     cell: str
@@ -92,10 +95,11 @@ class NodeFigures(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Figures(msgspec.Struct, frozen=True, kw_only=True):
-    """What all nodes together saw and did; per node and virtual second where it says so.
+    """Delivery, latency, traffic and CPU statistics of all honest nodes in a simulated run.
 
-    Of the first `busy_s` virtual seconds, in which entries are made, are traffic and CPU time.
-    `percentiles_ms` are the latencies that 0, 1, 2 ... 100 % stay within.
+    Traffic and CPU time cover the first `busy_s` virtual seconds, during which entries are written.
+    Fields that end in `per_node_s` are per node and virtual second. `concerned` is the number of
+    expected deliveries, and `percentiles_ms` lists the latency percentiles from 0 to 100.
     """
 
     entries: int
@@ -120,7 +124,7 @@ class Figures(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Meter:
-    """Time, real and virtual, and this process's CPU time, from when it was made."""
+    """A stopwatch for CPU time, wall-clock time and virtual time, started when it is created."""
 
     def __init__(self) -> None:
         self._cpu_s = time.process_time()
@@ -129,38 +133,38 @@ class Meter:
 
     @property
     def cpu_s(self) -> float:
-        """CPU seconds since then."""
+        """CPU seconds that this process has used since the meter was created."""
         return time.process_time() - self._cpu_s
 
     @property
     def real_s(self) -> float:
-        """Seconds since then."""
+        """Wall-clock seconds since the meter was created."""
         return time.perf_counter() - self._real_s
 
     @property
     def virtual_s(self) -> float:
-        """Simulated seconds since then."""
+        """Virtual seconds since the meter was created."""
         return trio.current_time() - self._virtual_s
 
 
 def percentile_ms(delays_s: Sequence[float], share: float) -> float | None:
-    """Return the delay that so large a share stays within, milliseconds; None of none.
+    """Return the `share` quantile (0 to 1) of the delays in milliseconds, or None if empty.
 
-    `delays_s` ascend.
+    `delays_s` must be sorted in ascending order.
     """
     if not delays_s:
         return None
     return 1000 * delays_s[min(len(delays_s) - 1, int(share * len(delays_s)))]
 
 
-# --- What must hold at the end of a run, whatever faults there were ------------------------------
+# --- Properties that must hold at the end of a run, regardless of faults ---
 
 _NAMED_MAX: Final = 3
-"""Cases that are named for each property that fails."""
+"""Maximum number of violations to list for each property."""
 
 
 class TownVerdict(msgspec.Struct, frozen=True, kw_only=True):
-    """For each property, the cases that break it; none where it holds."""
+    """The violations of each of a run's four checked properties. An empty list means it holds."""
 
     heads_converged: list[str]
     nothing_acknowledged_lost: list[str]
@@ -172,7 +176,7 @@ class TownVerdict(msgspec.Struct, frozen=True, kw_only=True):
         return not any(found for _, found in self.each())
 
     def each(self) -> list[tuple[str, list[str]]]:
-        """Return each property in words, with the cases that break it."""
+        """Return (description, violations) for each property."""
         return [
             ("all hold the same heads", self.heads_converged),
             ("nothing acknowledged is lost", self.nothing_acknowledged_lost),
@@ -187,13 +191,13 @@ def judged(
     acknowledged: Mapping[bytes, Sequence[bytes]],
     forkers: Sequence[Villager],
 ) -> TownVerdict:
-    """Compare what all stores hold with what they should.
+    """Check the nodes' stores for convergence, lost entries, wrong freezes and unproven forks.
 
     Args:
-        honest: nodes that are up.
-        reach: names of the nodes that keep what a villager lists.
-        acknowledged: author -> ids of its entries that were acknowledged to it.
-        forkers: who has written two entries with one number.
+        honest: the honest nodes, all of which must be running.
+        reach: returns the names of the nodes that should store a given node's chain.
+        acknowledged: the IDs of the entries that each author's node acknowledged, by author key.
+        forkers: the nodes that have forked their chains.
     """
     by_name = {villager.name: villager for villager in honest}
     keys = {villager.key.public: villager.name for villager in honest}

@@ -1,4 +1,7 @@
-"""Many participants in one process: the node's own code over the memory network and store."""
+"""Simulated nodes that run production code on an in-memory network and store.
+
+The module also generates the nodes' locations and topology, and makes trio runs deterministic.
+"""
 
 from __future__ import annotations
 
@@ -42,13 +45,13 @@ _WEEK_MS: Final = 7 * 24 * 3600 * 1000
 
 @dataclass(eq=False)
 class Villager:
-    """One household: what survives a crash, and the participant that runs now.
+    """A simulated node. Its key, store and follow list survive crashes and restarts.
 
     Args:
-        village: whom it lives among.
-        name: its peer id, and what its keys are made of.
-        skew_ms: by how much its clock is ahead.
-        home: its cell, resolution 8.
+        village: the cluster that the node belongs to.
+        name: the node's peer ID, from which its keys are also derived.
+        skew_ms: how far the node's clock runs ahead, in milliseconds.
+        home: the node's H3 cell, at resolution 8.
     """
 
     village: Village
@@ -68,7 +71,7 @@ class Villager:
         self.following = FollowedAuthors()
 
     async def start(self, nursery: trio.Nursery) -> None:
-        """Take part, with whatever the store holds."""
+        """Start or restart the node in `nursery`, with a new participant on the existing store."""
         root = SigningKey(sha256(b"root" + self.name.encode()).digest())
         certificate = Certificate.issue(root, self.key.public, EPOCH_MS)
         identity = Identity(self.key, self.name, certificate.raw, bytes(16), bytes(32))
@@ -87,7 +90,7 @@ class Villager:
         await nursery.start(self._run)
 
     def make_network(self) -> MemoryNetwork:
-        """Return this household's network, not yet running."""
+        """Return a new network endpoint for this node, not yet running."""
         return self.village.world.node(self.name)
 
     async def _run(self, *, task_status: trio.TaskStatus[None]) -> None:
@@ -95,22 +98,22 @@ class Villager:
             await self.participant.run(task_status=task_status)
 
     def crash(self) -> None:
-        """Stop without a goodbye; the store keeps what was committed."""
+        """Stop the node abruptly. Committed entries remain in its store."""
         self.village.world.crash(self.name)
         self.scope.cancel()
 
     @property
     def is_up(self) -> bool:
-        """Whether it takes part now."""
+        """Whether the node is currently running."""
         return self.village.world.find(self.name) is not None
 
     async def join(self, *others: Villager) -> None:
-        """Connect to others."""
+        """Connect to each of the other nodes, which must be running."""
         for other in others:
             await self.network.connect(other.network.addresses()[0])
 
     async def seek(self, other: Villager) -> None:
-        """Connect to another, as often as it takes while this one is up as it is now."""
+        """Connect to `other`, retrying with backoff until it succeeds or this node crashes."""
         scope = self.scope
         attempt = 0
         while not scope.cancel_called:
@@ -123,7 +126,7 @@ class Villager:
                 return
 
     async def offer(self, name: str) -> bytes:
-        """List a small offer; return its id, which is acknowledged."""
+        """Publish a small offer with the title `name`, and return its ID once it is committed."""
         offer = Offer(
             name=name,
             category="things",
@@ -141,18 +144,18 @@ class Villager:
         return record.entry.id
 
     def heads(self) -> dict[bytes, bytes]:
-        """Return author -> id of the head, as stored."""
+        """Return the ID of each stored chain's head entry, by author key."""
         return {author: head.id for author, head in self.store.heads()}
 
 
 class Village:
-    """Villagers on one network.
+    """A cluster of simulated nodes on one in-memory network.
 
     Args:
-        world: the network.
-        dice: for who knows whom, and all that is random in a node.
-        size: how many villagers, named v00, v01 and so on.
-        homes: a cell for each, resolution 8; all live at `HOME` unless told.
+        world: the simulated network.
+        dice: the random number generator for the topology and for the nodes themselves.
+        size: the number of nodes, which are named v00, v01 and so on.
+        homes: the H3 cell (resolution 8) of each node. By default, all are in `HOME`.
     """
 
     def __init__(
@@ -167,10 +170,11 @@ class Village:
         at = homes or [HOME] * size
         self.villagers = [Villager(self, f"v{n:02}", home=at[n]) for n in range(size)]
         self.starts: Callable[[Villager], None] = lambda _villager: None
-        """Told of a villager whose participant is new and not yet running."""
+        """Callback for a starting node, called after its participant is created and before it runs.
+        """
 
     async def settle(self, nursery: trio.Nursery, degree: int) -> None:
-        """Start everybody, and join each to its predecessor and to some others by chance."""
+        """Start all nodes, connecting each to its predecessor and `degree - 1` earlier nodes."""
         for villager in self.villagers:
             await villager.start(nursery)
         for number, villager in enumerate(self.villagers[1:], 1):
@@ -178,7 +182,7 @@ class Village:
             await villager.join(self.villagers[number - 1], *others)
 
     def converged(self) -> bool:
-        """Tell whether all hold the same heads of all who have listed something."""
+        """Return whether all nodes have the same head for every node that has published a listing."""
         listers = {v.key.public for v in self.villagers if v.store.spoken(v.key.public)}
         first = self._heads_of(self.villagers[0], listers)
         return len(first) == len(listers) and all(
@@ -189,21 +193,21 @@ class Village:
         return {author: head for author, head in villager.heads().items() if author in authors}
 
     async def until_converged(self, within_s: float) -> None:
-        """Wait, on virtual time, until `converged`; TooSlowError if that takes too long."""
+        """Wait until `converged` is true, raising `trio.TooSlowError` after `within_s` seconds."""
         with trio.fail_after(within_s):
-            while not self.converged():  # noqa: ASYNC110  # there is no event for it; time is virtual
+            while not self.converged():  # noqa: ASYNC110 - no event, and time is virtual
                 await trio.sleep(0.25)
 
 
-# --- Who lives where, and who dials whom: both drawn by chance, from the seed --------------------
+# --- Random locations and topology ---
 
 _NEAR_K = 5
-"""Rings of resolution 8 around a topic cell's middle that surely lie within it."""
+"""Number of resolution 8 rings around a topic cell's centre that are certain to lie inside it."""
 
 
 @cache
 def topic_cells(count: int) -> tuple[int, ...]:
-    """Return so many topic cells, from the one around `HOME` outwards."""
+    """Return `count` topic cells, starting with that of `HOME` and moving outwards in rings."""
     middle, found, seen = topic_cell(HOME), [], set()
     for ring_k in range(RING_K_MAX + 1):
         for cell in disk(middle, ring_k):
@@ -217,23 +221,24 @@ def topic_cells(count: int) -> tuple[int, ...]:
 
 
 def homes(nodes: int, cells: int, dice: random.Random) -> list[int]:
-    """Return a home for each node, resolution 8, the topic cells taken in turn."""
+    """Return a random H3 cell (resolution 8) for each node, spread evenly over `cells` topics."""
     near = [disk(cell_at(*centre_of(cell)), _NEAR_K) for cell in topic_cells(cells)]
     return [dice.choice(near[number % cells]) for number in range(nodes)]
 
 
 @cache
 def hears(home: int) -> frozenset[int]:
-    """Return the topic cells that a node at `home` listens to."""
+    """Return the topic cells to which a node in the cell `home` subscribes."""
     return frozenset(topics_around(home))
 
 
 def neighbours(at: Sequence[int], degree: int, dice: random.Random) -> list[list[int]]:
-    """Return whom each node dials, by number: always lower ones.
+    """Return, for each node, the indices of the nodes that it dials.
 
-    Each dials the one before it in its own topic cell, and others by chance in that cell and
-    those beside it. Where two cells side by side would stay without a link the last node of one
-    dials into the other: so all who listen to a cell are linked through each other.
+    `at` gives each node's cell. A node dials up to `degree` earlier nodes: its predecessor in the
+    same topic cell, and random nodes in that cell and the adjacent ones. If two adjacent topic
+    cells would have no connection, the last node of one also dials a node in the other. This keeps
+    the subscribers of each topic connected through each other.
     """
     cells = [topic_cell(home) for home in at]
     living: dict[int, list[int]] = defaultdict(list)
@@ -256,21 +261,21 @@ def neighbours(at: Sequence[int], degree: int, dice: random.Random) -> list[list
     return dialled
 
 
-# One seed, one run: trio's own dice, in one place.
+# --- Deterministic runs ---
 #
-# trio shuffles the tasks that are ready at the same moment, so that nobody relies on their
-# order. For a simulation that must repeat itself these dice get a seed, through a private switch
-# that trio's authors keep for Hypothesis; trio is pinned, and a test notices when it goes.
+# trio shuffles the tasks that are ready at the same time, so that no code relies on their order. A
+# reproducible simulation has to seed that shuffle, using a private switch that trio provides for
+# Hypothesis. The trio version is pinned, and a test fails if the switch disappears.
 
 T = TypeVar("T")
 
 
 @contextmanager
 def deterministic(seed: int) -> Iterator[None]:
-    """Seed trio's scheduling for the runs in this block."""
-    before = _run._ALLOW_DETERMINISTIC_SCHEDULING  # noqa: SLF001  # the switch
-    state = _run._r.getstate()  # noqa: SLF001  # trio's dice
-    _run._ALLOW_DETERMINISTIC_SCHEDULING = True  # type: ignore[misc]  # noqa: SLF001  # Final there
+    """Seed trio's task scheduling for all runs within the block."""
+    before = _run._ALLOW_DETERMINISTIC_SCHEDULING  # noqa: SLF001 - the switch
+    state = _run._r.getstate()  # noqa: SLF001 - trio's scheduler RNG
+    _run._ALLOW_DETERMINISTIC_SCHEDULING = True  # type: ignore[misc]  # noqa: SLF001 - Final there
     _run._r.seed(seed)  # noqa: SLF001  # as above
     try:
         yield
@@ -281,9 +286,11 @@ def deterministic(seed: int) -> Iterator[None]:
 
 @contextmanager
 def at_once(dice: random.Random) -> Iterator[None]:
-    """Have worker threads take no time, on purpose slow codes neither, and new ids be drawn.
+    """Patch out worker threads, key stretching and system randomness within the block.
 
-    A thread takes as long as the machine pleases, while virtual time goes on without it.
+    `trio.to_thread.run_sync` runs its function inline, because virtual time would advance
+    unpredictably while a real thread works. Handover codes use SHA-256 instead of the deliberately
+    slow hash, and `secrets.token_bytes` draws from `dice`.
     """
 
     async def run_here(work: Callable[..., T], *args: Any, **_how: Any) -> T:
@@ -305,7 +312,10 @@ def at_once(dice: random.Random) -> Iterator[None]:
 
 
 def simulate(seed: int, story: Callable[[random.Random], Awaitable[T]]) -> T:
-    """Run a story on virtual time; the same seed gives the same run."""
+    """Run `story` on virtual time with a seeded random generator, and return its result.
+
+    The same seed gives the same run.
+    """
     with deterministic(seed):
-        dice = random.Random(seed)  # noqa: S311  # one seed, one run
+        dice = random.Random(seed)  # noqa: S311 - reproducible simulation
         return trio.run(story, dice, clock=MockClock(autojump_threshold=0))

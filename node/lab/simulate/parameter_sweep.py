@@ -1,4 +1,8 @@
-"""How figures grow with nodes, cells and rate: the runs, and the pictures of them."""
+"""Scaling charts: runs a scenario with varying node counts, cell counts and entry rates.
+
+This implements `passby simulate --plots`. It also fits a simple cost model to the results and draws
+them as SVG line charts.
+"""
 
 from __future__ import annotations
 
@@ -16,36 +20,36 @@ from passby.node.lab.simulate.scenario_runner import run
 from passby.node.web.http_base import make_environment
 
 NODES: Final = (50, 100, 200, 500, 1000)
-"""In one cell, at the scenario's rate in all."""
+"""Node counts for the sweep over nodes, all in one cell and at the scenario's total rate."""
 CELLS: Final = (1, 7, 19, 37)
 PER_CELL: Final = 10
-"""Nodes of each cell where cells are varied,"""
+"""Number of nodes per cell in the sweep over cells."""
 RATE_CELL: Final = 1.0
-"""and the entries a second of each."""
+"""Entries per second per cell in the sweep over cells."""
 RATES: Final = (0.5, 1.0, 2.0, 5.0, 10.0, 20.0)
-"""Entries a second that concern each of `RATE_NODES` nodes."""
+"""Total entries per second for the sweep over rates, with `RATE_NODES` nodes in one cell."""
 RATE_NODES: Final = 50
 NOTHING_PER_S: Final = 1e-9
 _SHARES_SHOWN: Final = 100
-"""Of the percentiles from 0 on: the last is one unlucky message."""
+"""Number of latency percentiles to plot, from 0. The 100th is omitted as a single outlier."""
 
 
 class Sweep(msgspec.Struct, frozen=True, kw_only=True):
-    """What a sweep found: the model and the runs it was made from."""
+    """The contents of scale.json: the fitted cost model, if any, and the runs of the sweep."""
 
     model: Model | None
     points: list[SweepPoint]
 
 
 def planned(scenario: Scenario, most_nodes: int) -> list[tuple[str, float, Scenario]]:
-    """Return (what is varied, its value, the scenario) of each run, small ones first."""
+    """Return (varied parameter, its value, scenario) for each run with up to `most_nodes` nodes."""
 
     def made(nodes: int, cells: int, rate_per_s: float) -> Scenario:
         return msgspec.structs.replace(scenario, nodes=nodes, cells=cells, rate_per_s=rate_per_s)
 
     rate = scenario.rate_per_s
     runs = [("rate", each, made(RATE_NODES, 1, each)) for each in RATES]
-    # So few that none is made.
+    # The idle run has a rate so low that no entry is written.
     runs.append(("idle", float(RATE_NODES), made(RATE_NODES, 1, NOTHING_PER_S)))
     runs += [
         ("cells", float(cells), made(PER_CELL * cells, cells, RATE_CELL * cells)) for cells in CELLS
@@ -57,7 +61,10 @@ def planned(scenario: Scenario, most_nodes: int) -> list[tuple[str, float, Scena
 def sweep(
     scenario: Scenario, seed: int, most_nodes: int, note: Callable[[str], None]
 ) -> list[SweepPoint]:
-    """Run the scenario over nodes, cells and rate; minutes, most of them for 1,000 nodes."""
+    """Run the scenario for each planned node count, cell count and rate, and return the results.
+
+    This takes minutes, mostly for the run with 1,000 nodes. `note` receives progress messages.
+    """
     found: list[SweepPoint] = []
     for over, at, told in planned(scenario, most_nodes):
         note(f"{told.nodes} nodes, {told.cells} cells, {told.rate_per_s:g} entries/s")
@@ -77,7 +84,7 @@ def sweep(
 
 
 def draw(points: Sequence[SweepPoint], folder: Path) -> list[str]:
-    """Write the pictures, and the figures they show as JSON; return the files' names."""
+    """Write the SVG charts and scale.json to `folder`, and return the file names."""
     folder.mkdir(parents=True, exist_ok=True)
     found = msgspec.json.encode(Sweep(model=fitted(points), points=list(points)))
     files = {"scale.json": msgspec.json.format(found, indent=1).decode() + "\n"}
@@ -145,11 +152,11 @@ def _spread(points: Sequence[SweepPoint]) -> Chart:
     )
 
 
-# --- The model: simple curves through what a sweep measured, to be drawn on to larger places -----
+# --- A cost model fitted to the sweep, for extrapolating to larger networks ---
 
 
 class SweepPoint(msgspec.Struct, frozen=True, kw_only=True):
-    """One run of a sweep."""
+    """The result of one run of a sweep, in which the parameter `over` had the value `at`."""
 
     over: str
     at: float
@@ -161,26 +168,27 @@ class SweepPoint(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def heard_per_s(self) -> float:
-        """Entries of others that concern a node, each second, on average."""
+        """The average number of entries per second that a node should receive from others."""
         found = self.figures
         return found.concerned / self.nodes / found.busy_s
 
 
 class Model(msgspec.Struct, frozen=True, kw_only=True):
-    """What a node costs where it hears of E entries a second, and how long they take to it.
+    """A fitted model of a node's cost and latency when it receives E entries per second.
 
-    A cost is `at_one * E ** exponent`: an exponent below one says how far news share frames.
+    Each cost is `coefficient * E ** exponent`. An exponent below 1 shows that entries share frames
+    at higher rates.
 
     Attributes:
-        idle_cpu_ms: CPU of this machine for a second in which nobody says anything.
-        cpu_ms: and, beyond that, what a node takes each second at one entry a second.
-        cpu_exponent: of it.
-        bytes_sent: by a node each second at one entry a second.
-        bytes_exponent: of it.
-        messages_sent: gossip and pieces of streams, likewise.
-        messages_exponent: of it.
-        p50_ms: median latency in the smallest cell.
-        p50_ms_per_doubling: what each doubling of its nodes adds.
+        idle_cpu_ms: CPU milliseconds per second of an idle node, on this machine.
+        cpu_ms: additional CPU milliseconds per second at E = 1.
+        cpu_exponent: the exponent for `cpu_ms`.
+        bytes_sent: bytes that a node sends per second at E = 1.
+        bytes_exponent: the exponent for `bytes_sent`.
+        messages_sent: gossip messages and stream chunks that a node sends per second at E = 1.
+        messages_exponent: the exponent for `messages_sent`.
+        p50_ms: the median latency with the smallest number of nodes.
+        p50_ms_per_doubling: the increase in median latency each time the number of nodes doubles.
     """
 
     idle_cpu_ms: float
@@ -195,7 +203,7 @@ class Model(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def line(points: Sequence[tuple[float, float]]) -> tuple[float, float]:
-    """Return (at zero, slope) of the line with the least squares of distances; of two or more."""
+    """Return (intercept, slope) of the least-squares line through two or more points."""
     count = len(points)
     middle_x = sum(x for x, _ in points) / count
     middle_y = sum(y for _, y in points) / count
@@ -205,15 +213,15 @@ def line(points: Sequence[tuple[float, float]]) -> tuple[float, float]:
 
 
 def power(points: Sequence[tuple[float, float]]) -> tuple[float, float]:
-    """Return (at one, exponent) of the power through points above zero: a line of logarithms."""
+    """Fit `y = a * x ** b` to positive points by log-log regression, and return (a, b)."""
     at_zero, slope = line([(math.log(x), math.log(y)) for x, y in points])
     return math.exp(at_zero), slope
 
 
 def fitted(points: Sequence[SweepPoint]) -> Model | None:
-    """Return the model of a sweep: costs from the runs over rate, latency from those over nodes.
+    """Fit a `Model`, taking costs from the runs over rates and latency from those over nodes.
 
-    None where a sweep was too small to have two of each.
+    Returns None if the sweep has fewer than two runs of either kind.
     """
     rates = [point for point in points if point.over == "rate"]
     sizes = [point for point in points if point.over == "nodes"]
@@ -243,7 +251,7 @@ def fitted(points: Sequence[SweepPoint]) -> Model | None:
     )
 
 
-# Small line charts as SVG, several to a picture; nothing is placed where other text may be.
+# --- Small SVG line charts, in a fixed layout that keeps labels from overlapping ---
 
 WIDTH_PX: Final = 380
 HEIGHT_PX: Final = 250
@@ -253,24 +261,25 @@ _TOP_PX: Final = 58
 _BOTTOM_PX: Final = 44
 _TICKS: Final = 4
 _LETTER_PX: Final = 6.6
-"""A letter at 12 px is at most this wide, on average."""
+"""Upper estimate of the average width of a character in the 12 px font, in pixels."""
 _COLOURS: Final = ("#1f5fa8", "#c2571a", "#2f7d4f", "#8a3ea8", "#6b6b6b")
 
 
 class Curve(msgspec.Struct, frozen=True):
-    """Points under one name; x ascending."""
+    """A named series of (x, y) points in a chart, sorted by x."""
 
     name: str
     points: Sequence[tuple[float, float]]
 
 
 class Chart(msgspec.Struct, frozen=True, kw_only=True):
-    """Curves over one axis.
+    """A line chart of one or more curves that share their axes.
 
     Attributes:
-        title: with the unit of what goes up.
-        across: what goes to the right, with its unit.
-        marks: values of x that are written below; x is drawn by its logarithm if `is_log`.
+        title: the chart title, including the unit of the y axis.
+        across: the label of the x axis, including its unit.
+        marks: the x values that get tick labels. They also determine the range of the axis.
+        is_log: whether the x axis is logarithmic.
     """
 
     title: str
@@ -281,7 +290,7 @@ class Chart(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def picture(charts: Sequence[Chart], columns: int = 2) -> Markup:
-    """Return a whole SVG document of charts, row by row."""
+    """Render charts as one SVG document, in a grid that is `columns` charts wide."""
     drawn = (
         make_environment()
         .get_template("charts.html")
@@ -302,11 +311,11 @@ def picture(charts: Sequence[Chart], columns: int = 2) -> Markup:
             width=columns * WIDTH_PX,
         )
     )
-    return Markup(drawn)  # noqa: S704  # the template has escaped what is written in it
+    return Markup(drawn)  # noqa: S704 - the template escapes its values
 
 
 def _placed(chart: Chart) -> dict[str, Any]:
-    """Return what is drawn of a chart, and where within it."""
+    """Return the pixel positions and labels of a chart's legend, ticks and curves."""
     right, bottom = WIDTH_PX - _RIGHT_PX, HEIGHT_PX - _BOTTOM_PX
     step = nice_step(max((y for curve in chart.curves for _, y in curve.points), default=1))
     low, high = _scaled(chart, min(chart.marks)), _scaled(chart, max(chart.marks))
@@ -344,7 +353,10 @@ def _number(value: float) -> str:
 
 
 def nice_step(most: float) -> float:
-    """Return the least of 1, 2, 2.5 or 5 times a power of ten of which four reach `most`."""
+    """Return the smallest round tick interval of which four reach at least `most`.
+
+    Round intervals are 1, 2, 2.5 or 5 times a power of ten.
+    """
     if most <= 0:
         return 0.25
     least = most / _TICKS
@@ -354,5 +366,5 @@ def nice_step(most: float) -> float:
 
 
 def document(drawn: Markup) -> str:
-    """Return a picture as the text of a file."""
+    """Return rendered SVG markup as file contents, with a final newline."""
     return f"{drawn}\n"

@@ -1,9 +1,9 @@
-"""A person who does at random one of the things that the local API says are possible now.
+"""A simulated user who lists the actions that are currently possible on their node.
 
-It knows nothing but what the API answers, so it plays the same on virtual time and on a real node.
-What it could do are `PossibleStep`s. Each has a name that holds from run to run, since it names
-things and people and no ids: so a play can be told as a list of names, and played again with fewer
-of them.
+The user relies only on local API responses, and so behaves the same on simulated and real nodes.
+Each action is a `PossibleStep`. Its name mentions items and people but no IDs, so it is stable
+between runs. A run can therefore be printed as a list of names and replayed with some of them left
+out.
 """
 
 from __future__ import annotations
@@ -18,16 +18,16 @@ from passby.node.parsing.json_value import Json
 from passby.protocol.limits import AMOUNT_MAX
 
 Ask = Callable[[str, str, Mapping[str, Any]], Awaitable[Json]]
-"""Asks a node: method, path, and what stands in the query or the body. Raises LocalError."""
+"""Calls a node's API with (method, path, query or body). Raises `LocalError` on failure."""
 
 HOUR_MS: Final = 3_600_000
 DAY_MS: Final = 24 * HOUR_MS
 OWN_MAX: Final = 4
-"""Things that one person has on offer at a time: few, so that people want the same ones."""
+"""Maximum number of offers per user. It is small so that users compete for the same items."""
 OPEN_MAX: Final = 4
-"""Trades that one person has open before it asks for something more."""
+"""Number of open purchases at which a user stops proposing new trades."""
 ACROSS: Final = cell_text(cell_at(52.35, 4.95))
-"""Where whoever has it goes: the other side of the town."""
+"""The H3 cell, on the other side of town, to which simulated carriers deliver."""
 NAMES: Final = ("Ann", "Ben", "Cyd", "Dan", "Eve")
 THINGS: Final = (
     *("ladder", "jam", "drill", "tent", "lamp", "saw", "bike pump", "sofa", "hammer", "eggs"),
@@ -39,7 +39,10 @@ THINGS: Final = (
 
 
 class Words(NamedTuple):
-    """Four words that somebody else says at the door: who, and in which trade."""
+    """Identifies a handover code that must be obtained from the user with device key `author`.
+
+    `is_back` is true for the code that confirms a return.
+    """
 
     author: str
     trade: str
@@ -47,15 +50,16 @@ class Words(NamedTuple):
 
 
 class PossibleStep(NamedTuple):
-    """One thing that a person could do.
+    """An action that a simulated user could take, as a POST request to the local API.
 
     Attributes:
-        name: what it is, without ids.
-        path: where the API takes it.
-        body: what is sent.
-        is_offered: the API says by itself that it can be done now, so it may not be refused.
-        words: that it takes from another person.
-        weight: how often it is done, beside others.
+        name: a readable description that contains no IDs.
+        path: the API path.
+        body: the request body.
+        is_offered: whether the action must succeed, for example because the API itself offers it. A
+            refusal then counts as a failure.
+        words: the handover code that the action needs from another user, if any.
+        weight: the relative probability of choosing this action.
     """
 
     name: str
@@ -67,26 +71,26 @@ class PossibleStep(NamedTuple):
 
 
 class RandomPerson:
-    """Somebody with a node.
+    """A simulated user who reads their node's state and lists possible actions through its API.
 
     Args:
-        name: as others know them.
-        ask: their node.
-        things: what they have, by name, and nobody else has.
+        name: the user's display name.
+        ask: the function that calls the user's node.
+        things: the names of the items that this user can offer. No other user has them.
     """
 
     def __init__(self, name: str, ask: Ask, things: tuple[str, ...]) -> None:
         self.name = name
         self.ask = ask
         self.author = ""
-        """The key of their device, once they have looked."""
+        """The user's device key, or "" until `look` has been called."""
         self._things = things
 
     async def look(self) -> None:
         self.author = (await self.ask("GET", "/v1/id", {}))["author"]
 
     async def sees(self, now_ms: int) -> SeenMarket:
-        """Return what the judge compares."""
+        """Return a snapshot of the user's trades and listings for the checks in `invariants`."""
         own = await self.ask("GET", "/v1/book", {"own": 1, "limit": 500})
         return SeenMarket(
             self.author,
@@ -98,7 +102,7 @@ class RandomPerson:
         )
 
     async def says(self, words: Words, giver: str) -> str | None:
-        """Return the four words that this person has for who comes to the door; None for none."""
+        """Return the handover or return code that this user gives to `giver`, or None if unknown."""
         trade = await self.ask("GET", f"/v1/trades/{words.trade}", {})
         if words.is_back:
             code: str | None = trade["return_code"] or trade["back_code"]
@@ -107,7 +111,7 @@ class RandomPerson:
         return next((code for code in codes if code), None)
 
     async def could(self, draw: int, now_ms: int) -> list[PossibleStep]:
-        """Return all that can be done now; `draw` decides amounts, prices and days."""
+        """Return the actions that the user could take now. `draw` seeds amounts, prices and dates."""
         trades = (await self.ask("GET", "/v1/trades", {}))["trades"]
         own = await self.ask("GET", "/v1/book", {"own": 1, "limit": 200})
         near = (await self.ask("GET", "/v1/book", {"own": 0, "limit": 200}))["lots"]
@@ -127,7 +131,7 @@ class RandomPerson:
         return deeds
 
     async def _requests(self, near: list[Json], draw: int) -> list[PossibleStep]:
-        """Return what can be done about what this person looks for, and what others do."""
+        """Return the actions that publish or close a request, or respond to a match."""
         mine = (await self.ask("GET", "/v1/book", {"side": "request", "own": 1}))["lots"]
         deeds = [
             PossibleStep(f"look no more for {lot['name']}", f"/v1/lots/{lot['id']}/close", {})
@@ -176,7 +180,7 @@ class RandomPerson:
 
 
 def _terms(now_ms: int) -> tuple[tuple[str, dict[str, Any]], ...]:
-    """Return the terms on which things are offered, and what the API takes for them."""
+    """Return the possible terms of a new offer, as (name suffix, listing fields)."""
     hours = {"from_ms": now_ms + 2 * HOUR_MS, "until_ms": now_ms + 9 * HOUR_MS}
     falls = _price(1500) | {"knots": [[now_ms, 1500], [now_ms + 3 * DAY_MS, 100]]}
     return (
@@ -192,7 +196,7 @@ def _terms(now_ms: int) -> tuple[tuple[str, dict[str, Any]], ...]:
 
 
 def _changes(own: Json, draw: int) -> Iterator[PossibleStep]:
-    """Yield what can be done about own offers."""
+    """Yield the actions that edit, pause, close, repeat or resume the user's own listings."""
     paused = {one["id"] for one in own.get("paused", ())}
     for lot in own["lots"]:
         path, name, dice = f"/v1/lots/{lot['id']}", lot["name"], _dice(draw, lot["name"])
@@ -220,7 +224,7 @@ def _changes(own: Json, draw: int) -> Iterator[PossibleStep]:
 def _wants(
     lot: Json, near: list[Json], own: list[Json], draw: int, now_ms: int
 ) -> Iterator[PossibleStep]:
-    """Yield how another's offer can be asked for."""
+    """Yield the actions that bid for or propose a trade on another user's offer."""
     name, dice = lot["name"], _dice(draw, lot["name"])
     if lot["carry_to"] is not None:
         return
@@ -234,7 +238,7 @@ def _wants(
         swap = ask | {"given": [{"lot": given["id"], "amount": 1}], "even": dice.random() < 0.7}
         yield PossibleStep(f"propose {name} --give {given['name']}", "/v1/trades", swap, weight=0.4)
     if lot["swap"] and not lot["price"]["minor"]:
-        return  # no gift: its owner wants something for it
+        return  # swap only: the zero price does not mean a gift
     yield PossibleStep(f"propose {name} --amount {amount}", "/v1/trades", ask, weight=3)
     soon = ask | {"respond_within_s": 1800, "handover_until_ms": now_ms + 3 * HOUR_MS}
     yield PossibleStep(f"propose {name} --amount {amount} --by soon", "/v1/trades", soon)
@@ -252,7 +256,7 @@ def _wants(
 
 
 def _answers(said: Json, draw: int) -> Iterator[PossibleStep]:
-    """Yield what can be done about prices that were named in messages."""
+    """Yield the actions that accept a received quote, or answer or refuse a received bid."""
     for quote in said["quotes"]:
         body = {"quote": quote["id"]}
         name = f"take the price for {quote['name']}"
@@ -271,7 +275,7 @@ def _answers(said: Json, draw: int) -> Iterator[PossibleStep]:
 
 
 def _steps(trade: Json, draw: int, now_ms: int) -> Iterator[PossibleStep]:
-    """Yield the steps of a trade: those that the API tells the person, and what is said beside."""
+    """Yield the actions for a trade: its due steps, rating, rescheduling, chat and cancelling."""
     path = f"/v1/trades/{trade['id']}"
     what = " and ".join(leg["name"] or "something" for leg in trade["legs"])
     what += f" of {trade['taker_name']}"
@@ -302,12 +306,12 @@ def _steps(trade: Json, draw: int, now_ms: int) -> Iterator[PossibleStep]:
 
 
 def _handed(trade: Json, step: Json) -> int:
-    """Return how much was handed over of what a step is about."""
+    """Return the amount handed over in the trade leg that `step` refers to, or 0 if none."""
     return (trade["legs"][step["number"] - 1]["handed_amount"] or 0) if step["number"] else 0
 
 
 def _told(trade: Json, step: Json, path: str, what: str) -> PossibleStep:
-    """Return what the command does that the API names for a step."""
+    """Translate the CLI command that the API suggests for a trade step into an API action."""
     verb, *how = step["command"].split()[1:]
     leg = trade["legs"][step["number"] - 1] if step["number"] else trade["legs"][0]
     name = " ".join((verb, what, *how[1:]))
@@ -353,5 +357,5 @@ def _price(minor: int) -> dict[str, Any]:
 
 
 def _dice(draw: int, about: str) -> random.Random:
-    """Return dice that fall the same for one draw and thing, whatever else there is to do."""
-    return random.Random(f"{draw} {about}")  # noqa: S311  # one seed, one play
+    """Return a random generator seeded by `draw` and `about`, independent of other actions."""
+    return random.Random(f"{draw} {about}")  # noqa: S311 - reproducible run

@@ -1,8 +1,11 @@
-"""A maker recalls a batch: who hears of it, who does not, and what the maker learns of them.
+"""The product recall scenario (`passby simulate recall`).
 
-Homes in several towns have things of one maker, who lives on another continent and knows a few of
-them that have none of the batch. Some sleep when it recalls the batch. In the end all that the
-maker's node holds is searched for those who have one.
+Households in several towns own items from one maker. The maker is on another continent and is
+connected to a few households that own nothing of the affected batch. Some owners are offline when
+the batch is recalled.
+
+The run checks that every owner, and nobody else, is notified. It then searches all the data on the
+maker's node for anything that identifies an owner.
 """
 
 from __future__ import annotations
@@ -27,7 +30,7 @@ from passby.protocol.maker_notice import MakerNotice, NoticeKind
 from passby.protocol.product_description import Product
 
 HEARD_WITHIN_S: Final = 60.0
-"""What is promised to whoever is awake."""
+"""Seconds within which an owner who is online must be notified of a recall."""
 _TOWNS, _DEGREE, _KNOWN = 7, 3, 3
 _ASLEEP = 0.1
 _BATCHES = 200
@@ -39,18 +42,20 @@ _YEAR_MS: Final = 365 * 86_400_000
 
 
 class RecallRun(msgspec.Struct, frozen=True, kw_only=True):
-    """What came of a recall.
+    """The result of one run of the product recall scenario.
 
     Attributes:
-        seed, nodes, things: what was simulated.
-        owners: homes with something of the batch; so many of them were `asleep`.
-        slowest_s: how long it took until the last owner who was awake had heard.
-        slowest_woken_s: the same for those who slept, after they woke.
-        missed: owners who never heard, or whose nodes told them more than once.
-        others: how many heard who have nothing of the batch.
-        counted, homes, off_by: what the maker was told about how many have one.
-        answers: how many answers came to the maker.
-        found: what the maker's node holds of owners, in words; nothing, if all is well.
+        seed, nodes, things: the random seed, and the numbers of households and items.
+        owners: the number of households that own an item of the recalled batch.
+        asleep: the number of owners who were offline during the recall.
+        slowest_s: the seconds until the last online owner was notified.
+        slowest_woken_s: the same for the offline owners, counted from when they came back.
+        missed: the number of owners who were notified never or more than once.
+        others: the number of notified households that own nothing of the batch.
+        counted, homes, off_by: the maker's estimate of the owner count, the number of households in
+        that count, and its error margin.
+        answers: the number of replies that reached the maker. Exactly one is sent.
+        found: descriptions of the owners' identifying data on the maker's node. Should be empty.
     """
 
     seed: int
@@ -70,7 +75,10 @@ class RecallRun(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def holds(self) -> bool:
-        """Whether every promise was kept."""
+        """Whether the run passed: only owners were notified, in time, and nothing leaked.
+
+        The one anonymous reply must also have reached the maker.
+        """
         return (
             max(self.slowest_s, self.slowest_woken_s) <= HEARD_WITHIN_S
             and not self.missed
@@ -83,7 +91,7 @@ class RecallRun(msgspec.Struct, frozen=True, kw_only=True):
 def recall(
     nodes: int, things: int, seed: int, note: Callable[[str], None] = lambda _text: None
 ) -> RecallRun:
-    """Simulate a recall among so many homes, which have so many things together."""
+    """Run the product recall scenario with `nodes` households that own `things` items in total."""
 
     async def story(dice: random.Random) -> RecallRun:
         return await _Recall(nodes, things, seed, dice, note).play()
@@ -154,7 +162,7 @@ class _Recall:
         return found
 
     async def _settle(self, nursery: trio.Nursery) -> None:
-        """Start everybody, give them things, and let them meet."""
+        """Start all nodes, distribute the items among the households and connect the nodes."""
         for home in (*self.homes, self.maker):
             await home.start(nursery)
             self.owned[home.name] = things = OwnThings(None, home.participant.chains)
@@ -180,7 +188,7 @@ class _Recall:
         return ThingDraft(product=product)
 
     def _listen(self, home: Villager) -> None:
-        """Note when the person of a home is told."""
+        """Record the time of each notification that a household's user receives."""
         book = NoticeStore(None, home.participant.clock)
         tell_of_makers(self.makers[home.name], book, home.participant.clock)
         heard = self.heard
@@ -203,7 +211,7 @@ class _Recall:
         )
 
     def _leaks(self) -> Iterator[str]:
-        """Yield what the maker's node holds by which an owner could be found."""
+        """Yield a description of each owner's key, address or cell found on the maker's node."""
         held = set(_plain_in((self.maker.store, self.makers[self.maker.name])))
         text = b"\0".join(one for one in held if isinstance(one, bytes))
         words = "\0".join(one for one in held if isinstance(one, str))
@@ -220,11 +228,17 @@ class _Recall:
 
 
 _NOT_HELD: Final = ("trio", "builtins.module", "passby.node.lab.simulate", "passby.node.storage")
-"""Modules of what leads from one node to everything else: tasks, the network, the ledger."""
+"""Modules whose objects the leak search skips, because they lead to other nodes' data.
+
+These are the tasks, the simulated network and the storage layer.
+"""
 
 
 def _plain_in(roots: Sequence[object]) -> Iterator[int | str | bytes]:
-    """Yield all numbers and texts that objects hold, however deep."""
+    """Yield every integer, string and bytes value reachable from `roots`.
+
+    Callables and objects from the `_NOT_HELD` modules are not followed.
+    """
     seen: set[int] = set()
     waiting = list(roots)
     while waiting:

@@ -1,4 +1,4 @@
-"""What is simulated: the keys of a scenario, those that are shipped, and reading a file of one."""
+"""Network scenarios for the simulator: their settings, the built-in ones and TOML loading."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ if TYPE_CHECKING:
 _TABLES: Final = tables(__file__)
 
 NODES_MAX: Final = 10_000
-"""Some 2 GiB of memory, and an hour for a virtual minute."""
+"""Maximum number of honest nodes. This many need about 2 GiB and an hour per virtual minute."""
 LIARS_MAX: Final = 100
 CELLS_MAX: Final = 1_000
-"""Topic cells with homes in them; 19 are a city, 250 km² each."""
+"""Maximum number of populated topic cells. Each has about 250 km², so 19 cover a city."""
 _FILE_MAX: Final = 64 * 1024
 
 Share = Annotated[float, Meta(ge=0, le=0.9)]
@@ -32,7 +32,7 @@ Liars = Annotated[int, Meta(ge=0, le=LIARS_MAX)]
 
 
 class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Everything a scenario may say, with its defaults; `KEYS` has what each means."""
+    """The size, load, faults and attackers of a simulated network. `KEYS` describes each field."""
 
     nodes: Annotated[int, Meta(ge=2, le=NODES_MAX)] = 20
     cells: Annotated[int, Meta(ge=1, le=CELLS_MAX)] = 1
@@ -64,11 +64,14 @@ SHIPPED: Final = {
     name: msgspec.convert(keys, Scenario)
     for name, keys in tomllib.loads(_TABLES["shipped"]).items()
 }
-"""Name -> scenario."""
+"""The built-in scenarios, by name."""
 
 
 def drawn(scenario: Scenario, dice: random.Random) -> Scenario:
-    """Return the scenario with each fault drawn between nothing and what it says."""
+    """Return the scenario with each fault level drawn at random, up to its configured value.
+
+    A scenario without `draw` is returned unchanged.
+    """
     if not scenario.draw:
         return scenario
     slowest_ms = dice.uniform(*scenario.delay_ms)
@@ -91,7 +94,11 @@ def drawn(scenario: Scenario, dice: random.Random) -> Scenario:
 
 
 def find_scenario(name: str) -> Scenario:
-    """Return a shipped scenario, or the one in the TOML file of that name."""
+    """Return the built-in scenario `name`, or load the file `name` if it ends in ".toml".
+
+    Raises:
+        UsageError: there is no such scenario, or the file is invalid.
+    """
     if name in SHIPPED:
         return SHIPPED[name]
     if not name.endswith(".toml"):
@@ -104,7 +111,11 @@ def find_scenario(name: str) -> Scenario:
 
 
 def read_scenario(path: Path) -> Scenario:
-    """Return the scenario that a TOML file describes."""
+    """Load a scenario from a TOML file.
+
+    Raises:
+        UsageError: the file is unreadable, too large or malformed, or has an invalid key or value.
+    """
     try:
         with path.open("rb") as file:
             raw = file.read(_FILE_MAX + 1)
@@ -138,7 +149,7 @@ def _nearest(key: str) -> str:
 
 
 def _convert(found: dict[str, Any]) -> Scenario:
-    """Return the scenario of these keys."""
+    """Convert a dict of settings to a `Scenario`, raising `ValidationError` if it is invalid."""
     scenario = msgspec.convert(found, Scenario)
     for key in ("delay_ms", "away_s"):
         shortest, longest = getattr(scenario, key)
@@ -150,7 +161,11 @@ def _convert(found: dict[str, Any]) -> Scenario:
 
 
 def with_given(scenario: Scenario, **given: float | None) -> Scenario:
-    """Return the scenario with what was given instead of its own; None leaves a key."""
+    """Return the scenario with the given fields overridden. Values of None are ignored.
+
+    Raises:
+        UsageError: the resulting scenario is invalid.
+    """
     told = {key: value for key, value in given.items() if value is not None}
     try:
         return _convert(msgspec.to_builtins(scenario) | told)

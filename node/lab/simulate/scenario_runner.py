@@ -1,8 +1,8 @@
-"""One run of a scenario, from the first node's start to the verdict.
+"""Runs one network scenario, from starting the nodes to checking the result.
 
-All nodes start and connect. Then people list things for `duration_s`, while nodes crash, the
-network splits and liars lie. At last nobody lists anything more, everybody is back, and all must
-come to agree within `settle_s`.
+First all nodes start and connect. Honest nodes then publish offers for `duration_s` seconds, while
+nodes crash, the network is partitioned and attackers misbehave. Finally the load stops, the
+partitions end and crashed nodes restart. The nodes must then converge within `settle_s` seconds.
 """
 
 from __future__ import annotations
@@ -43,16 +43,17 @@ from passby.node.lab.simulate.scenario import Scenario, drawn
 from passby.protocol.errors import LocalError
 
 LIARS_KNOW: Final = 3
-"""Honest neighbours of each liar."""
+"""Number of honest nodes to which each attacker connects."""
 _CONNECTED_WITHIN_S: Final = 120.0
 _LOOK_S: Final = 0.25
 _CALM_S: Final = 1.0
 
 
 class SeedRun(msgspec.Struct, frozen=True, kw_only=True):
-    """One seed's run, and what came of it.
+    """The result of running a network scenario with one seed.
 
-    `scenario` is as the seed drew it; `happened` counts the faults that took place.
+    `scenario` has the fault levels that the seed selected, and `happened` counts the faults that
+    occurred.
     """
 
     seed: int
@@ -64,7 +65,7 @@ class SeedRun(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class _Busy(NamedTuple):
-    """What the nodes have used while entries were made; bytes and messages by name."""
+    """Resource use during the load phase. `sent` (bytes) and `messages` are by node name."""
 
     cpu_s: float
     virtual_s: float
@@ -73,7 +74,10 @@ class _Busy(NamedTuple):
 
 
 def run(scenario: Scenario, seed: int, note: Callable[[str], None] = lambda _text: None) -> SeedRun:
-    """Simulate a scenario; the same seed gives the same run but for its CPU time."""
+    """Simulate a scenario and return the result, which is reproducible except for real timings.
+
+    `note` receives progress messages.
+    """
 
     async def story(dice: random.Random) -> SeedRun:
         return await _SimulatedTown(drawn(scenario, dice), seed, dice, note).live()
@@ -124,7 +128,7 @@ class _SimulatedTown:
         self.own: dict[bytes, list[bytes]] = {}
         self._hearers: dict[int, list[str]] = {}
 
-    # --- the run -----------------------------------------------------------------------
+    # --- Start-up, load and faults ---
 
     async def live(self) -> SeedRun:
         starting = Meter()
@@ -195,7 +199,7 @@ class _SimulatedTown:
 
     async def _list_one(self, villager: Villager) -> None:
         began_s = trio.current_time()
-        # Cancelled in the middle, the entry could be on disk and count nowhere.
+        # Shield the append, or cancellation could leave an entry that is stored but not tracked.
         with trio.CancelScope(shield=True):
             try:
                 entry_id = await villager.offer("a thing")
@@ -207,7 +211,7 @@ class _SimulatedTown:
         self.deliveries.said(entry_id, began_s, reach)
 
     def _reach(self, villager: Villager) -> list[str]:
-        """Return the names of those whom what this villager lists concerns, itself among them."""
+        """Return the names of the honest nodes that subscribe to this node's topic cell."""
         cell = topic_cell(villager.home)
         if cell not in self._hearers:
             self._hearers[cell] = [one.name for one in self.honest if cell in hears(one.home)]
@@ -235,7 +239,7 @@ class _SimulatedTown:
             self._dial_known(villager, nursery)
 
     async def _split_network(self) -> None:
-        """Split the network into two halves now and then, each time for `partition_s` at most."""
+        """Split the honest nodes into two random groups `partitions` times, each for `partition_s`."""
         began_s, turn_s = (
             trio.current_time(),
             self.scenario.duration_s / max(1, self.scenario.partitions),
@@ -261,7 +265,8 @@ class _SimulatedTown:
             loud = Loud(self.world, f"{kind}{number}", home, self.scenario.spam_per_s, self.dice)
             life.start_soon(self._run_loud, loud, replay)
 
-    async def _run_loud(self, loud: Loud, replay: bool) -> None:  # noqa: FBT001  # started by name
+    # start_soon is positional
+    async def _run_loud(self, loud: Loud, replay: bool) -> None:  # noqa: FBT001
         try:
             await loud.run(
                 sorted(hears(loud.home)), self._near(loud.home, LIARS_KNOW), replay=replay
@@ -281,10 +286,10 @@ class _SimulatedTown:
     def _forked(self) -> list[Villager]:
         return [forker.one for forker in self.forkers if forker.has_forked]
 
-    # --- the end -----------------------------------------------------------------------
+    # --- Convergence and results ---
 
     async def _agree(self) -> float | None:
-        """Wait until all properties hold; return how long that took, None if they never did."""
+        """Return the virtual seconds until all properties hold, or None after `settle_s`."""
         began_s = trio.current_time()
         with trio.move_on_after(self.scenario.settle_s):
             while True:
