@@ -52,10 +52,10 @@ HOMES_LEAST: Final = 6
 """Minimum number of households: one for each role in the scenario."""
 SHOWN_WITHIN_S: Final = 60.0
 """Seconds within which all warnings must clear once an honest offer proves its ownership."""
-_PATIENCE_S: Final = 600.0
+_TIMEOUT_S: Final = 600.0
 _SPREAD_S: Final = 10.0
 """Seconds to wait for peers to meet, or for a recall to reach all nodes."""
-_SOLD_ON: Final = 9
+_RESALE_CANDIDATES: Final = 9
 """Number of purchases considered for resale. All of these except the honey are resold."""
 _DEGREE: Final = 3
 _DAY_MS: Final = 86_400_000
@@ -132,7 +132,7 @@ def market_day(size: int, seed: int, note: Callable[[str], None] = lambda _text:
     async def story(dice: random.Random) -> MarketDay:
         with at_once(dice):
             async with trio.open_nursery() as nursery:
-                day = _Day(MarketDay(seed=seed, homes=size), dice)
+                day = _FraudScenario(MarketDay(seed=seed, homes=size), dice)
                 await day.play(nursery, note)
                 nursery.cancel_scope.cancel()
         return day.found
@@ -140,13 +140,13 @@ def market_day(size: int, seed: int, note: Callable[[str], None] = lambda _text:
     return simulate(seed, story)
 
 
-async def _until(look: Callable[[], Any]) -> None:
-    with trio.fail_after(_PATIENCE_S):
-        while not look():  # noqa: ASYNC110  # time is virtual
+async def _wait_until(condition: Callable[[], Any]) -> None:
+    with trio.fail_after(_TIMEOUT_S):
+        while not condition():  # noqa: ASYNC110  # time is virtual
             await trio.sleep(0.1)
 
 
-class _Stall:
+class _MarketNode:
     """A simulated node with the item and maker features enabled."""
 
     def __init__(self, villager: Villager, nursery: trio.Nursery) -> None:
@@ -160,9 +160,11 @@ class _Stall:
     async def offer(self, thing: OwnThing) -> bytes:
         product = thing.life.product
         assert product is not None
-        said = {"side": "offer", "name": product.name, "category": "things", "unit": "H87"}
-        more = {"amount": 1, "price": {"minor": 0, "per_amount": 1, "currency": "EUR"}}
-        listing = read_listed(said | more | {"thing": (await self.things.publish(thing)).hex()})
+        fields = {"side": "offer", "name": product.name, "category": "things", "unit": "H87"}
+        price_fields = {"amount": 1, "price": {"minor": 0, "per_amount": 1, "currency": "EUR"}}
+        listing = read_listed(
+            fields | price_fields | {"thing": (await self.things.publish(thing)).hex()}
+        )
         (record,) = await self.node.say([draft_of(listing, self.villager.home, self.node.clock())])
         return record.entry.id
 
@@ -170,29 +172,29 @@ class _Stall:
         return (await self.things.add([draft]))[0]
 
     async def recall(self, product: Product, maker: str) -> None:
-        said = MakerNotice(
+        notice = MakerNotice(
             kind=NoticeKind.RECALL, maker=maker, text="Glass.", gtin=product.gtin, batch="7"
         )
-        await self.makers.notify(said, self.node.clock() + _DAY_MS)
+        await self.makers.notify(notice, self.node.clock() + _DAY_MS)
 
     async def sees(self, trade: bytes, state: TradeState) -> None:
-        def is_so() -> bool:
+        def has_state() -> bool:
             try:
                 return self.node.desk.trade(trade).state is state
             except RefusedError:
                 return False
 
-        await _until(is_so)
+        await _wait_until(has_state)
 
 
-class _Day:
+class _FraudScenario:
     def __init__(self, found: MarketDay, dice: random.Random) -> None:
         self.found, self.dice = found, dice
-        self.homes: list[_Stall] = []
-        self.mints: dict[_Stall, Mint] = {}
+        self.homes: list[_MarketNode] = []
+        self.mints: dict[_MarketNode, Mint] = {}
 
     async def play(self, nursery: trio.Nursery, note: Callable[[str], None]) -> None:
-        *makers, copier, thief, forger, silent = await self._settle(nursery)
+        *makers, copier, thief, forger, silent = await self._start_nodes(nursery)
         bees, mill, _ = makers
         for maker, product in zip(makers, _GOODS, strict=True):
             serials = [str(number) for number in range(1, len(self.homes) // 3 + 4)]
@@ -200,15 +202,15 @@ class _Day:
         # Everybody vouches for the makers and the forger. A sale takes six entries, and nodes store
         # and forward only 64 entries of a stranger on the first day.
         for home in (*self.homes, *makers, copier, thief, forger, silent):
-            for known in (*makers, forger):
-                if known is not home:
-                    await home.node.circle.vouch(known.node.chains.author, stands=True)
+            for vouched in (*makers, forger):
+                if vouched is not home:
+                    await home.node.circle.vouch(vouched.node.chains.author, stands=True)
         note("the makers sell")
         cash, plain, *others = self.homes
         # Each maker's serial numbers start at 1, so different items share a serial number.
         bought = [
-            (home, await self._buy(makers[at % 3], str(1 + at // 3), home))
-            for at, home in enumerate(others)
+            (home, await self._buy(makers[index % 3], str(1 + index // 3), home))
+            for index, home in enumerate(others)
         ]
         last, spare = self.mints[bees].serials[-1], self.mints[bees].serials[-2]
         honey = await self._buy(bees, last, silent)
@@ -220,101 +222,106 @@ class _Day:
 
         note("homes sell on, and so do cheats")
         (syrup, bottle), (stool, seat) = bought[1:3]
-        honest = [(plain, uncoded), *(one for at, one in enumerate(bought[:_SOLD_ON]) if at % 3)]
-        lots = {home: await home.offer(thing) for home, thing in honest}
-        first = await cash.offer(paid_cash)
-        await self._honest(*lots.values(), first)
-        await self._cheat(await copier.offer(await copier.add(self._scanned(mill, "1"))))
+        honest = [
+            (plain, uncoded),
+            *(purchase for index, purchase in enumerate(bought[:_RESALE_CANDIDATES]) if index % 3),
+        ]
+        lots = {home: await home.offer(item) for home, item in honest}
+        cash_offer = await cash.offer(paid_cash)
+        await self._check_honest(*lots.values(), cash_offer)
+        await self._check_fraud(await copier.offer(await copier.add(self._scanned(mill, "1"))))
         copy = await copier.offer(await copier.add(self._scanned(mill, spare)))
-        await self._cheat(copy)
-        await self._cheat(
+        await self._check_fraud(copy)
+        await self._check_fraud(
             await thief.offer(await thief.add(retold(await stool.things.steps(seat))))
         )
-        await self._cheat(await silent.offer(honey))
-        await self._honest(*lots.values())
-        self.found.both_marked = sum(await self._looks(first))
+        await self._check_fraud(await silent.offer(honey))
+        await self._check_honest(*lots.values())
+        self.found.both_marked = sum(await self._view_everywhere(cash_offer))
 
         note("who has paid cash shows how the jar came")
-        await cash.node.own_offers.pause(first)
-        shown = await cash.offer(await self._buy(mill, spare, cash))
+        await cash.node.own_offers.pause(cash_offer)
+        proven_offer = await cash.offer(await self._buy(mill, spare, cash))
         began_s = trio.current_time()
-        await self._honest(shown)
+        await self._check_honest(proven_offer)
         self.found.cleared_s = trio.current_time() - began_s
-        await self._cheat(copy)
-        for seller, thing in ((syrup, bottle), (stool, seat)):
-            await self._trade(seller, lots[seller], thing, plain)
+        await self._check_fraud(copy)
+        for seller, item in ((syrup, bottle), (stool, seat)):
+            await self._trade(seller, lots[seller], item, plain)
 
-    async def _settle(self, nursery: trio.Nursery) -> list[_Stall]:
+    async def _start_nodes(self, nursery: trio.Nursery) -> list[_MarketNode]:
         """Start and connect all nodes, set `homes`, and return the three makers and four cheats."""
         village = Village(MemoryWorld(self.found.seed, NetworkFaults((0.005, 0.05))), self.dice, 0)
-        at, stalls = homes(self.found.homes + 7, 1, self.dice), []
-        for number, cell in enumerate(at):
+        cells, stalls = homes(self.found.homes + 7, 1, self.dice), []
+        for number, cell in enumerate(cells):
             villager = Villager(village, f"stall-{number:03}", home=cell)
             await villager.start(nursery)
-            stalls.append(_Stall(villager, nursery))
-        for one, numbers in zip(stalls, neighbours(at, _DEGREE, self.dice), strict=True):
-            await one.villager.join(*(stalls[number].villager for number in numbers))
+            stalls.append(_MarketNode(villager, nursery))
+        for stall, numbers in zip(stalls, neighbours(cells, _DEGREE, self.dice), strict=True):
+            await stall.villager.join(*(stalls[number].villager for number in numbers))
         await trio.sleep(_SPREAD_S)
         self.dice.shuffle(stalls)
         self.homes = stalls[7:]
         return stalls[:7]
 
-    def _scanned(self, maker: _Stall, serial: str) -> ThingDraft:
+    def _scanned(self, maker: _MarketNode, serial: str) -> ThingDraft:
         (code,) = short_codes(maker.villager.key, self.mints[maker].record, [serial])
         return read_minted_code(code)
 
-    async def _buy(self, maker: _Stall, serial: str, home: _Stall) -> OwnThing:
-        (made,) = await maker.makers.minting.make(self.mints[maker], [serial])
-        return await self._trade(maker, await maker.offer(made), made, home)
+    async def _buy(self, maker: _MarketNode, serial: str, home: _MarketNode) -> OwnThing:
+        (item,) = await maker.makers.minting.make(self.mints[maker], [serial])
+        return await self._trade(maker, await maker.offer(item), item, home)
 
-    async def _trade(self, giver: _Stall, lot: bytes, thing: OwnThing, taker: _Stall) -> OwnThing:
-        await _until(lambda: lot in taker.node.market.offers)
-        trade = (await taker.node.desk.propose(lot, 1)).id
-        await giver.sees(trade, TradeState.PROPOSED)
-        await giver.node.desk.accept(trade)
-        for side in (taker, giver):
+    async def _trade(
+        self, seller: _MarketNode, lot: bytes, item: OwnThing, buyer: _MarketNode
+    ) -> OwnThing:
+        await _wait_until(lambda: lot in buyer.node.market.offers)
+        trade = (await buyer.node.desk.propose(lot, 1)).id
+        await seller.sees(trade, TradeState.PROPOSED)
+        await seller.node.desk.accept(trade)
+        for side in (buyer, seller):
             await side.sees(trade, TradeState.CONFIRMED)
-        code = taker.node.desk.code(taker.node.desk.trade(trade))
+        code = buyer.node.desk.code(buyer.node.desk.trade(trade))
         assert code is not None
-        await giver.node.desk.handover(trade, code, None)
-        await _until(lambda: taker.things.get(thing.id))
+        await seller.node.desk.handover(trade, code, None)
+        await _wait_until(lambda: buyer.things.get(item.id))
         self.found.trades += 1
-        got = taker.things.get(thing.id)
-        assert got is not None
-        return got
+        received = buyer.things.get(item.id)
+        assert received is not None
+        return received
 
-    async def _honest(self, *lots: bytes) -> None:
+    async def _check_honest(self, *lots: bytes) -> None:
         for lot in lots:
-            seen = await self._looks(lot)
-            self.found.honest_seen += len(seen)
-            self.found.marked += sum(seen)
+            warned = await self._view_everywhere(lot)
+            self.found.honest_seen += len(warned)
+            self.found.marked += sum(warned)
 
-    async def _cheat(self, lot: bytes) -> None:
-        seen = await self._looks(lot)
-        self.found.cheats_seen += len(seen)
-        self.found.unwarned += seen.count(False)
+    async def _check_fraud(self, lot: bytes) -> None:
+        warned = await self._view_everywhere(lot)
+        self.found.cheats_seen += len(warned)
+        self.found.unwarned += warned.count(False)
 
-    async def _looks(self, lot: bytes) -> list[bool]:
+    async def _view_everywhere(self, lot: bytes) -> list[bool]:
         """Have each household view an offer, and return for each whether it saw a serious warning.
 
         The seller's own household is skipped.
         """
-        seen: list[bool] = []
+        warned: list[bool] = []
 
-        async def look(home: _Stall) -> None:
-            await _until(lambda: lot in home.node.market.offers)
+        async def view(home: _MarketNode) -> None:
+            await _wait_until(lambda: lot in home.node.market.offers)
             record = home.node.chains.reader.record(lot)
             assert record is not None
             if record.entry.author == home.node.chains.author:
                 return
-            with trio.fail_after(_PATIENCE_S):
-                while (found := await home.known.of_offer(record)).get("is_away"):
+            with trio.fail_after(_TIMEOUT_S):
+                while (report := await home.known.of_offer(record)).get("is_away"):
                     self.found.unchecked += 1
                     await trio.sleep(5)
-            seen.append(any(one.is_grave for one in cautions(found)))
-            self.found.informed += any(not one["is_makers_word"] for one in found["recalls"])
+            warned.append(any(caution.is_grave for caution in cautions(report)))
+            self.found.informed += any(not recall["is_makers_word"] for recall in report["recalls"])
 
         async with trio.open_nursery() as nursery:
             for home in self.homes:
-                nursery.start_soon(look, home)
-        return seen
+                nursery.start_soon(view, home)
+        return warned

@@ -12,19 +12,19 @@ from typing import Final, NamedTuple
 from passby.node.parsing.json_value import Json
 
 OPEN: Final = frozenset({"PROPOSED", "RESERVED", "CONFIRMED", "IN_CUSTODY", "DELIVERED"})
-_TRADE: Final = ("state", "fulfilled", "put_off_until_ms", "faults", "called_off")
-_DONE: Final = (
+_TRADE_FIELDS: Final = ("state", "fulfilled", "put_off_until_ms", "faults", "called_off")
+_STEP_FIELDS: Final = (
     *("reserved", "committed", "released", "handed_over", "returned", "received", "paid"),
 )
-_LEG: Final = (
+_LEG_FIELDS: Final = (
     *("name", "amount", "total_minor", "currency", "handover_until_ms", "back_by_ms", "lent_s"),
     *("handed_amount", "received_amount", "paid_minor", "disputed"),
-    *_DONE,
+    *_STEP_FIELDS,
 )
-_LOT: Final = (
+_LOT_FIELDS: Final = (
     *("name", "remaining", "reserved", "price", "until_ms", "text", "lent_s", "step", "minimum"),
 )
-_WAYS_OUT: Final = frozenset({"cancel", "release", "adjust"})
+_EXIT_STEPS: Final = frozenset({"cancel", "release", "adjust"})
 
 
 class SeenMarket(NamedTuple):
@@ -46,12 +46,12 @@ def disagreements(seen: Mapping[str, SeenMarket]) -> list[str]:
 
     `seen` maps user names to snapshots. The users' nodes must be running and in sync.
     """
-    found = [
-        *_of_trades(seen),
-        *_of_offers(seen),
-        *(each for name, one in seen.items() for each in _of_stock(name, one)),
+    problems = [
+        *_check_trades(seen),
+        *_check_offers(seen),
+        *(problem for name, snapshot in seen.items() for problem in _check_stock(name, snapshot)),
     ]
-    return list(dict.fromkeys(found))
+    return list(dict.fromkeys(problems))
 
 
 def lost(name: str, before: SeenMarket, after: SeenMarket) -> list[str]:
@@ -61,89 +61,91 @@ def lost(name: str, before: SeenMarket, after: SeenMarket) -> list[str]:
     """
     trades = {trade["id"]: trade for trade in after.trades}
     offers = {lot["id"] for lot in after.own}
-    found = []
+    problems = []
     for trade in before.trades:
-        now = trades.get(trade["id"])
-        if now is None:
-            found.append(f"{title(trade)}: {name} has lost it")
+        current = trades.get(trade["id"])
+        if current is None:
+            problems.append(f"{title(trade)}: {name} has lost it")
             continue
-        for old, new in zip(trade["legs"], now["legs"], strict=True):
-            found += [
+        for old, new in zip(trade["legs"], current["legs"], strict=True):
+            problems += [
                 f"{title(trade)}: {name} has forgotten that it was {step.replace('_', ' ')}"
-                for step in _DONE
+                for step in _STEP_FIELDS
                 if old[step] and not new[step]
             ]
-    found += [
+    problems += [
         f"{lot['name']}: {name} has lost the offer"
         for lot in before.own
         if lot["id"] not in offers and lot["until_ms"] > after.now_ms
     ]
-    return found
+    return problems
 
 
-def _of_trades(seen: Mapping[str, SeenMarket]) -> Iterator[str]:
+def _check_trades(snapshots: Mapping[str, SeenMarket]) -> Iterator[str]:
     views: dict[str, dict[str, Json]] = {}
-    for name, one in seen.items():
-        for trade in one.trades:
+    for name, snapshot in snapshots.items():
+        for trade in snapshot.trades:
             if trade["role"] != "observer":
                 views.setdefault(trade["id"], {})[name] = trade
-    names = {one.author: name for name, one in seen.items()}
+    names = {snapshot.author: name for name, snapshot in snapshots.items()}
     for view in views.values():
         first, *others = view
         trade = view[first]
-        what = title(trade)
+        label = title(trade)
         parties = {trade["taker"], *(leg["lister"] for leg in trade["legs"])}
         for author in sorted(parties & names.keys(), key=names.__getitem__):
             if names[author] not in view:
-                yield f"{what}: {first} has it, {names[author]} does not"
+                yield f"{label}: {first} has it, {names[author]} does not"
         for other in others:
-            yield from _differences(what, first, trade, other, view[other])
-        yield from _of_turns(what, view, names)
-        if parties <= names.keys() and (why := _is_stuck(view, seen[first].now_ms)):
-            yield f"{what}: {why}"
+            yield from _differences(label, first, trade, other, view[other])
+        yield from _check_turns(label, view, names)
+        if parties <= names.keys() and (reason := _stuck_reason(view, snapshots[first].now_ms)):
+            yield f"{label}: {reason}"
 
 
 def title(trade: Json) -> str:
     """Return a readable label for a trade, such as "ladder and saw for Ann"."""
-    things = " and ".join(leg["name"] or "something" for leg in trade["legs"])
-    return f"{things} for {trade['taker_name']}"
+    names = " and ".join(leg["name"] or "something" for leg in trade["legs"])
+    return f"{names} for {trade['taker_name']}"
 
 
-def _differences(what: str, one: str, here: Json, other: str, there: Json) -> Iterator[str]:
-    for key in _TRADE:
-        if here[key] != there[key]:
-            yield f"{what}: {key} is {here[key]} for {one}, {there[key]} for {other}"
-    for mine, theirs in zip(here["legs"], there["legs"], strict=True):
-        for key in _LEG:
-            if mine[key] != theirs[key]:
+def _differences(
+    label: str, name: str, trade: Json, other: str, other_trade: Json
+) -> Iterator[str]:
+    for key in _TRADE_FIELDS:
+        if trade[key] != other_trade[key]:
+            yield f"{label}: {key} is {trade[key]} for {name}, {other_trade[key]} for {other}"
+    for leg, other_leg in zip(trade["legs"], other_trade["legs"], strict=True):
+        for key in _LEG_FIELDS:
+            if leg[key] != other_leg[key]:
                 yield (
-                    f"{what}: {key} of {mine['name']} is {mine[key]} for {one},"
-                    f" {theirs[key]} for {other}"
+                    f"{label}: {key} of {leg['name']} is {leg[key]} for {name},"
+                    f" {other_leg[key]} for {other}"
                 )
 
 
-def _of_turns(what: str, view: Mapping[str, Json], names: Mapping[str, str]) -> Iterator[str]:
+def _check_turns(label: str, view: Mapping[str, Json], names: Mapping[str, str]) -> Iterator[str]:
     """Check that each step a user is waiting for is offered to the party who must take it."""
     for name, trade in view.items():
-        has_turn = any(step["step"] not in _WAYS_OUT for step in trade["your_turn"])
+        has_turn = any(step["step"] not in _EXIT_STEPS for step in trade["your_turn"])
         for wait in () if has_turn else trade["waiting_for"]:
             other = names.get(wait["party"])
             if other is None or other not in view:
                 continue
-            told = {(step["step"], step["number"]) for step in view[other]["your_turn"]}
-            if (wait["step"], wait["number"]) not in told:
+            offered_steps = {(step["step"], step["number"]) for step in view[other]["your_turn"]}
+            if (wait["step"], wait["number"]) not in offered_steps:
                 yield (
-                    f"{what}: {name} waits for {other} {wait['words']}, who is told"
-                    f" {sorted(step for step, _ in told) or 'nothing'}"
+                    f"{label}: {name} waits for {other} {wait['words']}, who is told"
+                    f" {sorted(step for step, _ in offered_steps) or 'nothing'}"
                 )
         for step in trade["your_turn"]:
-            if step["step"] in _WAYS_OUT or (step["step"] == "return" and not step["by_ms"]):
+            if step["step"] in _EXIT_STEPS or (step["step"] == "return" and not step["by_ms"]):
                 continue
-            yield from _of_words(what, name, trade, step, view, names)
+            yield from _check_handover_code(label, name, trade, step, view, names)
 
 
-def _of_words(
-    what: str,
+def _check_handover_code(
+    label: str,
     name: str,
     trade: Json,
     step: Json,
@@ -157,65 +159,67 @@ def _of_words(
     if step["step"] == "return":
         other, key = names.get(leg["lister"]), "return_code"
     else:
-        to = trade["legs"][leg["to"] - 1]["lister"] if leg["to"] else trade["taker"]
-        other, key = names.get(to), "code"
+        recipient = trade["legs"][leg["to"] - 1]["lister"] if leg["to"] else trade["taker"]
+        other, key = names.get(recipient), "code"
     if other is not None and other in view and not view[other][key]:
-        yield f"{what}: {name} is told {step['words']}, and {other} has no words for that"
+        yield f"{label}: {name} is told {step['words']}, and {other} has no words for that"
 
 
-def _is_stuck(view: Mapping[str, Json], now_ms: int) -> str | None:
+def _stuck_reason(view: Mapping[str, Json], now_ms: int) -> str | None:
     """Return a message if an open trade has no possible step and no pending deadline, else None."""
     trade = next(iter(view.values()))
     if trade["state"] not in OPEN:
         return None
-    for each in view.values():
-        if any(step["step"] not in _WAYS_OUT for step in each["your_turn"]):
+    for party_view in view.values():
+        if any(step["step"] not in _EXIT_STEPS for step in party_view["your_turn"]):
             return None
-    ends = {
+    deadlines = {
         "PROPOSED": trade["respond_by_ms"],
         "RESERVED": trade["commit_by_ms"],
         "CONFIRMED": max(
             trade["put_off_until_ms"] or 0, *(leg["handover_until_ms"] for leg in trade["legs"])
         ),
     }
-    if (ends.get(trade["state"]) or 0) >= now_ms:
+    if (deadlines.get(trade["state"]) or 0) >= now_ms:
         return None
     return f"it is {trade['state']}, and nobody can go on with it"
 
 
-def _of_offers(seen: Mapping[str, SeenMarket]) -> Iterator[str]:
+def _check_offers(snapshots: Mapping[str, SeenMarket]) -> Iterator[str]:
     """Check that each user's active offers look the same to every other user."""
-    for name, one in seen.items():
-        paused = {lot["id"] for lot in one.paused}
-        mine = {lot["id"]: lot for lot in one.own if lot["id"] not in paused}
-        for other, another in seen.items():
+    for name, snapshot in snapshots.items():
+        paused = {lot["id"] for lot in snapshot.paused}
+        published = {lot["id"]: lot for lot in snapshot.own if lot["id"] not in paused}
+        for other, other_snapshot in snapshots.items():
             if other == name:
                 continue
-            theirs = {lot["id"]: lot for lot in another.near if lot["author"] == one.author}
-            for lot in mine.keys() - theirs.keys():
-                yield f"{mine[lot]['name']}: {name} offers it, {other} does not see it"
-            for lot in theirs.keys() - mine.keys():
-                yield f"{theirs[lot]['name']}: {other} sees it, {name} does not offer it"
-            for lot in mine.keys() & theirs.keys():
-                for key in _LOT:
-                    if mine[lot][key] != theirs[lot][key]:
+            visible = {
+                lot["id"]: lot for lot in other_snapshot.near if lot["author"] == snapshot.author
+            }
+            for lot in published.keys() - visible.keys():
+                yield f"{published[lot]['name']}: {name} offers it, {other} does not see it"
+            for lot in visible.keys() - published.keys():
+                yield f"{visible[lot]['name']}: {other} sees it, {name} does not offer it"
+            for lot in published.keys() & visible.keys():
+                for key in _LOT_FIELDS:
+                    if published[lot][key] != visible[lot][key]:
                         yield (
-                            f"{mine[lot]['name']}: {key} is {mine[lot][key]} for {name},"
-                            f" {theirs[lot][key]} for {other}"
+                            f"{published[lot]['name']}: {key} is {published[lot][key]} for {name},"
+                            f" {visible[lot][key]} for {other}"
                         )
 
 
-def _of_stock(name: str, one: SeenMarket) -> Iterator[str]:
+def _check_stock(name: str, snapshot: SeenMarket) -> Iterator[str]:
     """Check that no offer has more stock reserved than its trades account for."""
-    held: dict[str, int] = {}
-    for trade in one.trades:
+    reserved: dict[str, int] = {}
+    for trade in snapshot.trades:
         for leg in trade["legs"]:
             if leg["own"] and leg["reserved"] and not leg["released"] and not leg["handed_over"]:
-                held[leg["first"]] = held.get(leg["first"], 0) + leg["amount"]
-    for lot in one.own:
+                reserved[leg["first"]] = reserved.get(leg["first"], 0) + leg["amount"]
+    for lot in snapshot.own:
         # Less is allowed: reservations made before an offer was edited stay with its earlier entry.
-        if lot["side"] == "offer" and lot["reserved"] > held.get(lot["id"], 0):
+        if lot["side"] == "offer" and lot["reserved"] > reserved.get(lot["id"], 0):
             yield (
                 f"{lot['name']}: {name} has set aside {lot['reserved']} of it,"
-                f" for trades {held.get(lot['id'], 0)}"
+                f" for trades {reserved.get(lot['id'], 0)}"
             )

@@ -57,7 +57,7 @@ class MemoryWorld:
         self, seed: int, weather: NetworkFaults | None = None, trace: NetworkTrace | None = None
     ) -> None:
         self.air = FaultyAir(seed, weather or NetworkFaults(), trace)
-        self._up: dict[PeerId, MemoryNetwork] = {}
+        self._nodes: dict[PeerId, MemoryNetwork] = {}
         self._group: dict[PeerId, int] = {}
 
     def node(
@@ -75,8 +75,10 @@ class MemoryWorld:
 
         Peers that are in none of the groups form one more group.
         """
-        self._group = {peer: n for n, group in enumerate(groups, 1) for peer in group}
-        for node in list(self._up.values()):
+        self._group = {
+            peer: group_number for group_number, group in enumerate(groups, 1) for peer in group
+        }
+        for node in list(self._nodes.values()):
             for peer in list(node.links):
                 if not self.reaches(node.peer_id, peer):
                     node.links[peer].cut()
@@ -87,7 +89,7 @@ class MemoryWorld:
 
     def crash(self, peer: PeerId) -> None:
         """Disconnect a node abruptly. The caller must cancel the node's tasks."""
-        node = self._up.pop(peer, None)
+        node = self._nodes.pop(peer, None)
         if node is not None:
             node.fall_silent()
 
@@ -96,17 +98,17 @@ class MemoryWorld:
         return self._group.get(one, 0) == self._group.get(other, 0)
 
     def find(self, peer: PeerId) -> MemoryNetwork | None:
-        return self._up.get(peer)
+        return self._nodes.get(peer)
 
     def enter(self, node: MemoryNetwork) -> None:
-        if node.peer_id in self._up:
+        if node.peer_id in self._nodes:
             raise LocalError(f"{node.peer_id} is up already.", "stop the other node first")
-        self._up[node.peer_id] = node
+        self._nodes[node.peer_id] = node
 
     def leave(self, node: MemoryNetwork) -> None:
         """Remove a node from the running nodes, if it is still registered."""
-        if self._up.get(node.peer_id) is node:
-            del self._up[node.peer_id]
+        if self._nodes.get(node.peer_id) is node:
+            del self._nodes[node.peer_id]
 
 
 class _MemoryConnection:
@@ -140,11 +142,11 @@ class MemoryNetwork:
         self, world: MemoryWorld, peer_id: PeerId, gate: Gate | None = None, ip: str | None = None
     ) -> None:
         self.gate = gate or Gate()
-        self.gate.on_shut(self._shut)
+        self.gate.on_shut(self._disconnect_refused)
         self.world = world
         self._air = world.air
         self.peer_id = peer_id
-        self._at = f"/memory/{peer_id}" if ip is None else f"/ip4/{ip}/tcp/{_PORT}"
+        self._base_address = f"/memory/{peer_id}" if ip is None else f"/ip4/{ip}/tcp/{_PORT}"
         self.links: dict[PeerId, _MemoryConnection] = {}
         self.topics: set[str] = set()
         self._handlers: dict[str, StreamHandler] = {}
@@ -154,8 +156,8 @@ class MemoryNetwork:
         self._published = 0
         self._serving: Counter[PeerId] = Counter()
         self._events_in, self.events = trio.open_memory_channel[NetEvent](limits.NET_EVENTS_MAX)
-        self._keeper = Redialler(self._dial, self.links.__contains__, world.air.dice)
-        self.gate.on_opened(self._keeper.hurry)
+        self._redialler = Redialler(self._dial, self.links.__contains__, world.air.dice)
+        self.gate.on_opened(self._redialler.hurry)
         self._nursery: trio.Nursery | None = None
         self._has_run = False
 
@@ -172,7 +174,7 @@ class MemoryNetwork:
         try:
             async with trio.open_nursery() as nursery:
                 self._nursery = nursery
-                self._keeper.start(nursery)
+                self._redialler.start(nursery)
                 try:
                     yield
                 except Exception as error:  # noqa: BLE001 - re-raised outside the group
@@ -191,17 +193,17 @@ class MemoryNetwork:
     def fall_silent(self) -> None:
         """Cut all connections and stop redialling and serving streams."""
         self._nursery = None
-        self._keeper.stop()
+        self._redialler.stop()
         for link in list(self.links.values()):
             link.cut()
 
     def addresses(self) -> list[str]:
         """Return this node's simulated multiaddr in a list, or an empty list if it is not running."""
-        return [f"{self._at}/p2p/{self.peer_id}"] if self._nursery else []
+        return [f"{self._base_address}/p2p/{self.peer_id}"] if self._nursery else []
 
     def move(self, ip: str) -> None:
         """Change the node's IPv4 address, as a nightly DSL reconnect does, cutting all connections."""
-        self._at = f"/ip4/{ip}/tcp/{_PORT}"
+        self._base_address = f"/ip4/{ip}/tcp/{_PORT}"
         for link in list(self.links.values()):
             link.cut()
 
@@ -229,26 +231,26 @@ class MemoryNetwork:
             LocalError: the peer is unreachable, or either side's connection gate refuses.
         """
         self._running()
-        peer = _peer_in(address)
+        peer = _parse_peer_id(address)
         if peer == self.peer_id:
             raise UsageError("That is this node's own address.", "give a neighbour's")
-        self._ask_gate(peer)
+        self._check_gate(peer)
         if peer not in self.links:
             await self._dial(address)
         if keep:
-            self._keeper.keep(peer, address)
+            self._redialler.keep(peer, address)
         return peer
 
     async def probe(self, address: str) -> None:
         """Raise `LocalError` if the peer at `address` is unreachable. Does not connect to it."""
-        peer = _peer_in(address)
+        peer = _parse_peer_id(address)
         await trio.sleep(2 * self._air.delay_s())
         if self._find_at(address, peer) is None:
             raise LocalError(f"Nobody answers at {address}.", "check that it is up")
 
     async def _dial(self, address: str) -> None:
-        peer = _peer_in(address)
-        self._ask_gate(peer)
+        peer = _parse_peer_id(address)
+        self._check_gate(peer)
         await trio.sleep(2 * self._air.delay_s())
         target = self._find_at(address, peer)
         if target is None or target.refuses(self):
@@ -273,43 +275,43 @@ class MemoryNetwork:
     def refuses(self, other: MemoryNetwork) -> bool:
         return self.gate.refuses(other.peer_id, None) is not None
 
-    def _ask_gate(self, peer: PeerId) -> None:
+    def _check_gate(self, peer: PeerId) -> None:
         refusal = self.gate.refuses(peer, None)
         if refusal is not None:
             raise LocalError(f"{peer} {refusal.said}")
 
-    def _shut(self) -> None:
+    def _disconnect_refused(self) -> None:
         if self._nursery is None:
             return
         for peer in list(self.links):
             if self.gate.refuses(peer, None) is not None:
-                self._nursery.start_soon(self._keep_out, peer)
+                self._nursery.start_soon(self._disconnect_banned, peer)
 
-    async def _keep_out(self, peer: PeerId) -> None:
+    async def _disconnect_banned(self, peer: PeerId) -> None:
         """Disconnect a peer that the gate refuses. Redials fail until the gate admits it again."""
         await self.disconnect(peer, forget=False)
 
     def link_up(self, link: _MemoryConnection, peer: PeerId, address: str | None) -> None:
         """Register a new connection to `peer` and emit `PeerConnected`."""
         self.links[peer] = link
-        self._tell(PeerConnected(peer, address, outbound=link.dialler is self))
+        self._emit(PeerConnected(peer, address, outbound=link.dialler is self))
 
     def link_down(self, link: _MemoryConnection, peer: PeerId) -> None:
         """Remove a lost connection, emit `PeerDisconnected` and redial if the peer is persistent."""
         if self.links.get(peer) is link:
             del self.links[peer]
             self._air.note("down", self.peer_id, peer)
-            self._tell(PeerDisconnected(peer))
-            self._keeper.lost(peer)
+            self._emit(PeerDisconnected(peer))
+            self._redialler.lost(peer)
 
-    def _tell(self, event: NetEvent) -> None:
+    def _emit(self, event: NetEvent) -> None:
         with suppress(trio.WouldBlock, trio.ClosedResourceError, trio.BrokenResourceError):
             self._events_in.send_nowait(event)
 
     async def disconnect(self, peer: PeerId, *, forget: bool = True) -> None:
         """Cut the connection to `peer`, if any. With `forget`, also stop redialling the peer."""
         if forget:
-            self._keeper.forget(peer)
+            self._redialler.forget(peer)
         link = self.links.get(peer)
         if link is not None:
             link.cut()
@@ -336,7 +338,7 @@ class MemoryNetwork:
     def penalise(self, peer: PeerId, amount: float) -> None:
         """Lower a peer's score by `amount`, and disconnect the peer if that gets it banned."""
         if self.gate.blame(peer, amount, None) and self._nursery is not None:
-            self._nursery.start_soon(self._keep_out, peer)
+            self._nursery.start_soon(self._disconnect_banned, peer)
 
     # --- Streams ---
 
@@ -355,17 +357,17 @@ class MemoryNetwork:
             await trio.sleep(2 * self._air.delay_s())
         if link is None or not link.is_up:
             raise RemoteError(Code.GONE, f"{peer} is not connected", penalty=0)
-        far = link.other(self)
-        if not far.speaks(protocol):
+        remote = link.other(self)
+        if not remote.speaks(protocol):
             raise RemoteError(Code.VERSION, f"{peer} does not speak {protocol}", penalty=0)
-        near_end = MemoryStream(self._air, self.peer_id, peer, protocol, link.streams)
-        far_end = MemoryStream(self._air, peer, self.peer_id, protocol, link.streams)
-        near_end.partner, far_end.partner = far_end, near_end
-        if not far.serve(far_end):
-            near_end.snap()
-            far_end.snap()
+        local_end = MemoryStream(self._air, self.peer_id, peer, protocol, link.streams)
+        remote_end = MemoryStream(self._air, peer, self.peer_id, protocol, link.streams)
+        local_end.partner, remote_end.partner = remote_end, local_end
+        if not remote.serve(remote_end):
+            local_end.snap()
+            remote_end.snap()
             raise RemoteError(Code.GONE, f"{peer} has no room for a stream", penalty=0)
-        return near_end
+        return local_end
 
     def speaks(self, protocol: str) -> bool:
         return protocol in self._handlers
@@ -423,10 +425,10 @@ class MemoryNetwork:
         # seen.
         message = (self.peer_id, self._published + int(trio.current_time() * 1_000_000))
         self._seen.is_new(message, trio.current_time())
-        self._spread(message, topic, data, came_from=self.peer_id)
+        self._forward(message, topic, data, came_from=self.peer_id)
         await trio.lowlevel.checkpoint()
 
-    def _spread(self, message: MessageId, topic: str, data: bytes, came_from: PeerId) -> None:
+    def _forward(self, message: MessageId, topic: str, data: bytes, came_from: PeerId) -> None:
         air = self._air
         for peer, link in self.links.items():
             if peer in (came_from, message[0]) or topic not in link.other(self).topics:
@@ -437,8 +439,8 @@ class MemoryNetwork:
             for _ in range(copies):
                 air.note("sent", self.peer_id, peer, len(data))
                 at_s = trio.current_time() + air.delay_s()
-                hear = partial(link.other(self).hear, link, message, topic, data, self.peer_id)
-                air.post.put(at_s, hear)
+                deliver = partial(link.other(self).hear, link, message, topic, data, self.peer_id)
+                air.post.put(at_s, deliver)
 
     def hear(
         self, link: _MemoryConnection, message: MessageId, topic: str, data: bytes, sender: PeerId
@@ -455,7 +457,7 @@ class MemoryNetwork:
         self._air.note("gossip", sender, self.peer_id, len(data))
         verdict = judge_safely(self._judge, topic, data, sender)
         if verdict is GossipVerdict.ACCEPT:
-            self._spread(message, topic, data, came_from=sender)
+            self._forward(message, topic, data, came_from=sender)
         elif verdict is GossipVerdict.REJECT:
             self.penalise(sender, limits.SCORE_REJECT)
 
@@ -468,8 +470,8 @@ class MemoryNetwork:
             raise RuntimeError("the network is not running")
 
 
-def _peer_in(address: str) -> PeerId:
-    head, found, peer = address.rpartition("/p2p/")
-    if not found or not peer or (head != f"/memory/{peer}" and peer_in(address) is None):
+def _parse_peer_id(address: str) -> PeerId:
+    transport, separator, peer = address.rpartition("/p2p/")
+    if not separator or not peer or (transport != f"/memory/{peer}" and peer_in(address) is None):
         raise UsageError(f"{address!r} is no address of a peer.", "/memory/NAME/p2p/NAME")
     return peer

@@ -72,14 +72,14 @@ class MemoryStream:
         while not (self._buffer or self._is_eof or self._is_broken):
             await self._wait_change()
         if self._buffer:
-            most = min(max_bytes, limits.STREAM_READ_MAX)
-            data = bytes(self._buffer[:most])
-            del self._buffer[:most]
+            size = min(max_bytes, limits.STREAM_READ_MAX)
+            data = bytes(self._buffer[:size])
+            del self._buffer[:size]
             if self.partner is not None:
                 self.partner.wake()
             return data
         if self._is_broken:
-            raise self._gone()
+            raise self._gone_error()
         return b""
 
     async def send_all(self, data: bytes) -> None:
@@ -92,12 +92,12 @@ class MemoryStream:
         async with self._writing:
             try:
                 for start in range(0, len(data), STREAM_WRITE_MAX):
-                    await self._send_piece(data[start : start + STREAM_WRITE_MAX])
+                    await self._send_chunk(data[start : start + STREAM_WRITE_MAX])
             except BaseException:
                 await self.reset()
                 raise
 
-    async def _send_piece(self, piece: bytes) -> None:
+    async def _send_chunk(self, chunk: bytes) -> None:
         partner = self.partner
         assert partner is not None
         await trio.lowlevel.checkpoint()
@@ -107,12 +107,12 @@ class MemoryStream:
                     await self._wait_change()
         air = self._air
         if not self.can_send() or partner.is_full() or air.happens(air.weather.stream_break):
-            raise self._gone()
-        air.note("stream", self._me, self.peer, len(piece))
-        self._post(partial(partner.take, piece))
-        partner.under_way += len(piece)
+            raise self._gone_error()
+        air.note("stream", self._me, self.peer, len(chunk))
+        self._schedule(partial(partner.take, chunk))
+        partner.under_way += len(chunk)
 
-    def _post(self, deliver: Callable[[], None]) -> None:
+    def _schedule(self, deliver: Callable[[], None]) -> None:
         """Schedule a delayed delivery, never ahead of earlier deliveries on this stream."""
         due_s = max(self._last_due_s, trio.current_time() + self._air.delay_s())
         self._last_due_s = due_s
@@ -126,17 +126,17 @@ class MemoryStream:
         self._is_closed = True
         self.wake()
         assert self.partner is not None
-        self._post(self.partner.end)
-        self._let_go()
+        self._schedule(self.partner.end)
+        self._unregister_if_done()
 
     async def reset(self) -> None:
         """Break this end immediately, and the peer's end after the network delay."""
         if self._is_broken:
             return
-        was_whole = not (self._is_closed and self._is_eof)
+        was_open = not (self._is_closed and self._is_eof)
         self.broken()
-        if was_whole and self.partner is not None:
-            self._post(self.partner.broken)
+        if was_open and self.partner is not None:
+            self._schedule(self.partner.broken)
 
     async def finish(self) -> None:
         """Close the stream, and reset it unless the peer closes within `STREAM_LINGER_S` seconds."""
@@ -169,7 +169,7 @@ class MemoryStream:
         """Handle the arrival of the peer's close: readers get end of file after the buffered data."""
         self._is_eof = True
         self.wake()
-        self._let_go()
+        self._unregister_if_done()
 
     def snap(self) -> None:
         """Break this end because its connection was cut, discarding unread data."""
@@ -184,7 +184,7 @@ class MemoryStream:
         if self.partner is not None:
             self.partner.wake()
 
-    def _let_go(self) -> None:
+    def _unregister_if_done(self) -> None:
         if self._is_closed and self._is_eof:
             self._streams.pop(self, None)
 
@@ -199,7 +199,7 @@ class MemoryStream:
             self._changed = trio.Event()
         await self._changed.wait()
 
-    def _gone(self) -> RemoteError:
+    def _gone_error(self) -> RemoteError:
         return RemoteError(Code.GONE, f"{self.protocol} with {self.peer}: broken", penalty=0)
 
 
@@ -243,32 +243,32 @@ class InTransit:
     """
 
     def __init__(self) -> None:
-        self._due: list[tuple[float, int, Callable[[], None]]] = []
+        self._heap: list[tuple[float, int, Callable[[], None]]] = []
         self._count = 0
-        self._is_carrying = False
-        self._asleep = trio.CancelScope()
+        self._is_delivering = False
+        self._sleep_scope = trio.CancelScope()
 
     def put(self, at_s: float, deliver: Callable[[], None]) -> None:
         """Schedule a call of `deliver` at the trio time `at_s`. `deliver` must not raise."""
         self._count += 1
-        heapq.heappush(self._due, (math.ceil(at_s * 1000) / 1000, self._count, deliver))
-        if not self._is_carrying:
-            self._is_carrying = True
+        heapq.heappush(self._heap, (math.ceil(at_s * 1000) / 1000, self._count, deliver))
+        if not self._is_delivering:
+            self._is_delivering = True
             # Use a system task, so that messages still arrive after their sender has stopped.
-            trio.lowlevel.spawn_system_task(self._carry)
-        elif self._due[0][1] == self._count:
-            self._asleep.deadline = self._due[0][0]
+            trio.lowlevel.spawn_system_task(self._deliver_all)
+        elif self._heap[0][1] == self._count:
+            self._sleep_scope.deadline = self._heap[0][0]
 
-    async def _carry(self) -> None:
+    async def _deliver_all(self) -> None:
         try:
-            while self._due:
-                with trio.CancelScope(deadline=self._due[0][0]) as self._asleep:
+            while self._heap:
+                with trio.CancelScope(deadline=self._heap[0][0]) as self._sleep_scope:
                     await trio.sleep_forever()
                 now_s = trio.current_time()
-                while self._due and self._due[0][0] <= now_s:
-                    heapq.heappop(self._due)[2]()
+                while self._heap and self._heap[0][0] <= now_s:
+                    heapq.heappop(self._heap)[2]()
         finally:
-            self._is_carrying = False
+            self._is_delivering = False
 
 
 class FaultyAir:

@@ -25,22 +25,22 @@ class Deliveries:
     def __init__(self) -> None:
         self.said_at_s: dict[bytes, float] = {}
         self.concerned: dict[bytes, int] = {}
-        self._waiting: dict[bytes, dict[PeerId, None]] = {}
+        self._pending: dict[bytes, dict[PeerId, None]] = {}
         self.late_s: dict[PeerId, array[float]] = {}
 
     def watch(self, villager: Villager) -> None:
         """Start recording deliveries to a node. Call this again each time the node restarts."""
         delays = self.late_s.setdefault(villager.name, array("d"))
-        waiting, said_at_s, name = self._waiting, self.said_at_s, villager.name
+        waiting, said_at_s, name = self._pending, self.said_at_s, villager.name
 
-        def heard(records: Sequence[Record]) -> None:
+        def on_records(records: Sequence[Record]) -> None:
             for record in records:
                 names = waiting.get(record.entry.id)
                 if names is not None and name in names:
                     del names[name]
                     delays.append(trio.current_time() - said_at_s[record.entry.id])
 
-        villager.participant.chains.on_records(heard)
+        villager.participant.chains.on_records(on_records)
 
     def said(self, entry_id: bytes, at_s: float, to: Iterable[PeerId]) -> None:
         """Register an acknowledged entry that must reach the nodes in `to`.
@@ -48,19 +48,19 @@ class Deliveries:
         `at_s` is the virtual time at which the append began.
         """
         self.said_at_s[entry_id] = at_s
-        self._waiting[entry_id] = dict.fromkeys(to)
-        self.concerned[entry_id] = len(self._waiting[entry_id])
+        self._pending[entry_id] = dict.fromkeys(to)
+        self.concerned[entry_id] = len(self._pending[entry_id])
 
     def missing(self, villagers: Sequence[Villager]) -> int:
         """Return the number of outstanding deliveries, after checking the nodes' stores."""
         by_name = {villager.name: villager for villager in villagers}
-        for entry_id, names in self._waiting.items():
+        for entry_id, names in self._pending.items():
             for name in list(names):
                 # Count entries that are in the store although the callback did not report them.
                 if by_name[name].store.record(entry_id) is not None:
                     del names[name]
                     self.late_s[name].append(trio.current_time() - self.said_at_s[entry_id])
-        return sum(map(len, self._waiting.values()))
+        return sum(map(len, self._pending.values()))
 
 
 class Traffic:
@@ -159,7 +159,7 @@ def percentile_ms(delays_s: Sequence[float], share: float) -> float | None:
 
 # --- Properties that must hold at the end of a run, regardless of faults ---
 
-_NAMED_MAX: Final = 3
+_LISTED_MAX: Final = 3
 """Maximum number of violations to list for each property."""
 
 
@@ -173,7 +173,7 @@ class TownVerdict(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def holds(self) -> bool:
-        return not any(found for _, found in self.each())
+        return not any(violations for _, violations in self.each())
 
     def each(self) -> list[tuple[str, list[str]]]:
         """Return (description, violations) for each property."""
@@ -200,7 +200,7 @@ def judged(
         forkers: the nodes that have forked their chains.
     """
     by_name = {villager.name: villager for villager in honest}
-    keys = {villager.key.public: villager.name for villager in honest}
+    names_by_key = {villager.key.public: villager.name for villager in honest}
     behind: list[str] = []
     lost: list[str] = []
     for lister in honest:
@@ -209,10 +209,10 @@ def judged(
             continue
         head = lister.store.head(author)
         for name in reach(lister):
-            held = by_name[name].store.head(author)
-            if held != head:
+            stored_head = by_name[name].store.head(author)
+            if stored_head != head:
                 behind.append(
-                    f"{name} has {held and held.seq} of {lister.name}, not {head and head.seq}"
+                    f"{name} has {stored_head and stored_head.seq} of {lister.name}, not {head and head.seq}"
                 )
             lost += [
                 f"{name} lacks {entry_id.hex()[:12]} of {lister.name}"
@@ -220,25 +220,25 @@ def judged(
                 if by_name[name].store.record(entry_id) is None
             ]
     frozen = [
-        f"{one.name} holds {keys[author]} for false"
-        for one in honest
-        for author in one.store.frozen()
-        if author in keys
+        f"{villager.name} holds {names_by_key[author]} for false"
+        for villager in honest
+        for author in villager.store.frozen()
+        if author in names_by_key
     ]
-    believed = [
-        f"{name} believes {liar.name}"
-        for liar in forkers
-        for name in reach(liar)
-        if by_name[name].store.frozen_from(liar.key.public) is None
+    unproven = [
+        f"{name} believes {forker.name}"
+        for forker in forkers
+        for name in reach(forker)
+        if by_name[name].store.frozen_from(forker.key.public) is None
     ]
     return TownVerdict(
-        heads_converged=_some(behind),
-        nothing_acknowledged_lost=_some(lost),
-        no_honest_author_frozen=_some(frozen),
-        forks_proven=_some(believed),
+        heads_converged=_truncate(behind),
+        nothing_acknowledged_lost=_truncate(lost),
+        no_honest_author_frozen=_truncate(frozen),
+        forks_proven=_truncate(unproven),
     )
 
 
-def _some(found: list[str]) -> list[str]:
-    more = len(found) - _NAMED_MAX
-    return [*found[:_NAMED_MAX], f"and {more} more"] if more > 0 else found
+def _truncate(violations: list[str]) -> list[str]:
+    omitted = len(violations) - _LISTED_MAX
+    return [*violations[:_LISTED_MAX], f"and {omitted} more"] if omitted > 0 else violations

@@ -167,8 +167,10 @@ class Village:
     ) -> None:
         self.world = world
         self.dice = dice
-        at = homes or [HOME] * size
-        self.villagers = [Villager(self, f"v{n:02}", home=at[n]) for n in range(size)]
+        cells = homes or [HOME] * size
+        self.villagers = [
+            Villager(self, f"v{number:02}", home=cells[number]) for number in range(size)
+        ]
         self.starts: Callable[[Villager], None] = lambda _villager: None
         """Callback for a starting node, called after its participant is created and before it runs.
         """
@@ -183,7 +185,9 @@ class Village:
 
     def converged(self) -> bool:
         """Return whether all nodes have the same head for every node that has published a listing."""
-        listers = {v.key.public for v in self.villagers if v.store.spoken(v.key.public)}
+        listers = {
+            member.key.public for member in self.villagers if member.store.spoken(member.key.public)
+        }
         first = self._heads_of(self.villagers[0], listers)
         return len(first) == len(listers) and all(
             self._heads_of(villager, listers) == first for villager in self.villagers
@@ -208,16 +212,16 @@ _NEAR_K = 5
 @cache
 def topic_cells(count: int) -> tuple[int, ...]:
     """Return `count` topic cells, starting with that of `HOME` and moving outwards in rings."""
-    middle, found, seen = topic_cell(HOME), [], set()
+    centre, cells, seen = topic_cell(HOME), [], set()
     for ring_k in range(RING_K_MAX + 1):
-        for cell in disk(middle, ring_k):
+        for cell in disk(centre, ring_k):
             if cell not in seen:
                 seen.add(cell)
-                found.append(cell)
-        if len(found) >= count:
+                cells.append(cell)
+        if len(cells) >= count:
             break
-    assert len(found) >= count, "more cells than there are rings for"
-    return tuple(found[:count])
+    assert len(cells) >= count, "more cells than there are rings for"
+    return tuple(cells[:count])
 
 
 def homes(nodes: int, cells: int, dice: random.Random) -> list[int]:
@@ -241,23 +245,23 @@ def neighbours(at: Sequence[int], degree: int, dice: random.Random) -> list[list
     the subscribers of each topic connected through each other.
     """
     cells = [topic_cell(home) for home in at]
-    living: dict[int, list[int]] = defaultdict(list)
+    nodes_by_cell: dict[int, list[int]] = defaultdict(list)
     dialled: list[list[int]] = []
     linked: set[frozenset[int]] = set()
     for number, home in enumerate(at):
-        own = living[cells[number]]
-        near = [other for cell in sorted(hears(home)) for other in living.get(cell, ())]
-        chosen = dict.fromkeys(own[-1:])
+        same_cell = nodes_by_cell[cells[number]]
+        near = [other for cell in sorted(hears(home)) for other in nodes_by_cell.get(cell, ())]
+        chosen = dict.fromkeys(same_cell[-1:])
         chosen.update(dict.fromkeys(dice.sample(near, min(degree, len(near)))))
         dialled.append(list(chosen)[:degree])
         linked.update(frozenset((cells[number], cells[other])) for other in dialled[-1])
-        own.append(number)
-    for cell, own in living.items():
-        for beside in sorted(hears(at[own[-1]])):
-            pair = frozenset((cell, beside))
-            if beside in living and len(pair) == 2 and pair not in linked:
+        same_cell.append(number)
+    for cell, same_cell in nodes_by_cell.items():
+        for adjacent in sorted(hears(at[same_cell[-1]])):
+            pair = frozenset((cell, adjacent))
+            if adjacent in nodes_by_cell and len(pair) == 2 and pair not in linked:
                 linked.add(pair)
-                dialled[own[-1]].append(dice.choice(living[beside]))
+                dialled[same_cell[-1]].append(dice.choice(nodes_by_cell[adjacent]))
     return dialled
 
 
@@ -273,14 +277,14 @@ T = TypeVar("T")
 @contextmanager
 def deterministic(seed: int) -> Iterator[None]:
     """Seed trio's task scheduling for all runs within the block."""
-    before = _run._ALLOW_DETERMINISTIC_SCHEDULING  # noqa: SLF001 - the switch
+    was_allowed = _run._ALLOW_DETERMINISTIC_SCHEDULING  # noqa: SLF001 - the switch
     state = _run._r.getstate()  # noqa: SLF001 - trio's scheduler RNG
     _run._ALLOW_DETERMINISTIC_SCHEDULING = True  # type: ignore[misc]  # noqa: SLF001 - Final there
     _run._r.seed(seed)  # noqa: SLF001  # as above
     try:
         yield
     finally:
-        _run._ALLOW_DETERMINISTIC_SCHEDULING = before  # type: ignore[misc]  # noqa: SLF001  # as above
+        _run._ALLOW_DETERMINISTIC_SCHEDULING = was_allowed  # type: ignore[misc]  # noqa: SLF001  # as above
         _run._r.setstate(state)  # noqa: SLF001  # as above
 
 
@@ -293,20 +297,20 @@ def at_once(dice: random.Random) -> Iterator[None]:
     slow hash, and `secrets.token_bytes` draws from `dice`.
     """
 
-    async def run_here(work: Callable[..., T], *args: Any, **_how: Any) -> T:
+    async def run_inline(work: Callable[..., T], *args: Any, **_options: Any) -> T:
         await trio.lowlevel.checkpoint()
         return work(*args)
 
-    def draw(count: int | None = None) -> bytes:
+    def seeded_bytes(count: int | None = None) -> bytes:
         return dice.randbytes(32 if count is None else count)
 
-    def quick(code: str, propose: bytes, giver: bytes, holder: bytes) -> bytes:
+    def fast_stretch(code: str, propose: bytes, giver: bytes, holder: bytes) -> bytes:
         return sha256(b"\0".join((code.encode(), propose, giver, holder))).digest()[:SECRET_BYTES]
 
     with (
-        patch("trio.to_thread.run_sync", run_here),
-        patch("secrets.token_bytes", draw),
-        patch("passby.node.trade.handover.stretch", quick),
+        patch("trio.to_thread.run_sync", run_inline),
+        patch("secrets.token_bytes", seeded_bytes),
+        patch("passby.node.trade.handover.stretch", fast_stretch),
     ):
         yield
 

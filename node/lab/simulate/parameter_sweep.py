@@ -30,7 +30,7 @@ RATES: Final = (0.5, 1.0, 2.0, 5.0, 10.0, 20.0)
 """Total entries per second for the sweep over rates, with `RATE_NODES` nodes in one cell."""
 RATE_NODES: Final = 50
 NOTHING_PER_S: Final = 1e-9
-_SHARES_SHOWN: Final = 100
+_PERCENTILES_SHOWN: Final = 100
 """Number of latency percentiles to plot, from 0. The 100th is omitted as a single outlier."""
 
 
@@ -44,18 +44,19 @@ class Sweep(msgspec.Struct, frozen=True, kw_only=True):
 def planned(scenario: Scenario, most_nodes: int) -> list[tuple[str, float, Scenario]]:
     """Return (varied parameter, its value, scenario) for each run with up to `most_nodes` nodes."""
 
-    def made(nodes: int, cells: int, rate_per_s: float) -> Scenario:
+    def variant(nodes: int, cells: int, rate_per_s: float) -> Scenario:
         return msgspec.structs.replace(scenario, nodes=nodes, cells=cells, rate_per_s=rate_per_s)
 
     rate = scenario.rate_per_s
-    runs = [("rate", each, made(RATE_NODES, 1, each)) for each in RATES]
+    runs = [("rate", rate_value, variant(RATE_NODES, 1, rate_value)) for rate_value in RATES]
     # The idle run has a rate so low that no entry is written.
-    runs.append(("idle", float(RATE_NODES), made(RATE_NODES, 1, NOTHING_PER_S)))
+    runs.append(("idle", float(RATE_NODES), variant(RATE_NODES, 1, NOTHING_PER_S)))
     runs += [
-        ("cells", float(cells), made(PER_CELL * cells, cells, RATE_CELL * cells)) for cells in CELLS
+        ("cells", float(cells), variant(PER_CELL * cells, cells, RATE_CELL * cells))
+        for cells in CELLS
     ]
-    runs += [("nodes", float(nodes), made(nodes, 1, rate)) for nodes in NODES]
-    return [one for one in runs if one[2].nodes <= most_nodes]
+    runs += [("nodes", float(nodes), variant(nodes, 1, rate)) for nodes in NODES]
+    return [planned_run for planned_run in runs if planned_run[2].nodes <= most_nodes]
 
 
 def sweep(
@@ -65,79 +66,91 @@ def sweep(
 
     This takes minutes, mostly for the run with 1,000 nodes. `note` receives progress messages.
     """
-    found: list[SweepPoint] = []
-    for over, at, told in planned(scenario, most_nodes):
-        note(f"{told.nodes} nodes, {told.cells} cells, {told.rate_per_s:g} entries/s")
-        one = run(told, seed)
-        found.append(
+    points: list[SweepPoint] = []
+    for over, at, variant in planned(scenario, most_nodes):
+        note(f"{variant.nodes} nodes, {variant.cells} cells, {variant.rate_per_s:g} entries/s")
+        result = run(variant, seed)
+        points.append(
             SweepPoint(
                 over=over,
                 at=at,
-                nodes=told.nodes,
-                cells=told.cells,
-                rate_per_s=told.rate_per_s,
-                holds=one.verdict.holds,
-                figures=one.figures,
+                nodes=variant.nodes,
+                cells=variant.cells,
+                rate_per_s=variant.rate_per_s,
+                holds=result.verdict.holds,
+                figures=result.figures,
             )
         )
-    return found
+    return points
 
 
 def draw(points: Sequence[SweepPoint], folder: Path) -> list[str]:
     """Write the SVG charts and scale.json to `folder`, and return the file names."""
     folder.mkdir(parents=True, exist_ok=True)
-    found = msgspec.json.encode(Sweep(model=fitted(points), points=list(points)))
-    files = {"scale.json": msgspec.json.format(found, indent=1).decode() + "\n"}
-    across = {"nodes": "nodes in one cell", "cells": "cells, 10 nodes in each", "rate": "entries/s"}
-    for over, words in across.items():
-        some = [point for point in points if point.over == over]
-        if len(some) > 1:
+    encoded = msgspec.json.encode(Sweep(model=fitted(points), points=list(points)))
+    files = {"scale.json": msgspec.json.format(encoded, indent=1).decode() + "\n"}
+    axis_labels = {
+        "nodes": "nodes in one cell",
+        "cells": "cells, 10 nodes in each",
+        "rate": "entries/s",
+    }
+    for over, label in axis_labels.items():
+        series = [point for point in points if point.over == over]
+        if len(series) > 1:
             files[f"over-{over}.svg"] = document(
-                picture(_growth(some, words, by_entry=over != "rate"))
+                picture(_scaling_charts(series, label, by_entry=over != "rate"))
             )
     sizes = [point for point in points if point.over == "nodes"]
     if sizes:
-        files["latency.svg"] = document(picture([_spread(sizes)], columns=1))
+        files["latency.svg"] = document(picture([_latency_chart(sizes)], columns=1))
     for name, text in files.items():
         (folder / name).write_text(text, encoding="utf-8")
     return sorted(files)
 
 
-def _growth(points: Sequence[SweepPoint], across: str, *, by_entry: bool) -> list[Chart]:
+def _scaling_charts(
+    points: Sequence[SweepPoint], axis_label: str, *, by_entry: bool
+) -> list[Chart]:
     marks = [point.at for point in points]
 
     def curve(name: str, value: Callable[[SweepPoint], float | None]) -> Curve:
         return Curve(name, [(point.at, value(point) or 0.0) for point in points])
 
     def chart(title: str, *curves: Curve) -> Chart:
-        return Chart(title=title, across=across, curves=curves, marks=marks)
+        return Chart(title=title, across=axis_label, curves=curves, marks=marks)
 
     def cost(value: Callable[[Figures], float]) -> Callable[[SweepPoint], float]:
         return lambda point: value(point.figures) / (point.heard_per_s if by_entry else 1)
 
     unit = "for an entry heard" if by_entry else "in a second"
     return [
-        chart("Delivered within 5 s, %", curve("in time", lambda one: 100 * one.figures.in_time)),
+        chart(
+            "Delivered within 5 s, %", curve("in time", lambda point: 100 * point.figures.in_time)
+        ),
         chart(
             "Latency, ms",
-            curve("p50", lambda one: one.figures.p50_ms),
-            curve("p99", lambda one: one.figures.p99_ms),
+            curve("p50", lambda point: point.figures.p50_ms),
+            curve("p99", lambda point: point.figures.p99_ms),
         ),
         chart(
             f"Bytes a node sends {unit}",
-            curve("mean", cost(lambda found: found.bytes_per_node_s)),
-            curve("busiest node", cost(lambda found: found.busiest_bytes_per_s)),
+            curve("mean", cost(lambda figures: figures.bytes_per_node_s)),
+            curve("busiest node", cost(lambda figures: figures.busiest_bytes_per_s)),
         ),
         chart(f"CPU of a node {unit}, ms", curve("mean", cost(lambda f: f.cpu_ms_per_node_s))),
     ]
 
 
-def _spread(points: Sequence[SweepPoint]) -> Chart:
+def _latency_chart(points: Sequence[SweepPoint]) -> Chart:
     curves = [
         Curve(
             f"{point.nodes:,}",
             list(
-                zip(point.figures.percentiles_ms[:_SHARES_SHOWN], range(_SHARES_SHOWN), strict=True)
+                zip(
+                    point.figures.percentiles_ms[:_PERCENTILES_SHOWN],
+                    range(_PERCENTILES_SHOWN),
+                    strict=True,
+                )
             ),
         )
         for point in points
@@ -169,8 +182,8 @@ class SweepPoint(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def heard_per_s(self) -> float:
         """The average number of entries per second that a node should receive from others."""
-        found = self.figures
-        return found.concerned / self.nodes / found.busy_s
+        figures = self.figures
+        return figures.concerned / self.nodes / figures.busy_s
 
 
 class Model(msgspec.Struct, frozen=True, kw_only=True):
@@ -205,17 +218,17 @@ class Model(msgspec.Struct, frozen=True, kw_only=True):
 def line(points: Sequence[tuple[float, float]]) -> tuple[float, float]:
     """Return (intercept, slope) of the least-squares line through two or more points."""
     count = len(points)
-    middle_x = sum(x for x, _ in points) / count
-    middle_y = sum(y for _, y in points) / count
-    wide = sum((x - middle_x) ** 2 for x, _ in points)
-    slope = sum((x - middle_x) * (y - middle_y) for x, y in points) / wide if wide else 0.0
-    return middle_y - slope * middle_x, slope
+    mean_x = sum(x for x, _ in points) / count
+    mean_y = sum(y for _, y in points) / count
+    spread_x = sum((x - mean_x) ** 2 for x, _ in points)
+    slope = sum((x - mean_x) * (y - mean_y) for x, y in points) / spread_x if spread_x else 0.0
+    return mean_y - slope * mean_x, slope
 
 
 def power(points: Sequence[tuple[float, float]]) -> tuple[float, float]:
     """Fit `y = a * x ** b` to positive points by log-log regression, and return (a, b)."""
-    at_zero, slope = line([(math.log(x), math.log(y)) for x, y in points])
-    return math.exp(at_zero), slope
+    intercept, slope = line([(math.log(x), math.log(y)) for x, y in points])
+    return math.exp(intercept), slope
 
 
 def fitted(points: Sequence[SweepPoint]) -> Model | None:
@@ -227,13 +240,13 @@ def fitted(points: Sequence[SweepPoint]) -> Model | None:
     sizes = [point for point in points if point.over == "nodes"]
     if len(rates) < 2 or len(sizes) < 2:
         return None
-    still = [point.figures.cpu_ms_per_node_s for point in points if point.over == "idle"]
-    idle = min(still, default=0.0)
+    idle_costs = [point.figures.cpu_ms_per_node_s for point in points if point.over == "idle"]
+    idle = min(idle_costs, default=0.0)
 
     def cost(value: Callable[[Figures], float]) -> tuple[float, float]:
         return power([(point.heard_per_s, value(point.figures)) for point in rates])
 
-    cpu = cost(lambda found: max(found.cpu_ms_per_node_s - idle, 1e-6))
+    cpu = cost(lambda figures: max(figures.cpu_ms_per_node_s - idle, 1e-6))
     sent, messages = cost(lambda f: f.bytes_per_node_s), cost(lambda f: f.messages_per_node_s)
     p50_ms, doubling = line(
         [(math.log2(point.nodes / sizes[0].nodes), point.figures.p50_ms or 0.0) for point in sizes]
@@ -291,18 +304,18 @@ class Chart(msgspec.Struct, frozen=True, kw_only=True):
 
 def picture(charts: Sequence[Chart], columns: int = 2) -> Markup:
     """Render charts as one SVG document, in a grid that is `columns` charts wide."""
-    drawn = (
+    svg = (
         make_environment()
         .get_template("charts.html")
         .render(
             bottom=HEIGHT_PX - _BOTTOM_PX,
             charts=[
                 {
-                    "x": at % columns * WIDTH_PX,
-                    "y": at // columns * HEIGHT_PX,
-                    **_placed(chart),
+                    "x": index % columns * WIDTH_PX,
+                    "y": index // columns * HEIGHT_PX,
+                    **_chart_layout(chart),
                 }
-                for at, chart in enumerate(charts)
+                for index, chart in enumerate(charts)
             ],
             height=math.ceil(len(charts) / columns) * HEIGHT_PX,
             label="; ".join(f"{chart.title} over {chart.across}" for chart in charts),
@@ -311,20 +324,20 @@ def picture(charts: Sequence[Chart], columns: int = 2) -> Markup:
             width=columns * WIDTH_PX,
         )
     )
-    return Markup(drawn)  # noqa: S704 - the template escapes its values
+    return Markup(svg)  # noqa: S704 - the template escapes its values
 
 
-def _placed(chart: Chart) -> dict[str, Any]:
+def _chart_layout(chart: Chart) -> dict[str, Any]:
     """Return the pixel positions and labels of a chart's legend, ticks and curves."""
     right, bottom = WIDTH_PX - _RIGHT_PX, HEIGHT_PX - _BOTTOM_PX
     step = nice_step(max((y for curve in chart.curves for _, y in curve.points), default=1))
     low, high = _scaled(chart, min(chart.marks)), _scaled(chart, max(chart.marks))
 
-    def across(x: float) -> float:
+    def x_pixel(x: float) -> float:
         share = (_scaled(chart, x) - low) / (high - low) if high > low else 0.5
         return round(_LEFT_PX + share * (right - _LEFT_PX), 1)
 
-    def up(y: float) -> float:
+    def y_pixel(y: float) -> float:
         return round(bottom - y / (step * _TICKS) * (bottom - _TOP_PX), 1)
 
     legend, x = [], float(_LEFT_PX)
@@ -335,10 +348,10 @@ def _placed(chart: Chart) -> dict[str, Any]:
         "title": chart.title,
         "across": chart.across,
         "legend": legend if len(legend) > 1 else [],
-        "rows": [(up(at * step), _number(at * step)) for at in range(_TICKS + 1)],
-        "marks": [(across(mark), _number(mark)) for mark in chart.marks],
+        "rows": [(y_pixel(tick * step), _number(tick * step)) for tick in range(_TICKS + 1)],
+        "marks": [(x_pixel(mark), _number(mark)) for mark in chart.marks],
         "curves": [
-            (colour, [(across(x), up(y)) for x, y in curve.points])
+            (colour, [(x_pixel(x), y_pixel(y)) for x, y in curve.points])
             for curve, colour in zip(chart.curves, _COLOURS, strict=False)
         ],
     }
@@ -359,10 +372,10 @@ def nice_step(most: float) -> float:
     """
     if most <= 0:
         return 0.25
-    least = most / _TICKS
-    power = 10.0 ** math.floor(math.log10(least))
-    steps = (round(power * times, 10) for times in (1, 2, 2.5, 5, 10))
-    return next(step for step in steps if step >= least * (1 - 1e-9))
+    minimum = most / _TICKS
+    power = 10.0 ** math.floor(math.log10(minimum))
+    steps = (round(power * factor, 10) for factor in (1, 2, 2.5, 5, 10))
+    return next(step for step in steps if step >= minimum * (1 - 1e-9))
 
 
 def document(drawn: Markup) -> str:

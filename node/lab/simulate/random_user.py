@@ -115,74 +115,78 @@ class RandomPerson:
         trades = (await self.ask("GET", "/v1/trades", {}))["trades"]
         own = await self.ask("GET", "/v1/book", {"own": 1, "limit": 200})
         near = (await self.ask("GET", "/v1/book", {"own": 0, "limit": 200}))["lots"]
-        said = await self.ask("GET", "/v1/quotes", {})
-        deeds = [
-            *self._offers(own, draw, now_ms),
-            *_changes(own, draw),
-            *_answers(said, draw),
+        negotiations = await self.ask("GET", "/v1/quotes", {})
+        actions = [
+            *self._offer_actions(own, draw, now_ms),
+            *_edit_actions(own, draw),
+            *_quote_actions(negotiations, draw),
         ]
         for trade in trades:
-            deeds += _steps(trade, draw, now_ms)
-        asked = sum(one["role"] == "taker" and one["state"] in OPEN for one in trades)
-        if asked < OPEN_MAX:
+            actions += _trade_actions(trade, draw, now_ms)
+        open_purchases = sum(
+            trade["role"] == "taker" and trade["state"] in OPEN for trade in trades
+        )
+        if open_purchases < OPEN_MAX:
             for lot in near:
-                deeds += _wants(lot, near, own["lots"], draw, now_ms)
-            deeds += await self._requests(near, draw)
-        return deeds
+                actions += _buy_actions(lot, near, own["lots"], draw, now_ms)
+            actions += await self._request_actions(near, draw)
+        return actions
 
-    async def _requests(self, near: list[Json], draw: int) -> list[PossibleStep]:
+    async def _request_actions(self, near: list[Json], draw: int) -> list[PossibleStep]:
         """Return the actions that publish or close a request, or respond to a match."""
-        mine = (await self.ask("GET", "/v1/book", {"side": "request", "own": 1}))["lots"]
-        deeds = [
+        own_requests = (await self.ask("GET", "/v1/book", {"side": "request", "own": 1}))["lots"]
+        actions = [
             PossibleStep(f"look no more for {lot['name']}", f"/v1/lots/{lot['id']}/close", {})
-            for lot in mine
+            for lot in own_requests
         ]
-        if not mine:
-            dice = _dice(draw, "a request")
-            names = dice.choice((THINGS, [lot["name"] for lot in near] or THINGS))
-            lot = _lot(dice.choice(names), dice.choice((1, 2)), 2000, side="request")
+        if not own_requests:
+            rng = _dice(draw, "a request")
+            names = rng.choice((THINGS, [lot["name"] for lot in near] or THINGS))
+            lot = _lot(rng.choice(names), rng.choice((1, 2)), 2000, side="request")
             name = f"look for {lot['amount']} {lot['name']}"
-            deeds.append(PossibleStep(name, "/v1/lots", {"lots": [lot]}, is_offered=True))
+            actions.append(PossibleStep(name, "/v1/lots", {"lots": [lot]}, is_offered=True))
         for match in (await self.ask("GET", "/v1/matches", {}))["matches"]:
             offer, request = match["offer"], match["request"]
             if offer["own"]:
                 price = {"about": request["id"], "lot": offer["id"], "total_minor": draw % 300}
                 name = f"quote {offer['name']} to {request['author_name']}"
-                deeds.append(PossibleStep(name, "/v1/quotes", price, is_offered=True))
+                actions.append(PossibleStep(name, "/v1/quotes", price, is_offered=True))
             else:
-                ask = {"lot": offer["id"], "request": request["id"]}
+                proposal = {"lot": offer["id"], "request": request["id"]}
                 name = f"propose {offer['name']} --for {request['name']}"
-                deeds.append(PossibleStep(name, "/v1/trades", ask, is_offered=True, weight=3))
-        return deeds
+                actions.append(
+                    PossibleStep(name, "/v1/trades", proposal, is_offered=True, weight=3)
+                )
+        return actions
 
-    def _offers(self, own: Json, draw: int, now_ms: int) -> Iterator[PossibleStep]:
-        taken = {lot["name"] for lot in (*own["lots"], *own.get("paused", ()))}
-        room_name = f"room with {self.name}"
-        if room_name not in taken and len(taken) < OWN_MAX:
-            room = {"lots": [_lot(room_name, 3, 100, category="carriage", carry_to=ACROSS)]}
-            name = f"offer {room_name}"
-            yield PossibleStep(name, "/v1/lots", room, is_offered=True, weight=0.3)
-        free = [name for name in self._things if name not in taken]
-        for name in free if len(taken) < OWN_MAX else ():
-            dice = _dice(draw, name)
-            how, terms = dice.choice(_terms(now_ms))
-            lot = _lot(name, dice.choice((1, 1, 2, 5)), dice.choice((0, 200, 1500)), **terms)
-            if dice.random() < 0.2:
+    def _offer_actions(self, own: Json, draw: int, now_ms: int) -> Iterator[PossibleStep]:
+        listed = {lot["name"] for lot in (*own["lots"], *own.get("paused", ()))}
+        carriage_name = f"room with {self.name}"
+        if carriage_name not in listed and len(listed) < OWN_MAX:
+            carriage = {"lots": [_lot(carriage_name, 3, 100, category="carriage", carry_to=ACROSS)]}
+            name = f"offer {carriage_name}"
+            yield PossibleStep(name, "/v1/lots", carriage, is_offered=True, weight=0.3)
+        unlisted = [name for name in self._things if name not in listed]
+        for name in unlisted if len(listed) < OWN_MAX else ():
+            rng = _dice(draw, name)
+            suffix, terms = rng.choice(_terms(now_ms))
+            lot = _lot(name, rng.choice((1, 1, 2, 5)), rng.choice((0, 200, 1500)), **terms)
+            if rng.random() < 0.2:
                 lot["swap"] = [{"category": "other", "unit": "H87", "amount": 1}]
-                how += ", or to swap"
+                suffix += ", or to swap"
             yield PossibleStep(
-                f"offer {lot['amount']} {name} for {lot['price']['minor'] / 100:.2f}{how}",
+                f"offer {lot['amount']} {name} for {lot['price']['minor'] / 100:.2f}{suffix}",
                 "/v1/lots",
                 {"lots": [lot]},
                 is_offered=True,
-                weight=2 / len(free),
+                weight=2 / len(unlisted),
             )
 
 
 def _terms(now_ms: int) -> tuple[tuple[str, dict[str, Any]], ...]:
     """Return the possible terms of a new offer, as (name suffix, listing fields)."""
-    hours = {"from_ms": now_ms + 2 * HOUR_MS, "until_ms": now_ms + 9 * HOUR_MS}
-    falls = _price(1500) | {"knots": [[now_ms, 1500], [now_ms + 3 * DAY_MS, 100]]}
+    window = {"from_ms": now_ms + 2 * HOUR_MS, "until_ms": now_ms + 9 * HOUR_MS}
+    falling_price = _price(1500) | {"knots": [[now_ms, 1500], [now_ms + 3 * DAY_MS, 100]]}
     return (
         *(("", {}), ("", {})),
         (", to lend for an hour", {"lent_s": 3600}),
@@ -190,133 +194,148 @@ def _terms(now_ms: int) -> tuple[tuple[str, dict[str, Any]], ...]:
         (", one for each", {"per_person": 1}),
         (", one a day", {"per_day": 1}),
         (", for two days", {"until_ms": now_ms + 2 * DAY_MS}),
-        (", today from two hours on", {"window": hours}),
-        (", for less each day", {"price": falls}),
+        (", today from two hours on", {"window": window}),
+        (", for less each day", {"price": falling_price}),
     )
 
 
-def _changes(own: Json, draw: int) -> Iterator[PossibleStep]:
+def _edit_actions(own: Json, draw: int) -> Iterator[PossibleStep]:
     """Yield the actions that edit, pause, close, repeat or resume the user's own listings."""
-    paused = {one["id"] for one in own.get("paused", ())}
+    paused = {paused_lot["id"] for paused_lot in own.get("paused", ())}
     for lot in own["lots"]:
-        path, name, dice = f"/v1/lots/{lot['id']}", lot["name"], _dice(draw, lot["name"])
+        path, name, rng = f"/v1/lots/{lot['id']}", lot["name"], _dice(draw, lot["name"])
         if lot["id"] in paused:
             continue
-        minor, much = dice.choice((0, 100, 900)), dice.choice((1, 3))
-        for how, changes in (
+        minor, amount = rng.choice((0, 100, 900)), rng.choice((1, 3))
+        for option, changes in (
             ("--text new", {"text": f"{draw}"}),
             (f"--price {minor / 100:.2f}", {"price": _price(minor)}),
-            (f"--amount {much}", {"amount": much}),
+            (f"--amount {amount}", {"amount": amount}),
         ):
             yield PossibleStep(
-                f"edit {name} {how}", f"{path}/edit", {"changes": changes}, weight=0.5
+                f"edit {name} {option}", f"{path}/edit", {"changes": changes}, weight=0.5
             )
         yield PossibleStep(f"pause {name}", f"{path}/pause", {}, weight=0.4)
         yield PossibleStep(f"close {name}", f"{path}/close", {}, weight=0.3)
         yield PossibleStep(
             f"repeat {name} 3 days", f"{path}/repeat", {"every_s": 259_200}, weight=0.1
         )
-    for one in own.get("paused", ()):
-        path = f"/v1/lots/{one['id']}/resume"
-        yield PossibleStep(f"resume {one['name']}", path, {}, is_offered=True, weight=2)
+    for paused_lot in own.get("paused", ()):
+        path = f"/v1/lots/{paused_lot['id']}/resume"
+        yield PossibleStep(f"resume {paused_lot['name']}", path, {}, is_offered=True, weight=2)
 
 
-def _wants(
+def _buy_actions(
     lot: Json, near: list[Json], own: list[Json], draw: int, now_ms: int
 ) -> Iterator[PossibleStep]:
     """Yield the actions that bid for or propose a trade on another user's offer."""
-    name, dice = lot["name"], _dice(draw, lot["name"])
+    name, rng = lot["name"], _dice(draw, lot["name"])
     if lot["carry_to"] is not None:
         return
-    share = min(lot["per_person"] or AMOUNT_MAX, lot["per_day"] or AMOUNT_MAX, lot["remaining"])
-    amount = dice.choice((lot["minimum"], share))
-    ask = {"lot": lot["id"], "amount": amount}
-    bid = ask | {"total_minor": 50, "currency": "EUR"}
+    max_amount = min(
+        lot["per_person"] or AMOUNT_MAX, lot["per_day"] or AMOUNT_MAX, lot["remaining"]
+    )
+    amount = rng.choice((lot["minimum"], max_amount))
+    proposal = {"lot": lot["id"], "amount": amount}
+    bid = proposal | {"total_minor": 50, "currency": "EUR"}
     yield PossibleStep(f"bid {name} 0.50", "/v1/bids", bid, weight=0.3)
     if own:
-        given = dice.choice(own)
-        swap = ask | {"given": [{"lot": given["id"], "amount": 1}], "even": dice.random() < 0.7}
-        yield PossibleStep(f"propose {name} --give {given['name']}", "/v1/trades", swap, weight=0.4)
+        own_lot = rng.choice(own)
+        swap = proposal | {
+            "given": [{"lot": own_lot["id"], "amount": 1}],
+            "even": rng.random() < 0.7,
+        }
+        yield PossibleStep(
+            f"propose {name} --give {own_lot['name']}", "/v1/trades", swap, weight=0.4
+        )
     if lot["swap"] and not lot["price"]["minor"]:
         return  # swap only: the zero price does not mean a gift
-    yield PossibleStep(f"propose {name} --amount {amount}", "/v1/trades", ask, weight=3)
-    soon = ask | {"respond_within_s": 1800, "handover_until_ms": now_ms + 3 * HOUR_MS}
+    yield PossibleStep(f"propose {name} --amount {amount}", "/v1/trades", proposal, weight=3)
+    soon = proposal | {"respond_within_s": 1800, "handover_until_ms": now_ms + 3 * HOUR_MS}
     yield PossibleStep(f"propose {name} --amount {amount} --by soon", "/v1/trades", soon)
-    others = [one for one in near if one["id"] != lot["id"] and one["author"] != lot["author"]]
+    others = [
+        candidate
+        for candidate in near
+        if candidate["id"] != lot["id"] and candidate["author"] != lot["author"]
+    ]
     for other in others:
         if other["carry_to"] is not None:
-            brought = ask | {"carriers": [{"lot": other["id"]}]}
+            with_carrier = proposal | {"carriers": [{"lot": other["id"]}]}
             carrier = f"propose {name} --amount {amount} --by {other['author_name']}"
-            yield PossibleStep(carrier, "/v1/trades", brought, weight=1)
-    also = [one for one in others if one["carry_to"] is None and not one["swap"]]
-    if also:
-        more = dice.choice(also)
-        both = ask | {"more": [{"lot": more["id"], "amount": more["minimum"]}]}
-        yield PossibleStep(f"propose {name} --with {more['name']}", "/v1/trades", both, weight=0.4)
+            yield PossibleStep(carrier, "/v1/trades", with_carrier, weight=1)
+    combinable = [
+        candidate for candidate in others if candidate["carry_to"] is None and not candidate["swap"]
+    ]
+    if combinable:
+        second = rng.choice(combinable)
+        both = proposal | {"more": [{"lot": second["id"], "amount": second["minimum"]}]}
+        yield PossibleStep(
+            f"propose {name} --with {second['name']}", "/v1/trades", both, weight=0.4
+        )
 
 
-def _answers(said: Json, draw: int) -> Iterator[PossibleStep]:
+def _quote_actions(negotiations: Json, draw: int) -> Iterator[PossibleStep]:
     """Yield the actions that accept a received quote, or answer or refuse a received bid."""
-    for quote in said["quotes"]:
+    for quote in negotiations["quotes"]:
         body = {"quote": quote["id"]}
         name = f"take the price for {quote['name']}"
         yield PossibleStep(name, "/v1/trades", body, is_offered=True, weight=2)
-    for bid in said["bids"]:
+    for bid in negotiations["bids"]:
         if bid["answered"] or bid["refused"]:
             continue
-        who, minor = bid["author_name"], _dice(draw, bid["id"]).choice((50, 80))
-        body = {"about": bid["about"], "lot": bid["about"], "total_minor": minor, "to": who}
+        bidder, minor = bid["author_name"], _dice(draw, bid["id"]).choice((50, 80))
+        body = {"about": bid["about"], "lot": bid["about"], "total_minor": minor, "to": bidder}
         yield PossibleStep(
-            f"quote {bid['name']} {minor / 100:.2f} for {who}", "/v1/quotes", body, weight=2
+            f"quote {bid['name']} {minor / 100:.2f} for {bidder}", "/v1/quotes", body, weight=2
         )
         yield PossibleStep(
-            f"refuse the bid of {who} for {bid['name']}", f"/v1/bids/{bid['id']}/refuse", {}
+            f"refuse the bid of {bidder} for {bid['name']}", f"/v1/bids/{bid['id']}/refuse", {}
         )
 
 
-def _steps(trade: Json, draw: int, now_ms: int) -> Iterator[PossibleStep]:
+def _trade_actions(trade: Json, draw: int, now_ms: int) -> Iterator[PossibleStep]:
     """Yield the actions for a trade: its due steps, rating, rescheduling, chat and cancelling."""
     path = f"/v1/trades/{trade['id']}"
-    what = " and ".join(leg["name"] or "something" for leg in trade["legs"])
-    what += f" of {trade['taker_name']}"
+    label = " and ".join(leg["name"] or "something" for leg in trade["legs"])
+    label += f" of {trade['taker_name']}"
     for step in trade["your_turn"]:
-        deed = _told(trade, step, path, what)
-        yield deed
-        if deed.path.endswith("/receive") and (handed := _handed(trade, step)) > 1:
+        action = _suggested_action(trade, step, path, label)
+        yield action
+        if action.path.endswith("/receive") and (handed := _handed_amount(trade, step)) > 1:
             less = {"amount": handed - 1}
-            yield deed._replace(name=f"{deed.name}: one less came", body=less, weight=0.7)
+            yield action._replace(name=f"{action.name}: one less came", body=less, weight=0.7)
     if trade["fulfilled"]:
-        yield PossibleStep(f"rate {what}", f"{path}/rate", {"stars": 1 + draw % 5}, weight=0.2)
+        yield PossibleStep(f"rate {label}", f"{path}/rate", {"stars": 1 + draw % 5}, weight=0.2)
     if trade["can_ask_later"]:
         days = _dice(draw, trade["id"]).choice((1, 3, 9))
         last_ms = max(now_ms, trade["legs"][0]["handover_until_ms"])
         until = {"until_ms": last_ms + days * DAY_MS}
-        later = f"later {what}: {days} days"
+        later = f"later {label}: {days} days"
         yield PossibleStep(later, f"{path}/later", until, is_offered=True, weight=0.3)
     if trade["day_asked"] and not trade["day_asked"]["said"]:
-        yield PossibleStep(f"later {what}: yes", f"{path}/later", {}, is_offered=True)
+        yield PossibleStep(f"later {label}: yes", f"{path}/later", {}, is_offered=True)
     if trade["state"] not in OPEN or trade["role"] == "observer":
         return
     yield PossibleStep(
-        f"say hello about {what}", f"{path}/say", {"text": f"Hello {draw}"}, weight=0.2
+        f"say hello about {label}", f"{path}/say", {"text": f"Hello {draw}"}, weight=0.2
     )
     if trade["may_leave"]:
-        name = f"call off {what}"
+        name = f"call off {label}"
         yield PossibleStep(name, f"{path}/cancel", {}, is_offered=True, weight=0.5)
 
 
-def _handed(trade: Json, step: Json) -> int:
+def _handed_amount(trade: Json, step: Json) -> int:
     """Return the amount handed over in the trade leg that `step` refers to, or 0 if none."""
     return (trade["legs"][step["number"] - 1]["handed_amount"] or 0) if step["number"] else 0
 
 
-def _told(trade: Json, step: Json, path: str, what: str) -> PossibleStep:
+def _suggested_action(trade: Json, step: Json, path: str, label: str) -> PossibleStep:
     """Translate the CLI command that the API suggests for a trade step into an API action."""
-    verb, *how = step["command"].split()[1:]
+    verb, *arguments = step["command"].split()[1:]
     leg = trade["legs"][step["number"] - 1] if step["number"] else trade["legs"][0]
-    name = " ".join((verb, what, *how[1:]))
+    name = " ".join((verb, label, *arguments[1:]))
     match verb:
-        case "accept" if "--queue" in how:
+        case "accept" if "--queue" in arguments:
             return PossibleStep(name, f"{path}/queue", {}, is_offered=True, weight=8)
         case "accept":
             return PossibleStep(name, f"{path}/accept", {}, is_offered=True, weight=20)
@@ -326,17 +345,17 @@ def _told(trade: Json, step: Json, path: str, what: str) -> PossibleStep:
         case "cancel":
             return PossibleStep(name, f"{path}/cancel", {}, is_offered=True, weight=0.5)
         case "handover":
-            to = trade["legs"][leg["to"] - 1]["lister"] if leg["to"] else trade["taker"]
-            words = Words(to, trade["id"], is_back=False)
+            recipient = trade["legs"][leg["to"] - 1]["lister"] if leg["to"] else trade["taker"]
+            words = Words(recipient, trade["id"], is_back=False)
             return PossibleStep(
                 name, f"{path}/handover", {}, is_offered=True, words=words, weight=20
             )
         case "return":
             words = Words(leg["lister"], trade["id"], is_back=True)
             return PossibleStep(name, f"{path}/return", {}, is_offered=True, words=words, weight=8)
-        case "receive" if "--money" in how:
+        case "receive" if "--money" in arguments:
             return PossibleStep(name, f"{path}/paid", {}, is_offered=True, weight=12)
-        case "receive" if "AMOUNT" in how:
+        case "receive" if "AMOUNT" in arguments:
             amount = {"amount": leg["goods_amount"]}
             return PossibleStep(name, f"{path}/receive", amount, is_offered=True, weight=0.5)
         case "receive":

@@ -31,11 +31,11 @@ from passby.protocol.product_description import Product
 
 HEARD_WITHIN_S: Final = 60.0
 """Seconds within which an owner who is online must be notified of a recall."""
-_TOWNS, _DEGREE, _KNOWN = 7, 3, 3
-_ASLEEP = 0.1
+_TOWNS, _DEGREE, _MAKER_PEERS = 7, 3, 3
+_OFFLINE_SHARE = 0.1
 _BATCHES = 200
-_COUNTED_S: Final = 3600.0
-_LOOK_S: Final = 10.0
+_COUNT_TIMEOUT_S: Final = 3600.0
+_POLL_INTERVAL_S: Final = 10.0
 _FAR_AWAY: Final = cell_at(-33.87, 151.21)
 _GTIN: Final = "4012345678901"
 _YEAR_MS: Final = 365 * 86_400_000
@@ -106,9 +106,12 @@ class _Recall:
         self.seed, self.things, self.dice, self.note = seed, things, dice, note
         self.world = MemoryWorld(seed, NetworkFaults((0.005, 0.05)))
         village = Village(self.world, dice, 0)
-        at = homes(nodes, _TOWNS, dice)
-        self.homes = [Villager(village, f"household-{n:04}", home=at[n]) for n in range(nodes)]
-        self.dialled = neighbours(at, _DEGREE, dice)
+        cells = homes(nodes, _TOWNS, dice)
+        self.homes = [
+            Villager(village, f"household-{number:04}", home=cells[number])
+            for number in range(nodes)
+        ]
+        self.dialled = neighbours(cells, _DEGREE, dice)
         self.maker = Villager(village, "the-maker", home=_FAR_AWAY)
         self.heard: dict[str, list[float]] = {}
         self.owners: dict[str, Villager] = {}
@@ -117,39 +120,39 @@ class _Recall:
 
     async def play(self) -> RecallRun:
         async with trio.open_nursery() as nursery:
-            await self._settle(nursery)
+            await self._start_nodes(nursery)
             self.note(f"{len(self.homes)} homes have {self.things} things")
-            asleep = self.dice.sample(
-                sorted(self.owners), max(1, round(_ASLEEP * len(self.owners)))
+            offline = self.dice.sample(
+                sorted(self.owners), max(1, round(_OFFLINE_SHARE * len(self.owners)))
             )
-            self.world.partition([[name] for name in asleep])
+            self.world.partition([[name] for name in offline])
             makers, began_s = self.makers[self.maker.name], trio.current_time()
-            said = MakerNotice(
+            recall_notice = MakerNotice(
                 kind=NoticeKind.RECALL,
                 maker="Volt",
                 text="It boils too soon.",
                 gtin=_GTIN,
                 batch="L0",
             )
-            notice = await makers.notify(said, self.maker.participant.clock() + _YEAR_MS)
+            notice = await makers.notify(recall_notice, self.maker.participant.clock() + _YEAR_MS)
             await trio.sleep(2 * HEARD_WITHIN_S)
             self.note("those who slept wake")
             self.world.heal()
             woken_s = trio.current_time()
             await trio.sleep(2 * HEARD_WITHIN_S)
-            await self._answer()
-            with trio.move_on_after(_COUNTED_S):
+            await self._send_reply()
+            with trio.move_on_after(_COUNT_TIMEOUT_S):
                 while makers.counting.total(notice.id).homes <= len(self.homes):  # noqa: ASYNC110  # time is virtual
-                    await trio.sleep(_LOOK_S)
+                    await trio.sleep(_POLL_INTERVAL_S)
             counted = makers.counting.total(notice.id)
-            found = RecallRun(
+            result = RecallRun(
                 seed=self.seed,
                 nodes=len(self.homes),
                 things=self.things,
                 owners=len(self.owners),
-                asleep=len(asleep),
-                slowest_s=self._slowest(began_s, self.owners.keys() - set(asleep)),
-                slowest_woken_s=self._slowest(woken_s, set(asleep)),
+                asleep=len(offline),
+                slowest_s=self._slowest(began_s, self.owners.keys() - set(offline)),
+                slowest_woken_s=self._slowest(woken_s, set(offline)),
                 missed=sum(len(self.heard.get(name, ())) != 1 for name in self.owners),
                 others=len(self.heard.keys() - self.owners.keys()),
                 counted=counted.sum,
@@ -159,51 +162,51 @@ class _Recall:
                 found=list(self._leaks()),
             )
             nursery.cancel_scope.cancel()
-        return found
+        return result
 
-    async def _settle(self, nursery: trio.Nursery) -> None:
+    async def _start_nodes(self, nursery: trio.Nursery) -> None:
         """Start all nodes, distribute the items among the households and connect the nodes."""
         for home in (*self.homes, self.maker):
             await home.start(nursery)
             self.owned[home.name] = things = OwnThings(None, home.participant.chains)
             self.makers[home.name] = makers = MakerContact(home.participant, things)
             nursery.start_soon(makers.run)
-        have = Counter(self.dice.randrange(len(self.homes)) for _ in range(self.things))
+        item_counts = Counter(self.dice.randrange(len(self.homes)) for _ in range(self.things))
         for number, home in enumerate(self.homes):
-            batches = [f"L{self.dice.randrange(_BATCHES)}" for _ in range(have[number])]
+            batches = [f"L{self.dice.randrange(_BATCHES)}" for _ in range(item_counts[number])]
             if "L0" in batches:
                 self.owners[home.name] = home
-            await self.owned[home.name].add([self._thing(batch) for batch in batches])
-            self._listen(home)
+            await self.owned[home.name].add([self._item_draft(batch) for batch in batches])
+            self._record_notifications(home)
         for home, numbers in zip(self.homes, self.dialled, strict=True):
             for number in numbers:
                 nursery.start_soon(home.seek, self.homes[number])
-        without = [home for home in self.homes if home.name not in self.owners]
-        for home in self.dice.sample(without, min(_KNOWN, len(without))):
+        non_owners = [home for home in self.homes if home.name not in self.owners]
+        for home in self.dice.sample(non_owners, min(_MAKER_PEERS, len(non_owners))):
             nursery.start_soon(self.maker.seek, home)
         await trio.sleep(HEARD_WITHIN_S)
 
-    def _thing(self, batch: str) -> ThingDraft:
+    def _item_draft(self, batch: str) -> ThingDraft:
         product = Product(name="Brake fluid", gtin=_GTIN, batch=batch, maker=self.maker.key.public)
         return ThingDraft(product=product)
 
-    def _listen(self, home: Villager) -> None:
+    def _record_notifications(self, home: Villager) -> None:
         """Record the time of each notification that a household's user receives."""
-        book = NoticeStore(None, home.participant.clock)
-        tell_of_makers(self.makers[home.name], book, home.participant.clock)
+        notices = NoticeStore(None, home.participant.clock)
+        tell_of_makers(self.makers[home.name], notices, home.participant.clock)
         heard = self.heard
 
-        def hear(_notice: Any) -> None:
+        def on_notice(_notice: Any) -> None:
             heard.setdefault(home.name, []).append(trio.current_time())
 
-        book.on_added(hear)
+        notices.on_added(on_notice)
 
-    async def _answer(self) -> None:
+    async def _send_reply(self) -> None:
         home = self.owners[self.dice.choice(sorted(self.owners))]
         makers = self.makers[home.name]
         (concern,) = await makers.concerned.every()
-        thing = next(iter(concern.things))
-        await makers.answers.give(concern.notice, thing, "Where can I bring it?")
+        item = next(iter(concern.things))
+        await makers.answers.give(concern.notice, item, "Where can I bring it?")
 
     def _slowest(self, since_s: float, names: set[str]) -> float:
         return max(
@@ -212,48 +215,63 @@ class _Recall:
 
     def _leaks(self) -> Iterator[str]:
         """Yield a description of each owner's key, address or cell found on the maker's node."""
-        held = set(_plain_in((self.maker.store, self.makers[self.maker.name])))
-        text = b"\0".join(one for one in held if isinstance(one, bytes))
-        words = "\0".join(one for one in held if isinstance(one, str))
-        assert self.maker.key.public in text, "nothing was searched"
+        values = set(_reachable_values((self.maker.store, self.makers[self.maker.name])))
+        all_bytes = b"\0".join(value for value in values if isinstance(value, bytes))
+        all_text = "\0".join(value for value in values if isinstance(value, str))
+        assert self.maker.key.public in all_bytes, "nothing was searched"
         for name, home in self.owners.items():
             key, cell = home.key.public, home.home
-            if key in text or key.hex() in words:
+            if key in all_bytes or key.hex() in all_text:
                 yield f"the key of {name}"
-            if name in words or name.encode() in text:
+            if name in all_text or name.encode() in all_bytes:
                 yield f"the address of {name}"
-            for one in (cell, topic_cell(cell)):
-                if one in held or cell_text(one) in words or one.to_bytes(8, "big") in text:
+            for owner_cell in (cell, topic_cell(cell)):
+                if (
+                    owner_cell in values
+                    or cell_text(owner_cell) in all_text
+                    or owner_cell.to_bytes(8, "big") in all_bytes
+                ):
                     yield f"the cell of {name}"
 
 
-_NOT_HELD: Final = ("trio", "builtins.module", "passby.node.lab.simulate", "passby.node.storage")
+_SKIPPED_MODULES: Final = (
+    "trio",
+    "builtins.module",
+    "passby.node.lab.simulate",
+    "passby.node.storage",
+)
 """Modules whose objects the leak search skips, because they lead to other nodes' data.
 
 These are the tasks, the simulated network and the storage layer.
 """
 
 
-def _plain_in(roots: Sequence[object]) -> Iterator[int | str | bytes]:
+def _reachable_values(roots: Sequence[object]) -> Iterator[int | str | bytes]:
     """Yield every integer, string and bytes value reachable from `roots`.
 
-    Callables and objects from the `_NOT_HELD` modules are not followed.
+    Callables and objects from the `_SKIPPED_MODULES` modules are not followed.
     """
-    seen: set[int] = set()
-    waiting = list(roots)
-    while waiting:
-        one = waiting.pop()
-        if isinstance(one, int | str | bytes):
-            yield one
+    visited: set[int] = set()
+    stack = list(roots)
+    while stack:
+        value = stack.pop()
+        if isinstance(value, int | str | bytes):
+            yield value
             continue
-        if id(one) in seen or callable(one) or type(one).__module__.startswith(_NOT_HELD):
+        if (
+            id(value) in visited
+            or callable(value)
+            or type(value).__module__.startswith(_SKIPPED_MODULES)
+        ):
             continue
-        seen.add(id(one))
-        if isinstance(one, dict):
-            waiting += [*one.keys(), *one.values()]
-        elif isinstance(one, list | tuple | set | frozenset):
-            waiting += one
+        visited.add(id(value))
+        if isinstance(value, dict):
+            stack += [*value.keys(), *value.values()]
+        elif isinstance(value, list | tuple | set | frozenset):
+            stack += value
         else:
-            waiting += vars(one).values() if hasattr(one, "__dict__") else ()
-            slots = (name for kind in type(one).__mro__ for name in getattr(kind, "__slots__", ()))
-            waiting += [getattr(one, name) for name in slots if hasattr(one, name)]
+            stack += vars(value).values() if hasattr(value, "__dict__") else ()
+            slots = (
+                name for kind in type(value).__mro__ for name in getattr(kind, "__slots__", ())
+            )
+            stack += [getattr(value, name) for name in slots if hasattr(value, name)]

@@ -121,11 +121,11 @@ def read_scenario(path: Path) -> Scenario:
             raw = file.read(_FILE_MAX + 1)
         if len(raw) > _FILE_MAX:
             raise UsageError(f"{path} is too large for a scenario.", "It holds a few keys.")
-        found = tomllib.loads(raw.decode())
-        for key in found:
+        settings = tomllib.loads(raw.decode())
+        for key in settings:
             if key not in KEYS:
-                raise UsageError(f"{path}: there is no key {key!r}.", _nearest(key))
-        return _convert(found)
+                raise UsageError(f"{path}: there is no key {key!r}.", _unknown_key_hint(key))
+        return _convert(settings)
     except OSError as error:
         raise UsageError(
             f"{path} cannot be read: {error.strerror}.", "Give another file."
@@ -133,24 +133,24 @@ def read_scenario(path: Path) -> Scenario:
     except (UnicodeDecodeError, tomllib.TOMLDecodeError) as error:
         raise UsageError(f"{path} is no TOML: {error}", "A line of it is: nodes = 50") from None
     except msgspec.ValidationError as error:
-        raise UsageError(f"{path}: {error}.", _meaning(error)) from None
+        raise UsageError(f"{path}: {error}.", _validation_hint(error)) from None
 
 
-def _meaning(error: msgspec.ValidationError) -> str:
+def _validation_hint(error: msgspec.ValidationError) -> str:
     key = re.search(r"`\$\.(\w+)", str(error))
     return f"`{key[1]}` is: {KEYS[key[1]]}." if key else f"Its keys are {', '.join(KEYS)}."
 
 
-def _nearest(key: str) -> str:
+def _unknown_key_hint(key: str) -> str:
     import difflib
 
-    close = difflib.get_close_matches(key, KEYS, n=1, cutoff=0.5)
-    return f"Did you mean {close[0]!r}?" if close else f"Its keys are {', '.join(KEYS)}."
+    matches = difflib.get_close_matches(key, KEYS, n=1, cutoff=0.5)
+    return f"Did you mean {matches[0]!r}?" if matches else f"Its keys are {', '.join(KEYS)}."
 
 
-def _convert(found: dict[str, Any]) -> Scenario:
+def _convert(settings: dict[str, Any]) -> Scenario:
     """Convert a dict of settings to a `Scenario`, raising `ValidationError` if it is invalid."""
-    scenario = msgspec.convert(found, Scenario)
+    scenario = msgspec.convert(settings, Scenario)
     for key in ("delay_ms", "away_s"):
         shortest, longest = getattr(scenario, key)
         if shortest > longest:
@@ -166,8 +166,8 @@ def with_given(scenario: Scenario, **given: float | None) -> Scenario:
     Raises:
         UsageError: the resulting scenario is invalid.
     """
-    told = {key: value for key, value in given.items() if value is not None}
+    overrides = {key: value for key, value in given.items() if value is not None}
     try:
-        return _convert(msgspec.to_builtins(scenario) | told)
+        return _convert(msgspec.to_builtins(scenario) | overrides)
     except msgspec.ValidationError as error:
-        raise UsageError(f"That is no scenario: {error}.", _meaning(error)) from None
+        raise UsageError(f"That is no scenario: {error}.", _validation_hint(error)) from None

@@ -45,7 +45,7 @@ from passby.protocol.errors import LocalError
 LIARS_KNOW: Final = 3
 """Number of honest nodes to which each attacker connects."""
 _CONNECTED_WITHIN_S: Final = 120.0
-_LOOK_S: Final = 0.25
+_POLL_INTERVAL_S: Final = 0.25
 _CALM_S: Final = 1.0
 
 
@@ -64,7 +64,7 @@ class SeedRun(msgspec.Struct, frozen=True, kw_only=True):
     nodes: list[NodeFigures]
 
 
-class _Busy(NamedTuple):
+class _LoadUsage(NamedTuple):
     """Resource use during the load phase. `sent` (bytes) and `messages` are by node name."""
 
     cpu_s: float
@@ -96,21 +96,21 @@ class _SimulatedTown:
         self.traffic = Traffic()
         self.deliveries = Deliveries()
         shortest_ms, longest_ms = scenario.delay_ms
-        weather = NetworkFaults(
+        faults = NetworkFaults(
             (shortest_ms / 1000, longest_ms / 1000),
             scenario.loss,
             scenario.duplication,
             scenario.stream_break,
         )
-        self.world = MemoryWorld(seed, weather, self.traffic)
-        at = homes(scenario.nodes, scenario.cells, dice)
-        self.village = Village(self.world, dice, scenario.nodes, at)
+        self.world = MemoryWorld(seed, faults, self.traffic)
+        cells = homes(scenario.nodes, scenario.cells, dice)
+        self.village = Village(self.world, dice, scenario.nodes, cells)
         self.village.starts = self.deliveries.watch
         self.honest = self.village.villagers
         self.known = {
             villager.name: [self.honest[number] for number in dialled]
             for villager, dialled in zip(
-                self.honest, neighbours(at, scenario.degree, dice), strict=True
+                self.honest, neighbours(cells, scenario.degree, dice), strict=True
             )
         }
         if scenario.followed:
@@ -118,33 +118,34 @@ class _SimulatedTown:
         for villager in self.honest:
             villager.skew_ms = round(1000 * dice.uniform(-scenario.skew_s, scenario.skew_s))
         self.forkers = [
-            Forker(self.village, f"forker{n}", dice.choice(at)) for n in range(scenario.forkers)
+            Forker(self.village, f"forker{number}", dice.choice(cells))
+            for number in range(scenario.forkers)
         ]
         self.withholders = [
-            Withholder(self.village, f"withholder{n}", home=dice.choice(at))
-            for n in range(scenario.withholders)
+            Withholder(self.village, f"withholder{number}", home=dice.choice(cells))
+            for number in range(scenario.withholders)
         ]
         self.happened = dict.fromkeys(("crashes", "partitions", "forks", "refused", "lies_sent"), 0)
         self.own: dict[bytes, list[bytes]] = {}
-        self._hearers: dict[int, list[str]] = {}
+        self._subscribers: dict[int, list[str]] = {}
 
     # --- Start-up, load and faults ---
 
     async def live(self) -> SeedRun:
-        starting = Meter()
+        startup_meter = Meter()
         async with trio.open_nursery() as nursery:
-            await self._start_everybody(nursery)
-            start_cpu_s = starting.cpu_s
+            await self._start_nodes(nursery)
+            start_cpu_s = startup_meter.cpu_s
             self.note(f"{len(self.honest)} nodes are up; entries are being made")
             self.traffic.clear()
             meter = Meter()
             with trio.move_on_after(self.scenario.duration_s):
-                async with trio.open_nursery() as life:
-                    life.start_soon(self._list_lots, life)
-                    life.start_soon(self._crash, nursery)
-                    life.start_soon(self._split_network)
-                    self._start_liars(life, nursery)
-            busy = _Busy(
+                async with trio.open_nursery() as load_nursery:
+                    load_nursery.start_soon(self._publish_offers, load_nursery)
+                    load_nursery.start_soon(self._crash, nursery)
+                    load_nursery.start_soon(self._split_network)
+                    self._start_attackers(load_nursery, nursery)
+            busy = _LoadUsage(
                 meter.cpu_s,
                 meter.virtual_s,
                 self.traffic.bytes.copy(),
@@ -153,20 +154,20 @@ class _SimulatedTown:
             self.note("no more entries; all come to agree")
             self.world.heal()
             for villager in self.honest:
-                await self._start_again(villager, nursery)
-            agreed_after_s = await self._agree()
+                await self._restart(villager, nursery)
+            agreed_after_s = await self._wait_for_convergence()
             verdict = judged(self.honest, self._reach, self.own, self._forked())
-            found = self._result(verdict, busy, agreed_after_s, meter, start_cpu_s)
+            result = self._result(verdict, busy, agreed_after_s, meter, start_cpu_s)
             nursery.cancel_scope.cancel()
-        return found
+        return result
 
     def _follow(self) -> None:
         for villager in self.honest:
-            others = [one for one in self.honest if one is not villager]
+            others = [candidate for candidate in self.honest if candidate is not villager]
             for other in self.dice.sample(others, min(self.scenario.followed, len(others))):
                 villager.following.add(other.key.public, EPOCH_MS)
 
-    async def _start_everybody(self, nursery: trio.Nursery) -> None:
+    async def _start_nodes(self, nursery: trio.Nursery) -> None:
         everybody = [*self.honest, *self.withholders, *(forker.one for forker in self.forkers)]
         for villager in everybody:
             await villager.start(nursery)
@@ -175,29 +176,29 @@ class _SimulatedTown:
         for villager in everybody:
             self._dial_known(villager, nursery)
         with trio.move_on_after(_CONNECTED_WITHIN_S):
-            while not all(map(self._has_met, everybody)):  # noqa: ASYNC110  # time is virtual
-                await trio.sleep(_LOOK_S)
+            while not all(map(self._is_connected, everybody)):  # noqa: ASYNC110  # time is virtual
+                await trio.sleep(_POLL_INTERVAL_S)
         await trio.sleep(_CALM_S)
 
-    def _has_met(self, villager: Villager) -> bool:
-        return villager.network.links.keys() >= {one.name for one in self.known[villager.name]}
+    def _is_connected(self, villager: Villager) -> bool:
+        return villager.network.links.keys() >= {peer.name for peer in self.known[villager.name]}
 
     def _dial_known(self, villager: Villager, nursery: trio.Nursery) -> None:
         for other in self.known[villager.name]:
             nursery.start_soon(villager.seek, other)
 
     def _near(self, home: int, count: int) -> list[Villager]:
-        near = [one for one in self.honest if topic_cell(one.home) in hears(home)]
+        near = [villager for villager in self.honest if topic_cell(villager.home) in hears(home)]
         return self.dice.sample(near, min(count, len(near)))
 
-    async def _list_lots(self, nursery: trio.Nursery) -> None:
+    async def _publish_offers(self, nursery: trio.Nursery) -> None:
         while True:
             await trio.sleep(self.dice.expovariate(self.scenario.rate_per_s))
-            up = [villager for villager in self.honest if villager.is_up]
-            if up:
-                nursery.start_soon(self._list_one, self.dice.choice(up))
+            running = [villager for villager in self.honest if villager.is_up]
+            if running:
+                nursery.start_soon(self._publish_offer, self.dice.choice(running))
 
-    async def _list_one(self, villager: Villager) -> None:
+    async def _publish_offer(self, villager: Villager) -> None:
         began_s = trio.current_time()
         # Shield the append, or cancellation could leave an entry that is stored but not tracked.
         with trio.CancelScope(shield=True):
@@ -213,66 +214,68 @@ class _SimulatedTown:
     def _reach(self, villager: Villager) -> list[str]:
         """Return the names of the honest nodes that subscribe to this node's topic cell."""
         cell = topic_cell(villager.home)
-        if cell not in self._hearers:
-            self._hearers[cell] = [one.name for one in self.honest if cell in hears(one.home)]
-        return self._hearers[cell]
+        if cell not in self._subscribers:
+            self._subscribers[cell] = [
+                node.name for node in self.honest if cell in hears(node.home)
+            ]
+        return self._subscribers[cell]
 
     async def _crash(self, nursery: trio.Nursery) -> None:
         if not self.scenario.crashes_per_min:
             return
         while True:
             await trio.sleep(self.dice.expovariate(self.scenario.crashes_per_min / 60))
-            up = [villager for villager in self.honest if villager.is_up]
-            if len(up) > 2:
-                victim = self.dice.choice(up)
+            running = [villager for villager in self.honest if villager.is_up]
+            if len(running) > 2:
+                victim = self.dice.choice(running)
                 victim.crash()
                 self.happened["crashes"] += 1
-                nursery.start_soon(self._come_back, victim, nursery)
+                nursery.start_soon(self._restart_later, victim, nursery)
 
-    async def _come_back(self, villager: Villager, nursery: trio.Nursery) -> None:
+    async def _restart_later(self, villager: Villager, nursery: trio.Nursery) -> None:
         await trio.sleep(self.dice.uniform(*self.scenario.away_s))
-        await self._start_again(villager, nursery)
+        await self._restart(villager, nursery)
 
-    async def _start_again(self, villager: Villager, nursery: trio.Nursery) -> None:
+    async def _restart(self, villager: Villager, nursery: trio.Nursery) -> None:
         if not villager.is_up:
             await villager.start(nursery)
             self._dial_known(villager, nursery)
 
     async def _split_network(self) -> None:
         """Split the honest nodes into two random groups `partitions` times, each for `partition_s`."""
-        began_s, turn_s = (
+        began_s, slot_s = (
             trio.current_time(),
             self.scenario.duration_s / max(1, self.scenario.partitions),
         )
         for number in range(self.scenario.partitions):
-            due_s = began_s + (number + self.dice.random()) * turn_s
+            due_s = began_s + (number + self.dice.random()) * slot_s
             await trio.sleep_until(max(due_s, trio.current_time()))
             names = [villager.name for villager in self.honest]
             self.dice.shuffle(names)
-            half = self.dice.randint(1, len(names) - 1)
-            self.world.partition([names[:half], names[half:]])
+            split_at = self.dice.randint(1, len(names) - 1)
+            self.world.partition([names[:split_at], names[split_at:]])
             self.happened["partitions"] += 1
             await trio.sleep(self.scenario.partition_s)
             self.world.heal()
 
-    def _start_liars(self, life: trio.Nursery, nursery: trio.Nursery) -> None:
+    def _start_attackers(self, load_nursery: trio.Nursery, nursery: trio.Nursery) -> None:
         for forker in self.forkers:
-            life.start_soon(self._fork, forker, nursery)
+            load_nursery.start_soon(self._fork, forker, nursery)
         kinds = [("replayer", True)] * self.scenario.replayers
         kinds += [("spammer", False)] * self.scenario.spammers
         for number, (kind, replay) in enumerate(kinds):
             home = self.dice.choice(self.honest).home
-            loud = Loud(self.world, f"{kind}{number}", home, self.scenario.spam_per_s, self.dice)
-            life.start_soon(self._run_loud, loud, replay)
+            flooder = Loud(self.world, f"{kind}{number}", home, self.scenario.spam_per_s, self.dice)
+            load_nursery.start_soon(self._run_flooder, flooder, replay)
 
     # start_soon is positional
-    async def _run_loud(self, loud: Loud, replay: bool) -> None:  # noqa: FBT001
+    async def _run_flooder(self, flooder: Loud, replay: bool) -> None:  # noqa: FBT001
         try:
-            await loud.run(
-                sorted(hears(loud.home)), self._near(loud.home, LIARS_KNOW), replay=replay
+            await flooder.run(
+                sorted(hears(flooder.home)), self._near(flooder.home, LIARS_KNOW), replay=replay
             )
         finally:
-            self.happened["lies_sent"] += loud.sent
+            self.happened["lies_sent"] += flooder.sent
 
     async def _fork(self, forker: Forker, nursery: trio.Nursery) -> None:
         await trio.sleep(self.dice.uniform(0, 0.8) * self.scenario.duration_s)
@@ -288,7 +291,7 @@ class _SimulatedTown:
 
     # --- Convergence and results ---
 
-    async def _agree(self) -> float | None:
+    async def _wait_for_convergence(self) -> float | None:
         """Return the virtual seconds until all properties hold, or None after `settle_s`."""
         began_s = trio.current_time()
         with trio.move_on_after(self.scenario.settle_s):
@@ -297,13 +300,13 @@ class _SimulatedTown:
                     verdict = judged(self.honest, self._reach, self.own, self._forked())
                     if verdict.holds:
                         return trio.current_time() - began_s
-                await trio.sleep(_LOOK_S)
+                await trio.sleep(_POLL_INTERVAL_S)
         return None
 
     def _result(
         self,
         verdict: TownVerdict,
-        busy: _Busy,
+        busy: _LoadUsage,
         agreed_after_s: float | None,
         meter: Meter,
         start_cpu_s: float,
@@ -311,25 +314,30 @@ class _SimulatedTown:
         cpu_s, virtual_s, sent, messages = busy
         count = len(self.honest)
         node_s = count * virtual_s
-        delays = sorted(s for one in self.honest for s in self.deliveries.late_s[one.name])
+        delays = sorted(
+            delay_s for villager in self.honest for delay_s in self.deliveries.late_s[villager.name]
+        )
         concerned = sum(self.deliveries.concerned.values())
-        heard = len(delays)
-        honest_sent = [sent.get(one.name, 0) for one in self.honest]
+        delivered = len(delays)
+        honest_sent = [sent.get(villager.name, 0) for villager in self.honest]
         figures = Figures(
             entries=len(self.deliveries.said_at_s),
             refused=self.happened["refused"],
             concerned=concerned,
-            delivery=heard / concerned if concerned else 1.0,
-            in_time=sum(s <= IN_TIME_S for s in delays) / concerned if concerned else 1.0,
+            delivery=delivered / concerned if concerned else 1.0,
+            in_time=sum(delay_s <= IN_TIME_S for delay_s in delays) / concerned
+            if concerned
+            else 1.0,
             p50_ms=percentile_ms(delays, 0.5),
             p99_ms=percentile_ms(delays, 0.99),
             longest_ms=percentile_ms(delays, 1),
             bytes_per_node_s=sum(honest_sent) / node_s,
             busiest_bytes_per_s=max(honest_sent) / virtual_s,
-            messages_per_node_s=sum(messages.get(one.name, 0) for one in self.honest) / node_s,
+            messages_per_node_s=sum(messages.get(villager.name, 0) for villager in self.honest)
+            / node_s,
             cpu_ms_per_node_s=1000 * cpu_s / node_s,
             cpu_us_per_delivery=1e6 * cpu_s / concerned if concerned else None,
-            percentiles_ms=[percentile_ms(delays, at / 100) or 0.0 for at in range(101)],
+            percentiles_ms=[percentile_ms(delays, percent / 100) or 0.0 for percent in range(101)],
             agreed_after_s=agreed_after_s,
             busy_s=virtual_s,
             virtual_s=meter.virtual_s,
@@ -342,19 +350,21 @@ class _SimulatedTown:
             verdict=verdict,
             figures=figures,
             happened=self.happened,
-            nodes=[self._figures(one, sent, messages, virtual_s) for one in self.honest],
+            nodes=[
+                self._node_figures(villager, sent, messages, virtual_s) for villager in self.honest
+            ],
         )
 
-    def _figures(
-        self, one: Villager, sent: dict[str, int], messages: dict[str, int], virtual_s: float
+    def _node_figures(
+        self, villager: Villager, sent: dict[str, int], messages: dict[str, int], virtual_s: float
     ) -> NodeFigures:
-        delays = sorted(self.deliveries.late_s[one.name])
+        delays = sorted(self.deliveries.late_s[villager.name])
         return NodeFigures(
-            name=one.name,
-            cell=cell_text(topic_cell(one.home)),
+            name=villager.name,
+            cell=cell_text(topic_cell(villager.home)),
             heard=len(delays),
             p50_ms=percentile_ms(delays, 0.5),
             p99_ms=percentile_ms(delays, 0.99),
-            bytes_per_s=sent.get(one.name, 0) / virtual_s,
-            messages_per_s=messages.get(one.name, 0) / virtual_s,
+            bytes_per_s=sent.get(villager.name, 0) / virtual_s,
+            messages_per_s=messages.get(villager.name, 0) / virtual_s,
         )
