@@ -21,7 +21,7 @@ from passby.node.lab.simulate.memory_network import MemoryWorld, NetworkFaults
 from passby.node.lab.simulate.random_trading import VirtualHome
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
-LISTED = Path(__file__).parent / "public_names" / "e0914400.calls"
+SNAPSHOTS = sorted((Path(__file__).parent / "public_names").glob("*.calls"))
 
 
 def does_not_take(now: Any, said: list[str], *, has_self: bool) -> bool:
@@ -39,9 +39,10 @@ def does_not_take(now: Any, said: list[str], *, has_self: bool) -> bool:
     )
 
 
-def test_every_call_of_before_fits_or_has_a_line_in_the_table() -> None:
-    lines = LISTED.read_text(encoding="utf-8").splitlines()
-    assert len(lines) > 5000
+@pytest.mark.parametrize("snapshot", SNAPSHOTS, ids=lambda path: path.stem)
+def test_every_earlier_signature_still_fits_or_has_an_adapter(snapshot: Path) -> None:
+    lines = snapshot.read_text(encoding="utf-8").splitlines()
+    assert len(lines) > 2000
     broken = []
     for place, *said in map(str.split, lines):
         module, _, name = place.partition(":")
@@ -64,7 +65,7 @@ def test_every_call_of_before_fits_or_has_a_line_in_the_table() -> None:
         now = getattr(now, "__func__", now)
         if now is None or (callable(now) and does_not_take(now, said, has_self=has_self)):
             broken.append(place)
-    assert not broken
+    assert not broken, "\n".join(broken)
 
 
 def test_each_line_of_the_table_gives_all_that_today_needs() -> None:
