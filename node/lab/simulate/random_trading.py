@@ -1,6 +1,8 @@
-"""A few people who trade at random on virtual time, each with all that a node runs.
+"""The random trading scenario (`passby simulate people`).
 
-A play that finds something is played again with fewer moves, until each that is left is needed.
+A few users take random actions on full nodes, on virtual time. After each burst of actions,
+`invariants` checks that their views agree. A failing run is shrunk by replaying it with fewer
+moves, until every remaining move is needed to reproduce the failure.
 """
 
 from __future__ import annotations
@@ -55,12 +57,12 @@ from passby.protocol.errors import Exit, LocalError
 PEOPLE: Final = 3
 MOVES: Final = 25
 TRIES_MAX: Final = 120
-"""How often a play is tried with fewer moves."""
+"""Maximum number of replays when shrinking a failing run."""
 _SETTLE_S: Final = (2, 5, 10, 30, 60, 120)
 
 
 class VirtualTown:
-    """People on virtual time, who all know each other."""
+    """A `PeopleTown` of simulated nodes on virtual time, all connected to each other."""
 
     def __init__(self, homes: Sequence[VirtualHome]) -> None:
         self._homes = {home.name: home for home in homes}
@@ -72,13 +74,13 @@ class VirtualTown:
         self.now_ms = virtual_clock(EPOCH_MS)
 
     async def move_in(self) -> None:
-        """Start everybody, and let them meet."""
+        """Start all nodes and connect each to all the others."""
         for name, home in self._homes.items():
             await home.start()
             await self.people[name].look()
         first, *others = self._homes.values()
         for number, home in enumerate(others, 1):
-            # The last one knows where somebody lives, and nobody vouches for them.
+            # The last user joins by address instead of by invite, so nobody vouches for them.
             is_stranger = number > 1 and home is others[-1]
             for other in (first, *others[: number - 1]):
                 path, key = ("/v1/id", "addresses") if is_stranger else ("/v1/invite", "link")
@@ -88,27 +90,27 @@ class VirtualTown:
         await trio.sleep(5)
 
     def is_up(self, name: str) -> bool:
-        """See `PeopleTown`."""
+        """Return whether the named user's node is running."""
         return self._homes[name].is_up
 
     async def go(self, name: str, *, killed: bool) -> None:
-        """See `PeopleTown`."""
+        """Stop the named user's node. A simulated node always stops abruptly, ignoring `killed`."""
         del killed
         await self._homes[name].stop()
 
     async def come(self, name: str) -> None:
-        """See `PeopleTown`."""
+        """Restart the named user's node."""
         await self._homes[name].start()
 
     async def pass_time(self, ms: int) -> None:
-        """See `PeopleTown`. It passes at once, as for a machine that sleeps."""
+        """Jump the virtual clock forward by `ms` milliseconds, as if all machines had slept."""
         clock = trio.lowlevel.current_clock()
         assert isinstance(clock, MockClock)
         clock.jump(ms / 1000)
         await trio.sleep(1)
 
     async def settle(self, look: Callable[[], Awaitable[list[str]]]) -> list[str]:
-        """See `PeopleTown`."""
+        """Call `look` after growing pauses until it finds nothing, and return its last result."""
         found: list[str] = []
         for pause_s in _SETTLE_S:
             await trio.sleep(pause_s)
@@ -126,7 +128,11 @@ def live(
     count: int = MOVES,
     note: Callable[[str], None] = lambda _text: None,
 ) -> Play:
-    """Return the play of a seed; or of the moves of `again`, until the same kind is found."""
+    """Run the random trading scenario with `seed` for about `count` moves, and return the run.
+
+    If `again` is given, its moves are replayed instead, stopping once a failure of the same kind
+    occurs.
+    """
 
     async def story(dice: random.Random) -> Play:
         with at_once(dice), tempfile.TemporaryDirectory(prefix="passby-") as folder:
@@ -139,7 +145,7 @@ def live(
                 await town.move_in()
                 play = Play(town, note)
                 if again is None:
-                    choices = random.Random(seed)  # noqa: S311  # one seed, one play
+                    choices = random.Random(seed)  # noqa: S311 - reproducible run
                     await play.at_random(choices, lambda: len(play.moves) < count)
                 else:
                     await play.again(again.moves, again.kind)
@@ -154,7 +160,10 @@ def live(
 def shortened(
     seed: int, found: Disagreement, *, people: int = PEOPLE, tries: int = TRIES_MAX
 ) -> Disagreement:
-    """Return the same kind of finding with as few moves as it takes, as far as `tries` reach."""
+    """Shrink a failure to a shorter sequence of moves that causes the same kind of failure.
+
+    Removes ever smaller blocks of moves, using at most `tries` replays.
+    """
     best, size = found, max(1, len(found.moves) // 2)
     while size:
         at, before = 0, len(best.moves)
@@ -172,23 +181,23 @@ def shortened(
     return best
 
 
-# A home on virtual time, with all that the daemon runs but sockets, asked by its local API.
+# --- A full node on virtual time, without sockets, driven through its local API ---
 
 _CELL: Final = cell_text(cell_at(52.375, 4.884))
 
 
 class VirtualHome:
-    """A home folder and a ledger, which outlive the node that runs on them now.
+    """A simulated daemon with a data directory and a ledger that survive restarts.
 
     Args:
-        name: of its person, and on the network.
-        folder: where the home is made.
-        world: the network.
-        dice: all chance of its node.
-        nursery: runs the node.
-        since_ms: what time it is when trio's clock reads 0.
-        on_disk: the ledger is a file of the home.
-        tasks: gives what else runs beside the node.
+        name: the user's name, which is also the peer ID.
+        folder: the directory in which to create the data directory.
+        world: the simulated network.
+        dice: the source of all the node's randomness.
+        nursery: the nursery in which the node runs.
+        since_ms: the Unix time in milliseconds at which trio's clock reads 0.
+        on_disk: whether to store the ledger in a file instead of in memory.
+        tasks: given the node's service, returns additional background tasks to run.
     """
 
     def __init__(
@@ -233,14 +242,17 @@ class VirtualHome:
         await self._nursery.start(self._live)
 
     async def stop(self) -> None:
-        """End the node; what it has not written is lost."""
+        """Stop the node abruptly, losing any state that it has not stored."""
         self._api = None
         self._world.crash(self.name)
         self._scope.cancel()
         await self._gone.wait()
 
     async def ask(self, method: str, path: str, said: Mapping[str, Any]) -> Json:
-        """Return what the local API answers; `said` is the query of a GET, or the body."""
+        """Call the node's local API and return the response.
+
+        `said` holds the query parameters of a GET request, or the body of a POST request.
+        """
         assert self._api is not None, f"{self.name} is off"
         if method == "GET":
             return await self._api.get(path, **said)
@@ -294,19 +306,23 @@ class VirtualHome:
         self._gone.set()
 
 
-# People live in a town at random, and after each pause the judge looks whether they agree.
+# --- Playing random moves and checking the invariants after each pause ---
 #
-# The town may be on virtual time or of real nodes. A play is a list of moves that can be told, and
-# played again with fewer of them.
+# The nodes may be simulated or real. A run is recorded as a list of moves, which can be printed and
+# replayed with some moves left out.
 
 BROKEN: Final = "Something is wrong in passby itself."
 BURST_MAX: Final = 3
-"""Moves between two pauses: those of several people cross on their way."""
+"""Maximum number of moves between two pauses. Moves in one burst race with each other."""
 _TIMES: Final = {"an hour passes": HOUR_MS, "a day passes": DAY_MS, "nine days pass": 9 * DAY_MS}
 
 
 class Move(NamedTuple):
-    """What somebody does; `draw` decides its details, and after a `pause` all have heard of it."""
+    """One recorded action of the user `who`, identified by its `name`.
+
+    `draw` is the random seed for details such as amounts. `pause` is true if the run waited for the
+    network to settle after this move.
+    """
 
     who: str
     name: str
@@ -315,7 +331,7 @@ class Move(NamedTuple):
 
 
 class Disagreement(NamedTuple):
-    """What did not fit, in words, and the moves that led there."""
+    """A failure in a random trading run: its description and the moves that led to it."""
 
     what: str
     moves: tuple[Move, ...]
@@ -326,54 +342,57 @@ class Disagreement(NamedTuple):
 
 
 def kind_of(what: str) -> str:
-    """Return what somebody found without names of people and things, ids and numbers."""
+    """Return a failure description with names, IDs and numbers masked, to group similar failures."""
     names = "|".join(map(re.escape, sorted((*NAMES, *THINGS), key=len, reverse=True)))
     return re.sub(rf"\b({names}|[\da-f]{{8,}}|\d+)\b", "_", what)
 
 
 class PeopleTown(Protocol):
-    """Where people live."""
+    """The users and node controls that a `Play` needs, backed by simulated or real nodes."""
 
     @property
     def people(self) -> Mapping[str, RandomPerson]:
-        """Who lives there, by name."""
+        """The users, by name."""
 
     def is_up(self, name: str) -> bool:
-        """Tell whether somebody's node runs."""
+        """Return whether the named user's node is running."""
 
     async def go(self, name: str, *, killed: bool) -> None:
-        """End somebody's node, as its owner or as a power cut does."""
+        """Stop the named user's node, either cleanly or, if `killed`, as in a power cut."""
 
     async def come(self, name: str) -> None:
-        """Start somebody's node again."""
+        """Restart the named user's node."""
 
     async def pass_time(self, ms: int) -> None:
-        """Let time pass for everybody."""
+        """Advance the time of all nodes by `ms` milliseconds."""
 
     def now_ms(self) -> int:
-        """Return the time of the town."""
+        """Return the nodes' current time, in Unix milliseconds."""
 
     async def settle(self, look: Callable[[], Awaitable[list[str]]]) -> list[str]:
-        """Let news arrive until `look` finds nothing; return what it finds in the end."""
+        """Wait for the nodes to sync until `look` reports no problems, and return its last result.
+
+        Gives up after a time limit, in which case the result is not empty.
+        """
 
 
 class Play:
-    """One play in a town. It goes on after what does not fit, and tells each kind once."""
+    """One random trading run. It continues after a failure, and records each kind only once."""
 
     def __init__(self, town: PeopleTown, note: Callable[[str], None] = lambda _text: None) -> None:
         self.town = town
         self.moves: list[Move] = []
         self.found: list[Disagreement] = []
         self.trades = 0
-        """How many trades there were in the end."""
+        """Number of distinct trades at the most recent check."""
         self.refused: dict[str, int] = {}
-        """How often something was refused that nobody had offered, by the answer."""
+        """Number of API requests that were refused, by error message."""
         self._note = note
         self._left: dict[str, SeenMarket] = {}
-        """What each who is off has seen last."""
+        """The last snapshot of each user, taken just before their node was stopped."""
 
     async def at_random(self, dice: random.Random, goes_on: Callable[[], bool]) -> None:
-        """Make moves by chance while `goes_on`, then have all come to its end."""
+        """Make bursts of random moves while `goes_on()` is true, then let all deadlines expire."""
         names = list(self.town.people)
         while goes_on():
             for _ in range(dice.randint(1, BURST_MAX)):
@@ -387,7 +406,7 @@ class Play:
         await self._end()
 
     async def again(self, moves: Sequence[Move], kind: str = "") -> None:
-        """Make these moves, but for those that are not possible, until this kind is found."""
+        """Replay `moves`, skipping impossible ones, and stop once a failure of `kind` is found."""
         for move in moves:
             await self._make(move)
             if move.pause:
@@ -434,7 +453,7 @@ class Play:
             await town.go(who, killed=name == "is killed")
 
     def _by_key(self, author: str) -> RandomPerson | None:
-        """Return who has this key, if they are there."""
+        """Return the user with this device key, or None if their node is not running."""
         there = (one for one in self.town.people.values() if self.town.is_up(one.name))
         return next((one for one in there if one.author == author), None)
 
@@ -444,13 +463,13 @@ class Play:
             other = self._by_key(deed.words.author)
             code = await other.says(deed.words, person.author) if other else None
             if code is None:
-                return  # they have not heard of it yet, and meet later
+                return  # the other party has no code yet
             body["code"] = code
         try:
             answer = await person.ask("POST", deed.path, body)
         except LocalError as error:
             if error.exit_code is Exit.DONE:
-                return  # done here; another's node has yet to do its part
+                return  # accepted, but waiting for a peer
             if deed.is_offered or error.message == BROKEN:
                 told = "is told to" if deed.is_offered else "wants to"
                 self._tell(f"{person.name} {told} {deed.name}, and refused: {error.message}")
@@ -466,7 +485,7 @@ class Play:
             self.found.append(Disagreement(what, tuple(self.moves)))
 
     def _new(self, found: Iterable[str]) -> list[str]:
-        """Return the first of each kind that was not told yet."""
+        """Return the first description of each kind of failure that has not been recorded yet."""
         told = {one.kind for one in self.found}
         kinds: dict[str, str] = {}
         for what in found:
@@ -474,7 +493,7 @@ class Play:
         return [what for kind, what in kinds.items() if kind not in told]
 
     async def _look(self) -> None:
-        """Wait until all is quiet, and tell what does not fit then."""
+        """Wait for the network to settle, and record any inconsistencies that remain."""
         if self.moves:
             self.moves[-1] = self.moves[-1]._replace(pause=True)
         self._tell(*await self.town.settle(self._judge))
@@ -488,7 +507,7 @@ class Play:
         return self._new(disagreements(seen))
 
     async def _end(self) -> None:
-        """Have everybody back, and all that nobody goes on with come to its end."""
+        """Restart all stopped nodes and check them, then check again 40 days later."""
         for name in self.town.people:
             if not self.town.is_up(name):
                 await self.town.come(name)
