@@ -68,8 +68,10 @@ class VirtualTown:
         self._homes = {home.name: home for home in homes}
         share = len(THINGS) // len(homes)
         self.people = {
-            home.name: RandomPerson(home.name, home.ask, THINGS[at * share : (at + 1) * share])
-            for at, home in enumerate(homes)
+            home.name: RandomPerson(
+                home.name, home.ask, THINGS[index * share : (index + 1) * share]
+            )
+            for index, home in enumerate(homes)
         }
         self.now_ms = virtual_clock(EPOCH_MS)
 
@@ -84,8 +86,8 @@ class VirtualTown:
             is_stranger = number > 1 and home is others[-1]
             for other in (first, *others[: number - 1]):
                 path, key = ("/v1/id", "addresses") if is_stranger else ("/v1/invite", "link")
-                found = (await other.ask("GET", path, {}))[key]
-                address = found[0] if is_stranger else found
+                value = (await other.ask("GET", path, {}))[key]
+                address = value[0] if is_stranger else value
                 await home.ask("POST", "/v1/join", {"address": address})
         await trio.sleep(5)
 
@@ -111,13 +113,13 @@ class VirtualTown:
 
     async def settle(self, look: Callable[[], Awaitable[list[str]]]) -> list[str]:
         """Call `look` after growing pauses until it finds nothing, and return its last result."""
-        found: list[str] = []
+        problems: list[str] = []
         for pause_s in _SETTLE_S:
             await trio.sleep(pause_s)
-            found = await look()
-            if not found:
+            problems = await look()
+            if not problems:
                 break
-        return found
+        return problems
 
 
 def live(
@@ -166,17 +168,17 @@ def shortened(
     """
     best, size = found, max(1, len(found.moves) // 2)
     while size:
-        at, before = 0, len(best.moves)
-        while at < len(best.moves) and tries:
+        start, initial_length = 0, len(best.moves)
+        while start < len(best.moves) and tries:
             tries -= 1
-            fewer = best._replace(moves=(*best.moves[:at], *best.moves[at + size :]))
-            again = live(seed, fewer, people=people).found
-            same = next((one for one in again if one.kind == found.kind), None)
-            if same is None:
-                at += size
+            candidate = best._replace(moves=(*best.moves[:start], *best.moves[start + size :]))
+            failures = live(seed, candidate, people=people).found
+            reproduced = next((failure for failure in failures if failure.kind == found.kind), None)
+            if reproduced is None:
+                start += size
             else:
-                best = same
-        if size > 1 or len(best.moves) == before:
+                best = reproduced
+        if size > 1 or len(best.moves) == initial_length:
             size //= 2
     return best
 
@@ -213,7 +215,7 @@ class VirtualHome:
         tasks: Callable[[Service], Iterable[Callable[[], Awaitable[None]]]] = lambda _: (),
     ) -> None:
         self.name = name
-        self._world, self._dice, self._nursery = world, dice, nursery
+        self._world, self._rng, self._nursery = world, dice, nursery
         self._clock = virtual_clock(since_ms)
         config = Config(
             name=name,
@@ -231,22 +233,22 @@ class VirtualHome:
         self.store = SqliteStore(self._home.database_path) if on_disk else MemoryStore()
         self._api: LocalApi | None = None
         self._scope = trio.CancelScope()
-        self._gone = trio.Event()
+        self._stopped = trio.Event()
 
     @property
     def is_up(self) -> bool:
         return self._api is not None
 
     async def start(self) -> None:
-        self._scope, self._gone = trio.CancelScope(), trio.Event()
-        await self._nursery.start(self._live)
+        self._scope, self._stopped = trio.CancelScope(), trio.Event()
+        await self._nursery.start(self._run_node)
 
     async def stop(self) -> None:
         """Stop the node abruptly, losing any state that it has not stored."""
         self._api = None
         self._world.crash(self.name)
         self._scope.cancel()
-        await self._gone.wait()
+        await self._stopped.wait()
 
     async def ask(self, method: str, path: str, said: Mapping[str, Any]) -> Json:
         """Call the node's local API and return the response.
@@ -258,7 +260,7 @@ class VirtualHome:
             return await self._api.get(path, **said)
         return await self._api.post(path, said)
 
-    async def _live(self, *, task_status: trio.TaskStatus[None]) -> None:
+    async def _run_node(self, *, task_status: trio.TaskStatus[None]) -> None:
         home = Home.open(self._home.path)
         config, network = home.config(), self._world.node(self.name)
         storage = InlineStorage(self.store, home.ledger_key().public)
@@ -271,7 +273,7 @@ class VirtualHome:
                 lambda: NO_POLICY,
                 guard,
                 self._clock,
-                self._dice.randbytes,
+                self._rng.randbytes,
             )
             serve_others(node, network, config)
             service = make_service(
@@ -303,7 +305,7 @@ class VirtualHome:
             finally:
                 for close in service.at_end:
                     close()
-        self._gone.set()
+        self._stopped.set()
 
 
 # --- Playing random moves and checking the invariants after each pause ---
@@ -314,7 +316,11 @@ class VirtualHome:
 BROKEN: Final = "Something is wrong in passby itself."
 BURST_MAX: Final = 3
 """Maximum number of moves between two pauses. Moves in one burst race with each other."""
-_TIMES: Final = {"an hour passes": HOUR_MS, "a day passes": DAY_MS, "nine days pass": 9 * DAY_MS}
+_TIME_JUMPS: Final = {
+    "an hour passes": HOUR_MS,
+    "a day passes": DAY_MS,
+    "nine days pass": 9 * DAY_MS,
+}
 
 
 class Move(NamedTuple):
@@ -388,7 +394,7 @@ class Play:
         self.refused: dict[str, int] = {}
         """Number of API requests that were refused, by error message."""
         self._note = note
-        self._left: dict[str, SeenMarket] = {}
+        self._last_snapshots: dict[str, SeenMarket] = {}
         """The last snapshot of each user, taken just before their node was stopped."""
 
     async def at_random(self, dice: random.Random, goes_on: Callable[[], bool]) -> None:
@@ -396,13 +402,13 @@ class Play:
         names = list(self.town.people)
         while goes_on():
             for _ in range(dice.randint(1, BURST_MAX)):
-                who, draw = dice.choice(names), dice.getrandbits(32)
-                chosen = await self._choose(who, dice, draw)
+                user, draw = dice.choice(names), dice.getrandbits(32)
+                chosen = await self._choose(user, dice, draw)
                 if isinstance(chosen, PossibleStep):
-                    await self._make(Move(who, chosen.name, draw), chosen)
+                    await self._make(Move(user, chosen.name, draw), chosen)
                 elif chosen is not None:
-                    await self._make(Move(who, chosen, draw))
-            await self._look()
+                    await self._make(Move(user, chosen, draw))
+            await self._settle_and_check()
         await self._end()
 
     async def again(self, moves: Sequence[Move], kind: str = "") -> None:
@@ -410,107 +416,113 @@ class Play:
         for move in moves:
             await self._make(move)
             if move.pause:
-                await self._look()
-            if any(one.kind == kind for one in self.found):
+                await self._settle_and_check()
+            if any(failure.kind == kind for failure in self.found):
                 return
         await self._end()
 
-    async def _choose(self, who: str, dice: random.Random, draw: int) -> PossibleStep | str | None:
-        if not self.town.is_up(who):
+    async def _choose(self, user: str, dice: random.Random, draw: int) -> PossibleStep | str | None:
+        if not self.town.is_up(user):
             return "comes back" if dice.random() < 0.5 else None
-        chance = dice.random()
-        if chance < 0.04:
+        roll = dice.random()
+        if roll < 0.04:
             return dice.choice(("goes off", "is killed"))
-        if chance < 0.12:
-            return dice.choices(tuple(_TIMES), (5, 3, 1))[0]
-        deeds = await self.town.people[who].could(draw, self.town.now_ms())
-        return dice.choices(deeds, [deed.weight for deed in deeds])[0] if deeds else None
+        if roll < 0.12:
+            return dice.choices(tuple(_TIME_JUMPS), (5, 3, 1))[0]
+        actions = await self.town.people[user].could(draw, self.town.now_ms())
+        return dice.choices(actions, [action.weight for action in actions])[0] if actions else None
 
-    async def _make(self, move: Move, deed: PossibleStep | None = None) -> None:
-        who, name, draw = move[:3]
-        person, town = self.town.people[who], self.town
-        if town.is_up(who) == (name == "comes back"):
+    async def _make(self, move: Move, action: PossibleStep | None = None) -> None:
+        user, name, draw = move[:3]
+        person, town = self.town.people[user], self.town
+        if town.is_up(user) == (name == "comes back"):
             return
-        if name not in (*_TIMES, "comes back", "goes off", "is killed"):
-            if deed is None:
-                deed = next(
-                    (one for one in await person.could(draw, town.now_ms()) if one.name == name),
+        if name not in (*_TIME_JUMPS, "comes back", "goes off", "is killed"):
+            if action is None:
+                action = next(
+                    (
+                        candidate
+                        for candidate in await person.could(draw, town.now_ms())
+                        if candidate.name == name
+                    ),
                     None,
                 )
-            if deed is None or (deed.words and self._by_key(deed.words.author) is None):
+            if action is None or (action.words and self._by_key(action.words.author) is None):
                 return
         self.moves.append(move)
-        self._note(f"{who}: {name}")
-        if deed is not None:
-            await self._do(person, deed)
-        elif name in _TIMES:
-            await town.pass_time(_TIMES[name])
+        self._note(f"{user}: {name}")
+        if action is not None:
+            await self._perform(person, action)
+        elif name in _TIME_JUMPS:
+            await town.pass_time(_TIME_JUMPS[name])
         elif name == "comes back":
-            await town.come(who)
-            self._tell(*lost(who, self._left[who], await person.sees(town.now_ms())))
+            await town.come(user)
+            self._tell(*lost(user, self._last_snapshots[user], await person.sees(town.now_ms())))
         else:
-            self._left[who] = await person.sees(town.now_ms())
-            await town.go(who, killed=name == "is killed")
+            self._last_snapshots[user] = await person.sees(town.now_ms())
+            await town.go(user, killed=name == "is killed")
 
     def _by_key(self, author: str) -> RandomPerson | None:
         """Return the user with this device key, or None if their node is not running."""
-        there = (one for one in self.town.people.values() if self.town.is_up(one.name))
-        return next((one for one in there if one.author == author), None)
+        online = (person for person in self.town.people.values() if self.town.is_up(person.name))
+        return next((person for person in online if person.author == author), None)
 
-    async def _do(self, person: RandomPerson, deed: PossibleStep) -> None:
-        body = dict(deed.body)
-        if deed.words is not None:
-            other = self._by_key(deed.words.author)
-            code = await other.says(deed.words, person.author) if other else None
+    async def _perform(self, person: RandomPerson, action: PossibleStep) -> None:
+        body = dict(action.body)
+        if action.words is not None:
+            other = self._by_key(action.words.author)
+            code = await other.says(action.words, person.author) if other else None
             if code is None:
                 return  # the other party has no code yet
             body["code"] = code
         try:
-            answer = await person.ask("POST", deed.path, body)
+            response = await person.ask("POST", action.path, body)
         except LocalError as error:
             if error.exit_code is Exit.DONE:
                 return  # accepted, but waiting for a peer
-            if deed.is_offered or error.message == BROKEN:
-                told = "is told to" if deed.is_offered else "wants to"
-                self._tell(f"{person.name} {told} {deed.name}, and refused: {error.message}")
+            if action.is_offered or error.message == BROKEN:
+                phrase = "is told to" if action.is_offered else "wants to"
+                self._tell(f"{person.name} {phrase} {action.name}, and refused: {error.message}")
             self.refused[error.message] = self.refused.get(error.message, 0) + 1
             return
-        for one in answer.get("results", ()):
-            if "error" in one:
-                self._tell(f"{person.name} cannot {deed.name}: {one['error']['message']}")
+        for result in response.get("results", ()):
+            if "error" in result:
+                self._tell(f"{person.name} cannot {action.name}: {result['error']['message']}")
 
     def _tell(self, *found: str) -> None:
-        for what in self._new(found):
-            self._note(f"  FOUND {what}")
-            self.found.append(Disagreement(what, tuple(self.moves)))
+        for problem in self._new_failures(found):
+            self._note(f"  FOUND {problem}")
+            self.found.append(Disagreement(problem, tuple(self.moves)))
 
-    def _new(self, found: Iterable[str]) -> list[str]:
+    def _new_failures(self, problems: Iterable[str]) -> list[str]:
         """Return the first description of each kind of failure that has not been recorded yet."""
-        told = {one.kind for one in self.found}
+        recorded_kinds = {failure.kind for failure in self.found}
         kinds: dict[str, str] = {}
-        for what in found:
-            kinds.setdefault(kind_of(what), what)
-        return [what for kind, what in kinds.items() if kind not in told]
+        for problem in problems:
+            kinds.setdefault(kind_of(problem), problem)
+        return [problem for kind, problem in kinds.items() if kind not in recorded_kinds]
 
-    async def _look(self) -> None:
+    async def _settle_and_check(self) -> None:
         """Wait for the network to settle, and record any inconsistencies that remain."""
         if self.moves:
             self.moves[-1] = self.moves[-1]._replace(pause=True)
         self._tell(*await self.town.settle(self._judge))
 
     async def _judge(self) -> list[str]:
-        seen: dict[str, SeenMarket] = {}
+        snapshots: dict[str, SeenMarket] = {}
         for name, person in self.town.people.items():
             if self.town.is_up(name):
-                seen[name] = await person.sees(self.town.now_ms())
-        self.trades = len({trade["id"] for one in seen.values() for trade in one.trades})
-        return self._new(disagreements(seen))
+                snapshots[name] = await person.sees(self.town.now_ms())
+        self.trades = len(
+            {trade["id"] for snapshot in snapshots.values() for trade in snapshot.trades}
+        )
+        return self._new_failures(disagreements(snapshots))
 
     async def _end(self) -> None:
         """Restart all stopped nodes and check them, then check again 40 days later."""
         for name in self.town.people:
             if not self.town.is_up(name):
                 await self.town.come(name)
-        await self._look()
+        await self._settle_and_check()
         await self.town.pass_time(40 * DAY_MS)
-        await self._look()
+        await self._settle_and_check()
