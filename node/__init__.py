@@ -1,1 +1,5 @@
-"""The running participant: everything that touches the world."""
+"""The passby node: the daemon, networking, storage, API, CLI and web UI.
+
+This package performs the I/O. The rules that it applies are in `passby.protocol`, `passby.ledger`
+and `passby.geo`.
+"""

@@ -1,4 +1,4 @@
-"""Who is told when something has happened in a part of a node."""
+"""A list of callbacks, which a component exposes so that others can subscribe to an event."""
 
 from __future__ import annotations
 
@@ -9,8 +9,12 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 class Callbacks(list[F]):
-    """Functions that the part calls in their order; `part.on_change(tell)` adds one."""
+    """The callbacks subscribed to one event, in order of registration.
+
+    Calling the list adds a callback: `component.on_change(callback)`. The component that owns the
+    list iterates over it to invoke the callbacks.
+    """
 
     def __call__(self, tell: F) -> None:
-        """Have `tell` called from now on."""
+        """Register the function `tell` as a callback."""
         self.append(tell)

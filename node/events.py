@@ -1,8 +1,8 @@
-"""The event stream: what happens here, for any program that listens.
+"""The node's event stream, and constructors for the events in it.
 
-Each event is a JSON object whose `kind` says what happened; the functions below make them all but
-those of peers that come and go. A listener that reads too slowly is cut off, and nobody waits
-for it.
+Each event is a JSON object whose `kind` field gives its type. The functions in this module build
+all events except those about peers. Emitting an event never blocks: a subscriber that reads too
+slowly is disconnected.
 """
 
 from __future__ import annotations
@@ -20,20 +20,20 @@ from passby.protocol.entry_types import TRADE_TYPES, EntryType
 from passby.protocol.errors import RefusedError
 
 EVENTS_WAITING_MAX: Final = 256
-"""Events held for one reader of the event stream; a slower one is cut off."""
+"""Maximum number of events buffered per subscriber. A subscriber is dropped on overflow."""
 EVENT_READERS_MAX: Final = 32
 
 Event = dict[str, Any]
 
 
 class Events:
-    """Hands each event to every listener, and waits for none."""
+    """Broadcasts events to all subscribers without blocking."""
 
     def __init__(self) -> None:
         self._listeners: set[trio.MemorySendChannel[Event]] = set()
 
     def tell(self, event: Event) -> None:
-        """Give `event` to all who listen now."""
+        """Emit `event` to all current subscribers, and drop any whose buffer is full."""
         for listener in list(self._listeners):
             try:
                 listener.send_nowait(event)
@@ -44,12 +44,14 @@ class Events:
                 self._listeners.discard(listener)
 
     def listen(self) -> trio.MemoryReceiveChannel[Event]:
-        """Listen until the channel is closed; it ends early for a listener that lags.
+        """Subscribe to events and return the channel that receives them. Close it to unsubscribe.
+
+        The channel ends early if the subscriber falls too far behind.
 
         Raises:
-            RefusedError: too many listen already.
+            RefusedError: there are already `EVENT_READERS_MAX` subscribers.
         """
-        # A listener that has closed its end is noticed at the next event, or here.
+        # Drop closed subscribers, which would otherwise be noticed only at the next event.
         self._listeners = {
             each for each in self._listeners if each.statistics().open_receive_channels
         }
@@ -63,7 +65,7 @@ class Events:
 
 
 def lot_listed(lot: BookLot) -> Event:
-    """Return the event of a new offer or request in the book."""
+    """Return the event for a new offer or request in the order book."""
     return {
         "kind": "offer" if lot.side is Side.OFFER else "request",
         "lot": lot.id.hex(),
@@ -73,12 +75,15 @@ def lot_listed(lot: BookLot) -> Event:
 
 
 def lot_left(lot: bytes | None, remaining: int) -> Event:
-    """Return the event of a lot of which another amount is free now; None for many at once."""
+    """Return the event for a change in the available quantity of a listing.
+
+    `lot` is the listing's id, or None if many listings have changed at once.
+    """
     return {"kind": "lot", "lot": lot and lot.hex(), "remaining": remaining}
 
 
 def trade_step(entry: Entry) -> Event | None:
-    """Return the event of a step in a trade, or of its rating; None for any other entry."""
+    """Return the event for a trade or rating entry, or None for any other entry type."""
     body = entry.body
     if body.type not in TRADE_TYPES | {EntryType.RATING}:
         return None
@@ -93,7 +98,10 @@ def trade_step(entry: Entry) -> Event | None:
 
 
 def trade_ended(trade: bytes, lot: bytes, author: bytes, why: str, text: str) -> Event:
-    """Return the event of a request that came to nothing; `text` says so to people."""
+    """Return the event for a trade that ended without success.
+
+    `why` is a machine-readable reason, and `text` is the explanation for the user.
+    """
     return {
         "kind": "ended",
         "trade": trade.hex(),
@@ -105,7 +113,7 @@ def trade_ended(trade: bytes, lot: bytes, author: bytes, why: str, text: str) ->
 
 
 def message_came(message: Message) -> Event:
-    """Return the event of a sealed message for this node; its text is not in it."""
+    """Return the event for a received direct message. The event omits the message's text."""
     return {
         "kind": "message",
         "about": message.about.hex(),
@@ -116,7 +124,10 @@ def message_came(message: Message) -> Event:
 
 
 def person_told(notice_id: str, what: str, text: str, lot: str, trade: str) -> Event:
-    """Return the event of a new notice for the person; ids in hex, "" for none."""
+    """Return the event for a new notification to the user.
+
+    `what` is the kind of notification. `lot` and `trade` are hex ids, or "" if not applicable.
+    """
     return {
         "kind": "notice",
         "id": notice_id,
@@ -128,7 +139,7 @@ def person_told(notice_id: str, what: str, text: str, lot: str, trade: str) -> E
 
 
 def wish_matched(wish_id: str, match: Match) -> Event:
-    """Return the event of a new lot that fits a saved wish."""
+    """Return the event for a new offer that matches a saved search."""
     return {
         "kind": "wish",
         "wish": wish_id,
@@ -139,12 +150,12 @@ def wish_matched(wish_id: str, match: Match) -> Event:
 
 
 def wish_proposed(wish_id: str, trade_id: bytes) -> Event:
-    """Return the event of a saved wish that has proposed a trade by itself."""
+    """Return the event for a trade that a saved search has proposed automatically."""
     return {"kind": "taken", "wish": wish_id, "trade": trade_id.hex()}
 
 
 def lot_on_the_way(ride_id: str, lot: BookLot, meeting: Meeting) -> Event:
-    """Return the event of a new lot beside an own ride."""
+    """Return the event for a new listing along one of the user's routes."""
     return {
         "kind": "stop",
         "ride": ride_id,
@@ -155,5 +166,5 @@ def lot_on_the_way(ride_id: str, lot: BookLot, meeting: Meeting) -> Event:
 
 
 def thing_changed(thing: bytes) -> Event:
-    """Return the event of an own thing that is new, or to which something has happened."""
+    """Return the event for an item that was added to the user's inventory or has changed."""
     return {"kind": "thing", "thing": thing.hex()}

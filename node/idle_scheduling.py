@@ -1,9 +1,10 @@
-"""Long work in the event loop, done in pieces, each when nobody else has anything to do.
+"""Run long computations in short time slices while the event loop is idle.
 
-All of a node shares one event loop, and an answer takes several steps there. If long work only let
-others have a turn now and then, a short answer would wait at each step for whatever long work there
-is. So long work waits until the loop is idle, one piece of all such work at a time: a short answer
-waits for the piece that has begun, and for no other.
+All components of a node share one event loop, and handling a request takes several scheduler
+rounds. If long computations merely yielded now and then, a quick request would wait for each of
+them in every round. Instead, a computation waits until the loop is idle, and only one time slice
+runs at a time across all computations. A quick request then waits only for the slice that has
+already started.
 """
 
 from __future__ import annotations
@@ -17,16 +18,23 @@ import trio
 from trio.testing import wait_all_tasks_blocked
 
 PIECE_S: Final = 0.004
-"""How long a piece takes, about: a short answer may wait for three."""
+"""Target duration of one time slice in seconds. A quick request may wait for three slices."""
 IDLE_WITHIN_S: Final = 0.05
-"""For so long a piece waits for others; some of them, as a node that catches up, never rest."""
+"""Maximum seconds that a time slice waits for the event loop to become idle.
+
+The loop may never be idle, for example while the node is catching up on sync.
+"""
 T = TypeVar("T")
 _one_at_a_time = trio.Lock()
 
 
 @asynccontextmanager
 async def when_idle() -> AsyncIterator[None]:
-    """Begin a piece of work once all others wait for something; it is over before it awaits."""
+    """Wait until all other tasks are blocked, then run the block as one time slice.
+
+    The wait for an idle loop is limited to `IDLE_WITHIN_S`. The block holds a global lock, so it
+    should be short and should not await.
+    """
     async with _one_at_a_time:
         with trio.move_on_after(IDLE_WITHIN_S):
             await wait_all_tasks_blocked()
@@ -34,13 +42,13 @@ async def when_idle() -> AsyncIterator[None]:
 
 
 async def a_piece(work: Callable[[], T]) -> T:
-    """Return what `work` does when the loop is idle."""
+    """Call `work` as one time slice once the event loop is idle, and return its result."""
     async with when_idle():
         return work()
 
 
 async def in_pieces(work: Iterable[T]) -> list[T]:
-    """Return all that `work` yields, some of it each time that the loop is idle."""
+    """Consume the iterable `work` in time slices while the loop is idle, and return its items."""
     found: list[T] = []
     rest = iter(work)
     while True:

@@ -1,9 +1,10 @@
-"""Names of before: every module, class, function and bound still imports from where it stood.
+"""Import hooks that keep the old names of moved or renamed modules and objects working.
 
-What a moved module held is looked for where the module is now, under its new name where it has one.
-Each use warns with a `DeprecationWarning` that says the name of today. Whoever moves or renames
-something public adds it to `data/former_names.txt`, which says what its tables mean;
-tests/test_former_names.py tries all names that were ever offered.
+A name in a moved module is looked up in the module's new location, under its new name if it was
+renamed. Each use emits a `DeprecationWarning` that gives the current name.
+
+When you move or rename a public name, add it to `data/former_names.txt`, whose table headers
+explain the format. A test imports every name that was ever public.
 """
 
 from __future__ import annotations
@@ -24,10 +25,11 @@ else:
     # Every command imports this file, and `importlib.abc` is slow to import.
     Loader = object
 
-_DATA: Final = os.path.join(os.path.dirname(__file__), "data")  # noqa: PTH118, PTH120  # every command waits for it
+# pathlib would slow down every command
+_DATA: Final = os.path.join(os.path.dirname(__file__), "data")  # noqa: PTH118, PTH120
 with open(f"{_DATA}/former_modules.txt") as _file:  # noqa: PTH123
     MODULES: Final = dict(line.split() for line in _file)
-"""Old path -> path of today, both without the leading `passby.`."""
+"""Maps each old module path to the current one. Both omit the leading `passby.`."""
 
 with open(f"{_DATA}/former_names.txt") as _file:  # noqa: PTH123
     ROOMS, JOINED, NAMES, PACKAGES, LIMITS, PARTS, CALLS, ANSWERS = (
@@ -36,14 +38,17 @@ with open(f"{_DATA}/former_names.txt") as _file:  # noqa: PTH123
     )
 ROOMS.update((old, now) for now, gone in JOINED.items() for old in gone.split())
 CALLED: Final = {place.partition(":")[0] for place in CALLS}
-"""Modules that are to take calls of before, too; passby's own commands empty this."""
+"""Modules that get adapters for old call signatures when they are imported.
+
+passby's own CLI does not need the adapters, so it clears this set.
+"""
 
 
 def former_part(participant: object, name: str) -> Any:
-    """Return a part of a participant by its former name.
+    """Return a component of a `Participant` by its deprecated attribute name, with a warning.
 
     Raises:
-        AttributeError: there never was one.
+        AttributeError: `name` is not a former attribute name.
     """
     if name not in PARTS:
         raise AttributeError(f"{type(participant).__name__!r} object has no attribute {name!r}")
@@ -54,16 +59,16 @@ def former_part(participant: object, name: str) -> Any:
 
 @cache
 def service_parts() -> dict[str, list[str]]:
-    """Return where the parts are that a `Service` had, as `data/former_service.txt` says."""
+    """Map each removed attribute of `Service` to its new location, per `former_service.txt`."""
     with open(f"{_DATA}/former_service.txt") as file:  # noqa: PTH123
         return {name: now for name, *now in map(str.split, file) if name != "#"}
 
 
 def former_of_service(service: Any, name: str) -> Any:
-    """Return a part of a `Service` that a feature has now.
+    """Return a component that has moved from `Service` to a feature, with a deprecation warning.
 
     Raises:
-        AttributeError: there never was one.
+        AttributeError: `name` is not a former attribute of `Service`.
     """
     if name not in service_parts():
         raise AttributeError(f"{type(service).__name__!r} object has no attribute {name!r}")
@@ -79,12 +84,12 @@ def former_of_service(service: Any, name: str) -> Any:
 
 
 class FormerNames:
-    """Finds modules under their old paths, and has those that lost a name hand it on."""
+    """A meta path finder that resolves old module paths and old names within modules."""
 
     def find_spec(
         self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        """Return how to load `fullname`, or None where nothing of it has moved."""
+        """Return a module spec for `fullname`, or None if the module needs no aliases."""
         del target
         package, _, old = fullname.partition(".")
         if package == "passby" and (now := _room_of_today(old)):
@@ -102,7 +107,10 @@ class FormerNames:
 
 
 def _room_of_today(old: str) -> str | None:
-    """Return where a module is that stood in a moved room."""
+    """Return the current path of a module that moved unchanged, or None if `old` is not one.
+
+    This covers modules that moved on their own and modules that moved with their package.
+    """
     room, _, within = old.rpartition(".")
     if old in ROOMS:
         return ROOMS[old]
@@ -114,9 +122,11 @@ def _room_of_today(old: str) -> str | None:
 
 
 class FormerSiblings:
-    """Finds `own_makers` for `from passby.node.makers import own_makers`, though that has moved.
+    """A fallback meta path finder for modules that did not move along with their old package.
 
-    The import system looks for it beside the package of today, and asks here when nothing is there.
+    Take `from passby.node.makers import own_makers`. The old package resolves to its replacement,
+    so Python looks for `own_makers` there. If that fails, this finder resolves the module by its
+    old path.
     """
 
     def find_spec(
@@ -131,7 +141,7 @@ class FormerSiblings:
 
 
 class _SameModule(Loader):
-    """Gives another module itself: what is changed in one is changed in the other."""
+    """A loader that returns another module object itself, so that both names share all state."""
 
     def __init__(self, other: str) -> None:
         self._other = other
@@ -156,7 +166,7 @@ class _MovedRoom(_SameModule):
 
 class _MovedModule(Loader):
     def create_module(self, spec: ModuleSpec) -> None:
-        """Have the import system make a plain module."""
+        """Return None, so that the import system creates an ordinary empty module."""
 
     def exec_module(self, module: ModuleType) -> None:
         _hand_on(module)
@@ -174,7 +184,7 @@ class _ModuleThatLostNames(SourceFileLoader):
 
 
 def _hand_on(module: ModuleType) -> None:
-    # Written into the module's own file, it would have a type checker take any name for a good one.
+    # Set at run time: with `__getattr__` in the source, type checkers would accept any name.
     old = module.__name__.partition(".")[2]
     vars(module)["__getattr__"] = partial(_former, old, vars(module).get("__getattr__"))
 
@@ -193,10 +203,10 @@ def _former(old: str, own_getattr: Callable[[str], Any] | None, name: str) -> An
 
 
 def _today(old: str, name: str) -> tuple[str, str]:
-    """Return the module and the name that `name` of `old` has now.
+    """Return the current (module, name) of the attribute `name` of the old module `old`.
 
     Raises:
-        AttributeError: there was none.
+        AttributeError: the attribute is not a known former name.
     """
     if old in LIMITS and not name.startswith("_"):
         for room in LIMITS[old].split():
@@ -212,6 +222,6 @@ def _today(old: str, name: str) -> tuple[str, str]:
 
 
 def install() -> None:
-    """Let old names be found from now on."""
+    """Install the import hooks that resolve deprecated module paths and names."""
     sys.meta_path.insert(0, FormerNames())
     sys.meta_path.append(FormerSiblings())

@@ -1,1 +1,1 @@
-"""The daemon: what starts, in which order, and what watches over it."""
+"""The daemon process: startup and shutdown, component wiring, logging and supervision."""

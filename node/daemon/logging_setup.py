@@ -1,4 +1,4 @@
-"""Where a daemon's log goes, and what a line of it looks like."""
+"""Logging configuration for the daemon: output to stderr, as text or as JSON lines."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from typing import Final
 
 _OFTEN_HARMLESS: Final = ("hypercorn.error", "libp2p")
-"""Libraries that report each peer that went away; only their warnings are shown."""
+"""Library loggers that report every disconnect. Only their warnings and errors are shown."""
 
 
 class _JsonFormatter(logging.Formatter):
@@ -48,7 +48,10 @@ def _terminal_formatter() -> logging.Formatter:
 
 
 def log_to_stderr(level: str) -> None:
-    """Log one line per event: readable text on a terminal, JSON elsewhere."""
+    """Send all logging to stderr: readable text on a terminal, JSON lines otherwise.
+
+    Replaces the root logger's handlers. `level` is the name of a log level, such as "info".
+    """
     handler = logging.StreamHandler(sys.stderr)
     handler.setFormatter(_terminal_formatter() if sys.stderr.isatty() else _JsonFormatter())
     root = logging.getLogger()

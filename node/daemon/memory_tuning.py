@@ -1,4 +1,4 @@
-"""Keep the process of a node small, for a board with little memory."""
+"""Reduce the daemon's memory use, for small machines such as single-board computers."""
 
 from __future__ import annotations
 
@@ -12,24 +12,27 @@ from typing import Final
 import trio
 
 GIVE_BACK_EVERY_S: Final = 30
-"""It takes about a millisecond."""
+"""Seconds between returns of freed heap memory to the OS. Each takes about a millisecond."""
 _M_ARENA_MAX: Final = -8
-"""See mallopt(3)."""
+"""glibc's `mallopt` parameter for the maximum number of heap arenas. See mallopt(3)."""
 
 
 @contextmanager
 def loading_little() -> Iterator[None]:
-    """Limit per-thread memory. Import the node within this block, before any thread starts."""
-    # numpy would start a thread for each core, with buffers of its own, for small sums.
+    """Limit per-thread memory. Import the node within this block, before any thread starts.
+
+    The limits stay in effect after the block.
+    """
+    # numpy would start one thread per core, each with its own buffers, for small calculations.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     if platform.libc_ver()[0] == "glibc":
-        # Each thread would get a heap of its own, and keep the most that it ever took.
+        # glibc would give each thread its own arena, which stays at its peak size.
         ctypes.CDLL(None).mallopt(_M_ARENA_MAX, 1)
     yield
 
 
 async def keep_small() -> None:
-    """Give the system back what work has needed for a moment, until cancelled."""
+    """Periodically return freed heap memory to the operating system. Runs until cancelled."""
     from passby.node.market.name_classifier import give_back
 
     while True:

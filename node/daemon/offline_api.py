@@ -1,6 +1,6 @@
-"""Answers from the home of a node that is down, for a command that only reads.
+"""Serve the API from the data directory of a stopped node, for read-only CLI commands.
 
-Nothing listens to the network, calls anybody or takes a step in a trade meanwhile.
+The network is not started: the node accepts no connections, dials no peers and advances no trades.
 """
 
 from __future__ import annotations
@@ -30,10 +30,12 @@ _LOOK_EVERY_S: Final = 0.02
 
 @contextmanager
 def answering(home: Home) -> Iterator[None]:
-    """Have the socket of a home answer within the block; the home is locked for so long.
+    """Serve the API on the node's Unix socket, from a background thread, within the block.
+
+    The data directory stays locked until the block exits.
 
     Raises:
-        LocalError: its node runs, or could not start either.
+        LocalError: the node is already running, or an error would also prevent it from starting.
     """
     ready: Future[None] = Future()
     done = threading.Event()
@@ -55,7 +57,8 @@ def answering(home: Home) -> Iterator[None]:
 
 async def _answer(home: Home, tell_ready: Callable[[], None], done: threading.Event) -> None:
     async def while_asked() -> None:
-        while not node.market.is_whole and not done.is_set():  # noqa: ASYNC110 - no event
+        # there is no event to wait for
+        while not node.market.is_whole and not done.is_set():  # noqa: ASYNC110
             await trio.sleep(_LOOK_EVERY_S)
         tell_ready()
         await trio.to_thread.run_sync(done.wait, abandon_on_cancel=True)

@@ -1,7 +1,7 @@
-"""What keeps a daemon running: the service manager that watches it, and its own lesser tasks.
+"""Daemon supervision: systemd notifications, task restarts, crash summaries and GC tuning.
 
-The words to a service manager are those of sd_notify(3): a datagram of `NAME=value` lines to
-the unix socket in `$NOTIFY_SOCKET`. Without that variable nothing is said.
+Notifications follow sd_notify(3): a datagram of `NAME=value` lines is sent to the Unix socket in
+`$NOTIFY_SOCKET`. If that variable is unset, nothing is sent.
 """
 
 from __future__ import annotations
@@ -23,28 +23,35 @@ from passby.protocol.limits import TEXT_MAX
 
 TASK_RESTART_FIRST_S: Final = 1
 TASK_RESTART_MAX_S: Final = 300
-"""A lesser task that keeps failing tries every five minutes: its log line stays readable."""
+"""Maximum backoff in seconds before restarting a failed task.
+
+A task that always fails then logs only once every five minutes, so the log stays readable.
+"""
 
 
 log = logging.getLogger(__name__)
 
 
 def notify(words: str, environ: Mapping[str, str] = os.environ) -> None:
-    """Tell the service manager, if there is one: "READY=1", "STOPPING=1", "WATCHDOG=1"."""
+    """Send an sd_notify message, such as "READY=1", to the service manager if there is one.
+
+    Socket errors are ignored.
+    """
     address = environ.get("NOTIFY_SOCKET", "")
     if not address:
         return
-    if address.startswith("@"):  # the abstract namespace, as systemd spells it
+    if address.startswith("@"):  # systemd's notation for the abstract socket namespace
         address = "\0" + address[1:]
-    # A manager that went away must not take the daemon along.
+    # The daemon must keep running even if the service manager is gone.
     with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.sendto(words.encode(), address)
 
 
 def notify_restarting(allowed_s: int, environ: Mapping[str, str] = os.environ) -> None:
-    """Announce a restart within this process id, and extend the watchdog to `allowed_s`.
+    """Notify systemd of a restart under the same PID, and extend the watchdog to `allowed_s`.
 
-    After "STOPPING=1" systemd would kill the restarted node when its stop timeout expires.
+    This sends "RELOADING=1". After "STOPPING=1", systemd would kill the restarted node when its
+    stop timeout expires.
     """
     notify(f"RELOADING=1\nMONOTONIC_USEC={time.monotonic_ns() // 1000}", environ)
     if environ.get("WATCHDOG_USEC"):
@@ -52,14 +59,20 @@ def notify_restarting(allowed_s: int, environ: Mapping[str, str] = os.environ) -
 
 
 def notify_ready(environ: Mapping[str, str] = os.environ) -> None:
-    """Announce that the node is up, and undo the watchdog extension of `notify_restarting`."""
+    """Notify systemd that the node is ready, and restore the configured watchdog timeout.
+
+    This undoes the extension made by `notify_restarting`.
+    """
     notify("READY=1", environ)
     if configured_us := environ.get("WATCHDOG_USEC"):
         notify(f"WATCHDOG_USEC={configured_us}", environ)
 
 
 async def beat(environ: Mapping[str, str] = os.environ) -> None:
-    """Tell the service manager that the node still works, twice in the time it allows."""
+    """Send keep-alive pings to systemd's watchdog, twice per timeout period, until cancelled.
+
+    Returns immediately if the watchdog is not enabled for this process.
+    """
     within_us = int(environ.get("WATCHDOG_USEC") or 0)
     if not within_us or environ.get("WATCHDOG_PID", str(os.getpid())) != str(os.getpid()):
         return
@@ -69,17 +82,17 @@ async def beat(environ: Mapping[str, str] = os.environ) -> None:
 
 
 async def keep_up(name: str, run: Callable[[], Awaitable[None]]) -> None:
-    """Run a task that the node can do without; after each failure, start it again a little later.
+    """Run a non-essential task until it returns, restarting it with backoff after each failure.
 
-    Only for tasks that lose nothing by a new start. For others an unexpected error ends the
-    process, and the service manager starts it again from what is on disk.
+    Use this only for tasks that lose nothing when restarted. An unexpected error in any other task
+    ends the process, and the service manager then restarts the node from its state on disk.
     """
     wait_s = TASK_RESTART_FIRST_S
     while True:
         began_s = trio.current_time()
         try:
             await run()
-        except Exception as error:  # logged whole
+        except Exception as error:  # logged below
             if installation.is_replaced():
                 log.warning("%s failed during an update (%r); retry in %g s", name, error, wait_s)
             else:
@@ -92,13 +105,14 @@ async def keep_up(name: str, run: Callable[[], Awaitable[None]]) -> None:
         wait_s = min(2 * wait_s, TASK_RESTART_MAX_S)
 
 
-# What ended a daemon: as the person reads it, and as the record of runs keeps it.
+# Describing the error that ended a run, for the user and for the crash log.
 
 
 def local_error_in(group: BaseExceptionGroup[BaseException]) -> LocalError | None:
-    """Return the first error that the person can mend; None if there is any other in the group.
+    """Return the first `LocalError` in an exception group, or None if it has any other error.
 
-    Tasks that run side by side end in a group of errors, even when only one has failed.
+    A `LocalError` is a problem that the user can fix. trio wraps errors in a group even if only one
+    task has failed, so the error must be unwrapped before it can be shown.
     """
     ours, others = group.split(LocalError)
     if ours is None or others is not None:
@@ -112,7 +126,7 @@ def _first(group: BaseExceptionGroup[LocalError]) -> LocalError:
 
 
 def fault_line(error: BaseException) -> str:
-    """Return in one line what ended a run; nothing if somebody pressed Ctrl-C."""
+    """Return a one-line summary of the error that ended a run, or "" for Ctrl-C."""
     if isinstance(error, KeyboardInterrupt):
         return ""
     if isinstance(error, LocalError):
@@ -122,18 +136,22 @@ def fault_line(error: BaseException) -> str:
     return f"a bug: {type(error).__name__}: {error}"[:TEXT_MAX]
 
 
-# Python's search for garbage, spared what stays as long as the node runs.
+# Garbage collector tuning.
 #
-# It goes through all objects now and then, and nothing else runs meanwhile. Most of them are
-# modules, the list of names and the ledger's people: they never become garbage.
+# A full collection visits every object and blocks all other work. Most objects, such as modules,
+# the product lexicon and the ledger's authors, live as long as the node does, so they are excluded
+# from collection.
 
 _LONG_S: Final = 0.02
-"""A search that takes longer has met a hundred thousand objects."""
+"""Duration in seconds above which a garbage collection is slow (about 100,000 objects)."""
 
 
 @contextmanager
 def what_stays_spared() -> Iterator[None]:
-    """Leave out of all searches what is there now, and what a long search has left."""
+    """Exclude long-lived objects from garbage collection within the block, using `gc.freeze`.
+
+    Objects that exist on entry are frozen, and so are the survivors of each slow collection.
+    """
     began_s = 0.0
 
     def see(phase: str, _found: Mapping[str, int]) -> None:

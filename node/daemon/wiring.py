@@ -1,8 +1,8 @@
-"""What a daemon runs, made from the files and the settings of its home.
+"""Build the daemon's components from the data directory and the settings.
 
-The participant is what neighbours meet. Beside it stand things that only the person sees: rides,
-saved wishes, own things. The API serves them all, so its `Service` is the one record
-that holds them.
+The `Participant` contains the components that interact with peers. Other components, such as
+routes, saved searches and the inventory, are visible only to the user. The API serves both kinds,
+so its `Service` object references all of them.
 """
 
 from __future__ import annotations
@@ -65,7 +65,10 @@ def make_participant(
     clock: Clock = machine_clock,
     chance: Callable[[int], bytes] = os.urandom,
 ) -> Participant:
-    """Return the home's participant, not yet running."""
+    """Build the `Participant` for a data directory, without starting it.
+
+    `chance` is the source of randomness: it returns the requested number of random bytes.
+    """
     identity = Identity(
         home.ledger_key(),
         config.name,
@@ -132,7 +135,7 @@ def make_service(
     network: RelayingNetwork,
     others_backups: BackupStore,
 ) -> Service:
-    """Return what the API serves: the participant, and what only the person sees."""
+    """Build the `Service` behind the API, which adds user-facing components to the participant."""
     node.messenger.has_guests = config.guests != "off"
     photos = PictureStore(home.pictures_path, node.clock)
     notices = NoticeStore(home.news_path, node.clock)
@@ -179,17 +182,17 @@ def make_service(
 
 
 def keep_backups(home: Home, node: Participant) -> BackupKeeper:
-    """Keep the backups of those whose mail is held here, and of the person's other devices."""
+    """Start storing backups for this node's mailbox clients and for the user's other devices."""
     person = None if home.is_trip else Certificate.parse(home.certificate).root
     store = BackupStore(home.backups_path, node.clock)
     return BackupKeeper(node.network, node.chains, store, node.holds_for, person)
 
 
 def make_daily_backup(home: Home, node: Participant) -> DailyBackup:
-    """Return what leaves a backup of this home with others every day."""
+    """Build the component that uploads an encrypted backup of this node to peers every day."""
 
     def whole(peers: Sequence[str], now_ms: int) -> Backup:
-        # Read from the file: this runs in a thread, and the node's own list moves meanwhile.
+        # This runs in a thread while the node modifies its peer list, so read the list from disk.
         return Backup.of(home, [*peers, *to_call(home)], now_ms)
 
     def sealed_backup(peers: Sequence[str], now_ms: int) -> bytes:
@@ -213,28 +216,34 @@ def make_daily_backup(home: Home, node: Participant) -> DailyBackup:
 
 
 def make_news(config: Config, service: Service) -> News:
-    """Return what makes notices for the person of what happens in the node."""
+    """Build the component that turns node events into notifications for the user.
+
+    Also switches the service's translation catalogue to the configured language.
+    """
     service.spoken.become(config.language)
     return News(service.participant, service.notices, service.spoken)
 
 
-# How a daemon gets neighbours: its network, whom it dials, and what it does for others.
+# Networking: the libp2p host, services for other nodes, and peer discovery.
 
 BOOTSTRAP_RETRY_MAX_S: Final = 30
-"""The longest pause between two tries of an address that has not answered yet."""
+"""Maximum backoff in seconds between attempts to connect to a bootstrap address."""
 
 log = logging.getLogger(__name__)
 
 
 def make_network(home: Home, listen: Sequence[str], relays: Sequence[str]) -> Libp2pNetwork:
-    """Return the home's door to others, not yet open; who was kept out still is."""
+    """Build the libp2p network without starting it, and restore saved bans and blocks."""
     gate = Gate(home.standing_path, Blocklist(home.blocked_path))
     gate.restore()
     return Libp2pNetwork(home.transport_seed, list(listen), gate=gate, relays=relays)
 
 
 def serve_others(node: Participant, network: RelayingNetwork, config: Config) -> None:
-    """Do for others what the person has chosen: cosign, pass addresses on, relay."""
+    """Apply the settings for witnessing, address sharing and relaying.
+
+    Also limits the choice of this node's mailboxes to peers in the user's web of trust.
+    """
     node.own_witness.is_on = config.witness
     node.is_told_of = config.tell
 
@@ -257,7 +266,7 @@ def serve_others(node: Participant, network: RelayingNetwork, config: Config) ->
 def searches(
     node: Participant, network: Libp2pNetwork, config: Config, listen: Sequence[str]
 ) -> list[tuple[str, Callable[[], Awaitable[None]]]]:
-    """Return (name for the log, task) of each way to find neighbours and to know them."""
+    """Return (name for the log, task) for each task that discovers or identifies peers."""
 
     def tell_known(peer: PeerId) -> None:
         node.events.tell({"kind": "peer-known", "peer": peer})
@@ -280,7 +289,10 @@ def searches(
 
 
 async def join(node: Participant, address: str) -> None:
-    """Dial until it has answered once; from then on the network keeps the connection."""
+    """Connect to a bootstrap address or invite, retrying with backoff until it responds.
+
+    After the first success, the network itself keeps the connection alive.
+    """
     wait_s = REDIAL_FIRST_S
     while True:
         try:
@@ -288,8 +300,8 @@ async def join(node: Participant, address: str) -> None:
         except LocalError as error:
             log.info("cannot connect to %s: %s", address, error)
         else:
-            # An invite that was given at an earlier start has expired by now: the peer is
-            # connected all the same.
+            # An invite from an earlier run may have expired. The peer is connected anyway, so stop
+            # retrying.
             if answer is not InviteAnswer.NOT_NOW:
                 return
         await trio.sleep(wait_s)

@@ -1,17 +1,16 @@
-"""The Network contract over py-libp2p: TCP, noise, yamux, GossipSub.
+"""The `Network` interface implemented with py-libp2p: TCP, Noise, yamux and GossipSub.
 
-No other package imports libp2p. `partial_import` leaves most of it unloaded, `patches` changes what
-a subclass cannot reach, and the subclasses in `hardening` and `gossip` keep a malformed message
-from ending the process. `host` implements the contract, using `stream`, `dial` and `relay`.
-
-docs/design/libp2p-patches.md lists every patch and override.
+No other package imports libp2p. `partial_import` leaves most of it unloaded, `patches` changes the
+internals that a subclass cannot override, and the subclasses in `hardening` and `gossip` stop a
+malformed message from ending the process. `host` implements the interface, using `stream`, `dial`
+and `relay`. docs/design/libp2p-patches.md lists every patch and override.
 """
 
 from __future__ import annotations
 
-# First, since they change what the others import.
-import passby.node.net_libp2p.partial_import  # noqa: F401  # the order matters
-from passby.node.net_libp2p import patches  # noqa: F401  # the same
+# These come first, because they change libp2p before the other modules import it.
+import passby.node.net_libp2p.partial_import  # noqa: F401 - the order matters
+from passby.node.net_libp2p import patches  # noqa: F401 - the order matters
 from passby.node.net_libp2p.host import Libp2pNetwork
 
 __all__ = ["Libp2pNetwork"]
