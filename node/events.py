@@ -53,7 +53,7 @@ class Events:
         """
         # Drop closed subscribers, which would otherwise be noticed only at the next event.
         self._listeners = {
-            each for each in self._listeners if each.statistics().open_receive_channels
+            listener for listener in self._listeners if listener.statistics().open_receive_channels
         }
         if len(self._listeners) >= EVENT_READERS_MAX:
             raise RefusedError(

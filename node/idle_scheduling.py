@@ -25,7 +25,7 @@ IDLE_WITHIN_S: Final = 0.05
 The loop may never be idle, for example while the node is catching up on sync.
 """
 T = TypeVar("T")
-_one_at_a_time = trio.Lock()
+_slice_lock = trio.Lock()
 
 
 @asynccontextmanager
@@ -35,7 +35,7 @@ async def when_idle() -> AsyncIterator[None]:
     The wait for an idle loop is limited to `IDLE_WITHIN_S`. The block holds a global lock, so it
     should be short and should not await.
     """
-    async with _one_at_a_time:
+    async with _slice_lock:
         with trio.move_on_after(IDLE_WITHIN_S):
             await wait_all_tasks_blocked()
         yield
@@ -49,14 +49,14 @@ async def a_piece(work: Callable[[], T]) -> T:
 
 async def in_pieces(work: Iterable[T]) -> list[T]:
     """Consume the iterable `work` in time slices while the loop is idle, and return its items."""
-    found: list[T] = []
-    rest = iter(work)
+    results: list[T] = []
+    iterator = iter(work)
     while True:
         async with when_idle():
-            until_s = time.perf_counter() + PIECE_S
-            for one in rest:
-                found.append(one)
-                if time.perf_counter() >= until_s:
+            deadline_s = time.perf_counter() + PIECE_S
+            for item in iterator:
+                results.append(item)
+                if time.perf_counter() >= deadline_s:
                     break
             else:
-                return found
+                return results

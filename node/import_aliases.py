@@ -61,7 +61,7 @@ def former_part(participant: object, name: str) -> Any:
 def service_parts() -> dict[str, list[str]]:
     """Map each removed attribute of `Service` to its new location, per `former_service.txt`."""
     with open(f"{_DATA}/former_service.txt") as file:  # noqa: PTH123
-        return {name: now for name, *now in map(str.split, file) if name != "#"}
+        return {name: location for name, *location in map(str.split, file) if name != "#"}
 
 
 def former_of_service(service: Any, name: str) -> Any:
@@ -72,15 +72,17 @@ def former_of_service(service: Any, name: str) -> Any:
     """
     if name not in service_parts():
         raise AttributeError(f"{type(service).__name__!r} object has no attribute {name!r}")
-    folder, kind, *within = service_parts()[name]
+    package, class_name, *attribute_path = service_parts()[name]
     message = f"a service's {name} is had by its `feature` today"
     warnings.warn(message, DeprecationWarning, stacklevel=3)
-    if "." in folder:
-        return getattr(import_module(f"passby.{folder}"), kind)(service)
-    found = service.feature(getattr(import_module(f"passby.node.features.{folder}.api"), kind))
-    for part in within:
-        found = getattr(found, part)
-    return found
+    if "." in package:
+        return getattr(import_module(f"passby.{package}"), class_name)(service)
+    component = service.feature(
+        getattr(import_module(f"passby.node.features.{package}.api"), class_name)
+    )
+    for attribute in attribute_path:
+        component = getattr(component, attribute)
+    return component
 
 
 class FormerNames:
@@ -92,32 +94,32 @@ class FormerNames:
         """Return a module spec for `fullname`, or None if the module needs no aliases."""
         del target
         package, _, old = fullname.partition(".")
-        if package == "passby" and (now := _room_of_today(old)):
-            return ModuleSpec(fullname, _MovedRoom(now), is_package=old in ROOMS)
+        if package == "passby" and (new_path := _current_path(old)):
+            return ModuleSpec(fullname, _DeprecatedAliasLoader(new_path), is_package=old in ROOMS)
         if package != "passby" or not any(
             old in table for table in (MODULES, NAMES, JOINED, LIMITS, CALLED)
         ):
             return None
         if old in MODULES and old not in PACKAGES:
-            return ModuleSpec(fullname, _MovedModule())
-        found = PathFinder.find_spec(fullname, path)
-        if found is not None and found.origin is not None:
-            found.loader = _ModuleThatLostNames(fullname, found.origin)
-        return found
+            return ModuleSpec(fullname, _StubLoader())
+        spec = PathFinder.find_spec(fullname, path)
+        if spec is not None and spec.origin is not None:
+            spec.loader = _RenamedAttributesLoader(fullname, spec.origin)
+        return spec
 
 
-def _room_of_today(old: str) -> str | None:
+def _current_path(old: str) -> str | None:
     """Return the current path of a module that moved unchanged, or None if `old` is not one.
 
     This covers modules that moved on their own and modules that moved with their package.
     """
-    room, _, within = old.rpartition(".")
+    package, _, module_name = old.rpartition(".")
     if old in ROOMS:
         return ROOMS[old]
-    if room not in ROOMS or old in MODULES:
+    if package not in ROOMS or old in MODULES:
         return None
     # The module may have been renamed again after its package moved.
-    moved = f"{ROOMS[room]}.{within}"
+    moved = f"{ROOMS[package]}.{module_name}"
     return ROOMS.get(moved, moved)
 
 
@@ -133,14 +135,18 @@ class FormerSiblings:
         self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
         del path, target
-        room, _, name = fullname.removeprefix("passby.").rpartition(".")
-        for old in (f"{before}.{name}" for before, now in ROOMS.items() if now == room):
+        package, _, name = fullname.removeprefix("passby.").rpartition(".")
+        for old in (
+            f"{old_package}.{name}"
+            for old_package, new_package in ROOMS.items()
+            if new_package == package
+        ):
             if old in ROOMS or old in MODULES or old in LIMITS:
-                return ModuleSpec(fullname, _SameModule(old))
+                return ModuleSpec(fullname, _AliasLoader(old))
         return None
 
 
-class _SameModule(Loader):
+class _AliasLoader(Loader):
     """A loader that returns another module object itself, so that both names share all state."""
 
     def __init__(self, other: str) -> None:
@@ -148,77 +154,77 @@ class _SameModule(Loader):
 
     def create_module(self, spec: ModuleSpec) -> ModuleType:
         del spec
-        found = import_module(f"passby.{self._other}")
-        self._spec = found.__spec__
-        return found
+        module = import_module(f"passby.{self._other}")
+        self._spec = module.__spec__
+        return module
 
     def exec_module(self, module: ModuleType) -> None:
         module.__spec__ = self._spec
 
 
-class _MovedRoom(_SameModule):
+class _DeprecatedAliasLoader(_AliasLoader):
     def create_module(self, spec: ModuleSpec) -> ModuleType:
-        found = super().create_module(spec)
+        module = super().create_module(spec)
         old = spec.name.partition(".")[2]
         warnings.warn(f"passby.{old} is passby.{self._other} now", DeprecationWarning, stacklevel=2)
-        return found
+        return module
 
 
-class _MovedModule(Loader):
+class _StubLoader(Loader):
     def create_module(self, spec: ModuleSpec) -> None:
         """Return None, so that the import system creates an ordinary empty module."""
 
     def exec_module(self, module: ModuleType) -> None:
-        _hand_on(module)
+        _install_getattr(module)
         old = module.__name__.partition(".")[2]
         message = f"passby.{old} is passby.{MODULES[old]} now"
         warnings.warn(message, DeprecationWarning, stacklevel=2)
 
 
-class _ModuleThatLostNames(SourceFileLoader):
+class _RenamedAttributesLoader(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
         super().exec_module(module)
-        _hand_on(module)
+        _install_getattr(module)
         if module.__name__.partition(".")[2] in CALLED:
             import_module("passby.node.compat.signature_adapters").take_former_calls(module)
 
 
-def _hand_on(module: ModuleType) -> None:
+def _install_getattr(module: ModuleType) -> None:
     # Set at run time: with `__getattr__` in the source, type checkers would accept any name.
     old = module.__name__.partition(".")[2]
-    vars(module)["__getattr__"] = partial(_former, old, vars(module).get("__getattr__"))
+    vars(module)["__getattr__"] = partial(_deprecated_getattr, old, vars(module).get("__getattr__"))
 
 
-def _former(old: str, own_getattr: Callable[[str], Any] | None, name: str) -> Any:
+def _deprecated_getattr(old: str, own_getattr: Callable[[str], Any] | None, name: str) -> Any:
     try:
-        module, now = _today(old, name)
+        module, new_name = _resolve_name(old, name)
     except AttributeError:
         if own_getattr is None:
             raise
         return own_getattr(name)
-    found = getattr(import_module(f"passby.{module}"), now)
-    message = f"passby.{old}.{name} is passby.{module}.{now} now"
+    value = getattr(import_module(f"passby.{module}"), new_name)
+    message = f"passby.{old}.{name} is passby.{module}.{new_name} now"
     warnings.warn(message, DeprecationWarning, stacklevel=2)
-    return found
+    return value
 
 
-def _today(old: str, name: str) -> tuple[str, str]:
+def _resolve_name(old: str, name: str) -> tuple[str, str]:
     """Return the current (module, name) of the attribute `name` of the old module `old`.
 
     Raises:
         AttributeError: the attribute is not a known former name.
     """
     if old in LIMITS and not name.startswith("_"):
-        for room in LIMITS[old].split():
-            if hasattr(import_module(f"passby.{room}"), name):
-                return room, name
-    lost = " ".join(NAMES.get(one, "") for one in (*JOINED.get(old, "").split(), old))
-    renamed = dict(pair.split("=") for pair in lost.split())
-    has_gone = old in MODULES and (old not in PACKAGES or name in PACKAGES[old].split())
-    if name.startswith("__") or not (name in renamed or has_gone):
+        for candidate in LIMITS[old].split():
+            if hasattr(import_module(f"passby.{candidate}"), name):
+                return candidate, name
+    renames = " ".join(NAMES.get(source, "") for source in (*JOINED.get(old, "").split(), old))
+    renamed = dict(pair.split("=") for pair in renames.split())
+    has_moved = old in MODULES and (old not in PACKAGES or name in PACKAGES[old].split())
+    if name.startswith("__") or not (name in renamed or has_moved):
         raise AttributeError(f"module 'passby.{old}' has no attribute {name!r}")
-    module, _, now = renamed.get(name, name).rpartition(".")
-    return module or MODULES.get(old, old), now
+    module, _, new_name = renamed.get(name, name).rpartition(".")
+    return module or MODULES.get(old, old), new_name
 
 
 def install() -> None:

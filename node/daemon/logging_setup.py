@@ -9,7 +9,7 @@ import sys
 from datetime import UTC, datetime
 from typing import Final
 
-_OFTEN_HARMLESS: Final = ("hypercorn.error", "libp2p")
+_NOISY_LOGGERS: Final = ("hypercorn.error", "libp2p")
 """Library loggers that report every disconnect. Only their warnings and errors are shown."""
 
 
@@ -57,5 +57,5 @@ def log_to_stderr(level: str) -> None:
     root = logging.getLogger()
     root.handlers[:] = [handler]
     root.setLevel(level.upper())
-    for name in _OFTEN_HARMLESS:
+    for name in _NOISY_LOGGERS:
         logging.getLogger(name).setLevel(logging.WARNING)

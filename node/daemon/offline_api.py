@@ -25,7 +25,7 @@ from passby.node.storage.upgrade import Upgrade
 from passby.node.storage.writer_thread import open_storage
 from passby.node.trust.policy_file import PolicyFile
 
-_LOOK_EVERY_S: Final = 0.02
+_POLL_INTERVAL_S: Final = 0.02
 
 
 @contextmanager
@@ -39,28 +39,30 @@ def answering(home: Home) -> Iterator[None]:
     """
     ready: Future[None] = Future()
     done = threading.Event()
-    with home.lock(), ThreadPoolExecutor(1) as thread:
+    with home.lock(), ThreadPoolExecutor(1) as executor:
         take_prepared(home)
         Upgrade(home.path).run(lambda: None)
-        served = thread.submit(trio.run, _answer, home, lambda: ready.set_result(None), done)
+        server = executor.submit(
+            trio.run, _serve_offline, home, lambda: ready.set_result(None), done
+        )
         try:
-            wait((ready, served), return_when=FIRST_COMPLETED)
-            fault = served.exception() if served.done() else None
-            if isinstance(fault, BaseExceptionGroup):
-                fault = local_error_in(fault) or fault
-            if fault is not None:
-                raise fault
+            wait((ready, server), return_when=FIRST_COMPLETED)
+            error = server.exception() if server.done() else None
+            if isinstance(error, BaseExceptionGroup):
+                error = local_error_in(error) or error
+            if error is not None:
+                raise error
             yield
         finally:
             done.set()
 
 
-async def _answer(home: Home, tell_ready: Callable[[], None], done: threading.Event) -> None:
-    async def while_asked() -> None:
+async def _serve_offline(home: Home, on_ready: Callable[[], None], done: threading.Event) -> None:
+    async def wait_until_done() -> None:
         # there is no event to wait for
         while not node.market.is_whole and not done.is_set():  # noqa: ASYNC110
-            await trio.sleep(_LOOK_EVERY_S)
-        tell_ready()
+            await trio.sleep(_POLL_INTERVAL_S)
+        on_ready()
         await trio.to_thread.run_sync(done.wait, abandon_on_cancel=True)
 
     config, network = home.config(), make_network(home, (), ())
@@ -76,7 +78,7 @@ async def _answer(home: Home, tell_ready: Callable[[], None], done: threading.Ev
         )
         nursery.start_soon(node.circle.run)
         nursery.start_soon(node.market.run)
-        await serve_on(home.prepare_socket(), make_app(service), while_asked)
+        await serve_on(home.prepare_socket(), make_app(service), wait_until_done)
         nursery.cancel_scope.cancel()
         for close in service.at_end:
             close()

@@ -73,12 +73,12 @@ async def beat(environ: Mapping[str, str] = os.environ) -> None:
 
     Returns immediately if the watchdog is not enabled for this process.
     """
-    within_us = int(environ.get("WATCHDOG_USEC") or 0)
-    if not within_us or environ.get("WATCHDOG_PID", str(os.getpid())) != str(os.getpid()):
+    timeout_us = int(environ.get("WATCHDOG_USEC") or 0)
+    if not timeout_us or environ.get("WATCHDOG_PID", str(os.getpid())) != str(os.getpid()):
         return
     while True:
         notify("WATCHDOG=1", environ)
-        await trio.sleep(within_us / 2_000_000)
+        await trio.sleep(timeout_us / 2_000_000)
 
 
 async def keep_up(name: str, run: Callable[[], Awaitable[None]]) -> None:
@@ -87,22 +87,24 @@ async def keep_up(name: str, run: Callable[[], Awaitable[None]]) -> None:
     Use this only for tasks that lose nothing when restarted. An unexpected error in any other task
     ends the process, and the service manager then restarts the node from its state on disk.
     """
-    wait_s = TASK_RESTART_FIRST_S
+    backoff_s = TASK_RESTART_FIRST_S
     while True:
-        began_s = trio.current_time()
+        started_s = trio.current_time()
         try:
             await run()
         except Exception as error:  # logged below
             if installation.is_replaced():
-                log.warning("%s failed during an update (%r); retry in %g s", name, error, wait_s)
+                log.warning(
+                    "%s failed during an update (%r); retry in %g s", name, error, backoff_s
+                )
             else:
-                log.exception("a bug ended %s; it starts again in %g s", name, wait_s)
+                log.exception("a bug ended %s; it starts again in %g s", name, backoff_s)
         else:
             return
-        if trio.current_time() - began_s > TASK_RESTART_MAX_S:
-            wait_s = TASK_RESTART_FIRST_S
-        await trio.sleep(wait_s)
-        wait_s = min(2 * wait_s, TASK_RESTART_MAX_S)
+        if trio.current_time() - started_s > TASK_RESTART_MAX_S:
+            backoff_s = TASK_RESTART_FIRST_S
+        await trio.sleep(backoff_s)
+        backoff_s = min(2 * backoff_s, TASK_RESTART_MAX_S)
 
 
 # Describing the error that ended a run, for the user and for the crash log.
@@ -114,15 +116,15 @@ def local_error_in(group: BaseExceptionGroup[BaseException]) -> LocalError | Non
     A `LocalError` is a problem that the user can fix. trio wraps errors in a group even if only one
     task has failed, so the error must be unwrapped before it can be shown.
     """
-    ours, others = group.split(LocalError)
-    if ours is None or others is not None:
+    local_errors, other_errors = group.split(LocalError)
+    if local_errors is None or other_errors is not None:
         return None
-    return _first(ours)
+    return _first_leaf(local_errors)
 
 
-def _first(group: BaseExceptionGroup[LocalError]) -> LocalError:
+def _first_leaf(group: BaseExceptionGroup[LocalError]) -> LocalError:
     first = group.exceptions[0]
-    return _first(first) if isinstance(first, BaseExceptionGroup) else first
+    return _first_leaf(first) if isinstance(first, BaseExceptionGroup) else first
 
 
 def fault_line(error: BaseException) -> str:
@@ -152,19 +154,19 @@ def what_stays_spared() -> Iterator[None]:
 
     Objects that exist on entry are frozen, and so are the survivors of each slow collection.
     """
-    began_s = 0.0
+    started_s = 0.0
 
-    def see(phase: str, _found: Mapping[str, int]) -> None:
-        nonlocal began_s
+    def on_collection(phase: str, _info: Mapping[str, int]) -> None:
+        nonlocal started_s
         if phase == "start":
-            began_s = time.perf_counter()
-        elif time.perf_counter() - began_s >= _LONG_S:
+            started_s = time.perf_counter()
+        elif time.perf_counter() - started_s >= _LONG_S:
             gc.freeze()
 
     gc.freeze()
-    gc.callbacks.append(see)
+    gc.callbacks.append(on_collection)
     try:
         yield
     finally:
-        gc.callbacks.remove(see)
+        gc.callbacks.remove(on_collection)
         gc.unfreeze()

@@ -140,17 +140,19 @@ def make_service(
     photos = PictureStore(home.pictures_path, node.clock)
     notices = NoticeStore(home.news_path, node.clock)
 
-    async def serve_anew() -> None:
+    async def reapply_service_settings() -> None:
         serve_others(node, network, home.config())
         await network.turn_away()
 
-    def tell_anew(now: Config) -> None:
-        node.contact_details.come_to(now.place)
-        node.contact_details.pay_to(_payment(now))
+    def update_contact_details(new_config: Config) -> None:
+        node.contact_details.come_to(new_config.place)
+        node.contact_details.pay_to(_payment(new_config))
         node.desk.look()
 
     notices.on_added(
-        lambda new: node.events.tell(person_told(new.id, new.kind, new.text, new.lot, new.trade))
+        lambda notice: node.events.tell(
+            person_told(notice.id, notice.kind, notice.text, notice.lot, notice.trade)
+        )
     )
     service = Service(
         node,
@@ -174,32 +176,32 @@ def make_service(
         pictures=Pictures(node.network, node.chains, node.peer_identities, photos),
         others_backups=others_backups,
         relay_use=network.relay_use,
-        serve_anew=serve_anew,
+        serve_anew=reapply_service_settings,
         offers_max=config.offers_max,
     )
-    service.on_settings.append(tell_anew)
+    service.on_settings.append(update_contact_details)
     return service
 
 
 def keep_backups(home: Home, node: Participant) -> BackupKeeper:
     """Start storing backups for this node's mailbox clients and for the user's other devices."""
-    person = None if home.is_trip else Certificate.parse(home.certificate).root
+    root_key = None if home.is_trip else Certificate.parse(home.certificate).root
     store = BackupStore(home.backups_path, node.clock)
-    return BackupKeeper(node.network, node.chains, store, node.holds_for, person)
+    return BackupKeeper(node.network, node.chains, store, node.holds_for, root_key)
 
 
 def make_daily_backup(home: Home, node: Participant) -> DailyBackup:
     """Build the component that uploads an encrypted backup of this node to peers every day."""
 
-    def whole(peers: Sequence[str], now_ms: int) -> Backup:
+    def full_backup(peers: Sequence[str], now_ms: int) -> Backup:
         # This runs in a thread while the node modifies its peer list, so read the list from disk.
         return Backup.of(home, [*peers, *to_call(home)], now_ms)
 
     def sealed_backup(peers: Sequence[str], now_ms: int) -> bytes:
-        return whole(peers, now_ms).seal()
+        return full_backup(peers, now_ms).seal()
 
     def small_backup(peers: Sequence[str], now_ms: int) -> bytes:
-        return whole(peers, now_ms).without_things().seal()
+        return full_backup(peers, now_ms).without_things().seal()
 
     return DailyBackup(
         node.network,
@@ -268,11 +270,11 @@ def searches(
 ) -> list[tuple[str, Callable[[], Awaitable[None]]]]:
     """Return (name for the log, task) for each task that discovers or identifies peers."""
 
-    def tell_known(peer: PeerId) -> None:
+    def emit_peer_known(peer: PeerId) -> None:
         node.events.tell({"kind": "peer-known", "peer": peer})
 
-    node.peer_identities.on_known = tell_known
-    found: list[tuple[str, Callable[[], Awaitable[None]]]] = [
+    node.peer_identities.on_known = emit_peer_known
+    tasks: list[tuple[str, Callable[[], Awaitable[None]]]] = [
         ("the question who the neighbours are", node.peer_identities.run),
         ("the search for lost neighbours", node.reconnector.run),
     ]
@@ -280,12 +282,12 @@ def searches(
         finder = PeerFinder(
             network, node.known, node.peer_exchange, node.reachability, machine_clock
         )
-        found.append(("the search for more neighbours", finder.run))
+        tasks.append(("the search for more neighbours", finder.run))
     relays = RelayFinder(network, node.reachability, network.ask_relay)
-    found.append(("the search for relays", relays.run))
+    tasks.append(("the search for relays", relays.run))
     for feature in features():
-        found += feature.searches(node, config, listen)
-    return found
+        tasks += feature.searches(node, config, listen)
+    return tasks
 
 
 async def join(node: Participant, address: str) -> None:
@@ -293,16 +295,16 @@ async def join(node: Participant, address: str) -> None:
 
     After the first success, the network itself keeps the connection alive.
     """
-    wait_s = REDIAL_FIRST_S
+    backoff_s = REDIAL_FIRST_S
     while True:
         try:
-            _peer, answer = await node.joining.join(address)
+            _peer, response = await node.joining.join(address)
         except LocalError as error:
             log.info("cannot connect to %s: %s", address, error)
         else:
             # An invite from an earlier run may have expired. The peer is connected anyway, so stop
             # retrying.
-            if answer is not InviteAnswer.NOT_NOW:
+            if response is not InviteAnswer.NOT_NOW:
                 return
-        await trio.sleep(wait_s)
-        wait_s = min(2 * wait_s, BOOTSTRAP_RETRY_MAX_S)
+        await trio.sleep(backoff_s)
+        backoff_s = min(2 * backoff_s, BOOTSTRAP_RETRY_MAX_S)
