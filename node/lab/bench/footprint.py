@@ -1,13 +1,20 @@
-"""What a node asks of a small machine: the time to start, and memory at rest and on a busy day.
+"""Benchmark of a node's start-up time and memory use (`passby bench small`).
 
-`start_s` is from the start of the process to its first answer, `help_s` all of `passby --help`,
-both medians; beside them stands `python_s`, an interpreter that does nothing. `rest` is the node
-and its helpers after it has met a neighbour, offered something and shown every page once. `day` is
-the same after the neighbour has brought a day of a busy street and the node has
-learnt from it; `peak_mib` the most that they held together meanwhile.
+Times are medians of `STARTS` runs:
 
-`private_mib` is what these processes have written and hold alone, and so is `peak_mib`.
-`resident_mib` adds the files of Python and its libraries, which the system can drop and read again.
+- `start_s`: from launching the daemon until its first API response.
+- `help_s`: running `passby --help`.
+- `python_s`: the baseline, an interpreter that does nothing.
+
+Memory covers the daemon and its subprocesses:
+
+- `rest`: idle, after connecting to a peer, publishing an offer and serving every web page once.
+- `day`: idle, after syncing a busy neighbourhood's offers of one day and training the models on
+  them.
+- `peak_mib`: the highest private memory during that day.
+
+`private_mib` counts only memory that the processes have written and do not share. `resident_mib`
+adds the mapped files of Python and its libraries, which the system can evict and reload.
 """
 
 from __future__ import annotations
@@ -32,14 +39,14 @@ from passby.node.web.pages import PATHS
 
 STARTS: Final = 5
 LOTS: Final = 3_000
-"""A busy street says a million things a year."""
+"""Number of offers in a busy day, based on a million entries a year in a neighbourhood."""
 LISTED: Final = 10
 REST_S: Final = GIVE_BACK_EVERY_S + 2
-"""Until what follows a start is done."""
+"""Seconds to idle before measuring memory, so start-up work ends and free memory is released."""
 
 
 def run(progress: Progress) -> dict[str, Any]:
-    """Return the figures."""
+    """Start two daemons in a temporary directory, run the benchmark and return its results."""
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         place, now_ms = cell_text(cell_at(*CENTRE)), machine_clock()
         ada, ben = (
@@ -83,7 +90,8 @@ def _takes_s(*arguments: str) -> float:
     times = []
     for _ in range(STARTS):
         started = time.perf_counter()
-        subprocess.run([sys.executable, *arguments], check=True, capture_output=True)  # noqa: S603 - ours
+        # our own interpreter
+        subprocess.run([sys.executable, *arguments], check=True, capture_output=True)  # noqa: S603
         times.append(time.perf_counter() - started)
     return round(statistics.median(times), 2)
 

@@ -1,8 +1,8 @@
-"""Some hosts with the gossip of py-libp2p as it comes, in one process: what ours is held against.
+"""Worker process of the mesh benchmark's baseline: hosts with unmodified py-libp2p GossipSub.
 
-Nothing of passby's network is imported here, since that changes the library for the whole process.
-What is carried are bytes of an entry's size, neither judged nor stored. What they are told to do
-comes as `mesh_load` has it.
+This module must not import passby's network package, which patches py-libp2p for the whole process.
+The messages have the size of an entry, but are neither validated as entries nor stored. `mesh_load`
+defines the commands that the worker reads from stdin.
 """
 
 from __future__ import annotations
@@ -51,11 +51,11 @@ from passby.node.lab.bench.mesh_load import SaidEntry, SeenHead, serve
 _TOPIC = "cell"
 _HEAD = struct.Struct(">HI")
 _SIZE = 400
-"""Bytes of a record, as the nodes of ours carry them."""
+"""Size of each message in bytes, matching a record that passby nodes exchange."""
 
 
 class StockNode:
-    """One host, its pubsub, and what arrived."""
+    """A plain py-libp2p host with GossipSub that logs when it sends and receives each message."""
 
     def __init__(self, number: int) -> None:
         self.number = number
@@ -84,7 +84,7 @@ class StockNode:
         )
 
     async def live(self, *, task_status: trio.TaskStatus[None]) -> None:
-        """Take part until cancelled."""
+        """Run the host and record incoming messages until cancelled."""
         async with AsyncExitStack() as stack:
             await stack.enter_async_context(self.host.run([Multiaddr("/ip4/127.0.0.1/tcp/0")]))
             await stack.enter_async_context(background_trio_service(self._router))
@@ -106,8 +106,8 @@ class StockNode:
         await self.host.connect(info_from_p2p_addr(Multiaddr(address)))
 
     async def load(self, start_s: float, per_s: float, seconds: float) -> None:
-        """Publish so much, spread over the time by chance."""
-        dice = random.Random(self.number)  # noqa: S311  # the same times each run
+        """Publish `per_s` messages a second from Unix time `start_s`, randomly over `seconds`."""
+        dice = random.Random(self.number)  # noqa: S311 - reproducible timing
         self.made, self.arrived = [], []
         count = math.floor(per_s * seconds + dice.random())
         for due_s in sorted(dice.random() * seconds for _ in range(count)):
