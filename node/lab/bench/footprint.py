@@ -48,45 +48,45 @@ REST_S: Final = GIVE_BACK_EVERY_S + 2
 def run(progress: Progress) -> dict[str, Any]:
     """Start two daemons in a temporary directory, run the benchmark and return its results."""
     with TemporaryDirectory(prefix="passby-bench-") as folder:
-        place, now_ms = cell_text(cell_at(*CENTRE)), machine_clock()
+        cell, now_ms = cell_text(cell_at(*CENTRE)), machine_clock()
         ada, ben = (
-            Household(Path(folder) / name, name, place, port, now_ms)
+            Household(Path(folder) / name, name, cell, port, now_ms)
             for name, port in zip(("ada", "ben"), free_ports(2), strict=True)
         )
         try:
             progress("starts")
             figures: dict[str, Any] = {
-                "python_s": _takes_s("-c", ""),
-                "help_s": _takes_s("-m", "passby.node.cli", "--help"),
-                "start_s": round(statistics.median(_start_s(ada) for _ in range(STARTS)), 2),
+                "python_s": _median_run_s("-c", ""),
+                "help_s": _median_run_s("-m", "passby.node.cli", "--help"),
+                "start_s": round(statistics.median(_restart_s(ada) for _ in range(STARTS)), 2),
             }
             progress("a node at rest")
-            _start_s(ben)
+            _restart_s(ben)
             ada.post("/v1/join", {"address": ben.get("/v1/invite")["link"]})
             ben.wait_for_offer(ada.post("/v1/lots", {"lots": [LOT]})["results"][0]["id"])
             _show_pages(ada)
-            figures["rest"] = _at_rest(ada, ben)
+            figures["rest"] = _idle_memory(ada, ben)
             progress(f"a busy day: {LOTS:,} offers")
-            named = [(None, name) for name in everyday_names()]
-            records = list(listed_records(LOTS, now_ms, named, LISTED))
+            products = [(None, name) for name in everyday_names()]
+            records = list(listed_records(LOTS, now_ms, products, LISTED))
             put_in(ben.home.database_path, iter(records))
             ada.stop()
             for node in (ada, ben):
-                follow(node, {one.entry.body.author for one in records}, now_ms)
-                _start_s(node)
+                follow(node, {record.entry.body.author for record in records}, now_ms)
+                _restart_s(node)
             with ThreadPoolExecutor(1) as pool:
                 day, peak = pool.submit(_busy_day, ada, ben), 0.0
                 while not day.done():
-                    peak = max(peak, _held_mib(ada, "Private_Dirty"))
+                    peak = max(peak, _total_memory_mib(ada, "Private_Dirty"))
                     time.sleep(POLL_S)
                 day.result()
-            return figures | {"day": _at_rest(ada, ben), "peak_mib": peak}
+            return figures | {"day": _idle_memory(ada, ben), "peak_mib": peak}
         finally:
             for node in (ada, ben):
                 node.stop()
 
 
-def _takes_s(*arguments: str) -> float:
+def _median_run_s(*arguments: str) -> float:
     times = []
     for _ in range(STARTS):
         started = time.perf_counter()
@@ -96,7 +96,7 @@ def _takes_s(*arguments: str) -> float:
     return round(statistics.median(times), 2)
 
 
-def _start_s(node: Household) -> float:
+def _restart_s(node: Household) -> float:
     node.stop()
     started = time.perf_counter()
     node.start()
@@ -119,15 +119,17 @@ def _busy_day(node: Household, neighbour: Household) -> None:
     node.post("/v1/learned")
 
 
-def _at_rest(node: Household, neighbour: Household) -> dict[str, float]:
+def _idle_memory(node: Household, neighbour: Household) -> dict[str, float]:
     neighbour.stop()
     time.sleep(REST_S)
     return {
-        "private_mib": _held_mib(node, "Private_Dirty"),
-        "resident_mib": _held_mib(node, "Rss"),
+        "private_mib": _total_memory_mib(node, "Private_Dirty"),
+        "resident_mib": _total_memory_mib(node, "Rss"),
     }
 
 
-def _held_mib(node: Household, kind: str) -> float:
+def _total_memory_mib(node: Household, field: str) -> float:
     pid = node.pid
-    return round(sum(rollup_mib(one, kind) for one in (pid, *children(pid))) if pid else 0, 1)
+    return round(
+        sum(rollup_mib(process_id, field) for process_id in (pid, *children(pid))) if pid else 0, 1
+    )

@@ -49,8 +49,8 @@ from multiaddr import Multiaddr
 from passby.node.lab.bench.mesh_load import SaidEntry, SeenHead, serve
 
 _TOPIC = "cell"
-_HEAD = struct.Struct(">HI")
-_SIZE = 400
+_HEADER = struct.Struct(">HI")
+_MESSAGE_BYTES = 400
 """Size of each message in bytes, matching a record that passby nodes exchange."""
 
 
@@ -94,7 +94,7 @@ class StockNode:
             task_status.started()
             while True:
                 message = await subscription.get()
-                author, seq = _HEAD.unpack_from(message.data)
+                author, seq = _HEADER.unpack_from(message.data)
                 if author != self.number:
                     self.arrived.append((author, seq, seq, time.time() * 1000))
 
@@ -107,15 +107,15 @@ class StockNode:
 
     async def load(self, start_s: float, per_s: float, seconds: float) -> None:
         """Publish `per_s` messages a second from Unix time `start_s`, randomly over `seconds`."""
-        dice = random.Random(self.number)  # noqa: S311 - reproducible timing
+        rng = random.Random(self.number)  # noqa: S311 - reproducible timing
         self.made, self.arrived = [], []
-        count = math.floor(per_s * seconds + dice.random())
-        for due_s in sorted(dice.random() * seconds for _ in range(count)):
+        count = math.floor(per_s * seconds + rng.random())
+        for due_s in sorted(rng.random() * seconds for _ in range(count)):
             await trio.sleep(max(0.0, start_s + due_s - time.time()))
             self._seq += 1
             self.made.append((self.number, self._seq, time.time() * 1000))
-            head = _HEAD.pack(self.number, self._seq)
-            await self._pubsub.publish(_TOPIC, head + dice.randbytes(_SIZE - len(head)))
+            header = _HEADER.pack(self.number, self._seq)
+            await self._pubsub.publish(_TOPIC, header + rng.randbytes(_MESSAGE_BYTES - len(header)))
 
 
 if __name__ == "__main__":
