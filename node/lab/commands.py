@@ -279,7 +279,7 @@ def _simulate_recall(session: Session, nodes: int, seeds: Iterable[int]) -> int:
 
 
 def _simulate_market(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
-    """Run the second-hand fraud scenario for each seed, and return 1 if any run fails its checks."""
+    """Run the second-hand fraud scenario for each seed, and return 1 if any run fails."""
     import msgspec
 
     from passby.node.lab.simulate.counterfeit_market import HOMES, HOMES_LEAST, market_day
@@ -376,7 +376,10 @@ def _run_lines(result: SeedRun, scenario: Scenario, *, short: bool) -> list[str]
     heading = (
         f"{count(scenario.nodes, 'node')} in {count(scenario.cells, 'cell')}, seed {result.seed}"
     )
-    summary = f"{figures.entries} entries in {result.scenario.duration_s:.0f} s, {_fault_summary(event_counts)}"
+    summary = (
+        f"{figures.entries} entries in {result.scenario.duration_s:.0f} s,"
+        f" {_fault_summary(event_counts)}"
+    )
     lines = [
         f"{heading}: {summary}",
         f"{figures.virtual_s:.0f} simulated seconds took {figures.real_s:.0f} s",

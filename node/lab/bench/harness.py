@@ -37,7 +37,7 @@ def follow(node: Household, authors: Iterable[bytes], now_ms: int) -> None:
         following.add(author, now_ms)
 
 
-# --- Process statistics ---
+# --- Process statistics --------------------------------------------------------------------------
 
 
 def children(pid: int) -> list[int]:
@@ -95,13 +95,13 @@ def open_files(pid: int) -> int:
     return 0
 
 
-# --- Progress reporting ---
+# --- Progress reporting --------------------------------------------------------------------------
 
 Progress = Callable[[str], None]
 """Callback that receives one line of human-readable progress text."""
 
 
-# --- Summarising and formatting times ---
+# --- Summarising and formatting times ------------------------------------------------------------
 
 
 def p99(times: Sequence[float]) -> float:

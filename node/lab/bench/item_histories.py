@@ -98,7 +98,7 @@ class _HistoryOwner:
 
 
 def _history() -> ThingHistory:
-    """Return a valid item history with `OWNERS` owners, each of whom records equally many repairs."""
+    """Return a valid item history with `OWNERS` owners, who record equally many repairs."""
     product = Product(name="A bicycle")
     steps = [next_step(None, 1, Happened.REGISTERED, product, os.urandom(16), amount=1)]
     evidence: list[Entry] = []

@@ -240,7 +240,7 @@ def figures(seed: int) -> dict[str, Any]:
     }
 
 
-# --- Training cost for a year of a busy neighbourhood, and for one more day ---
+# --- Training cost for a year of a busy neighbourhood, and for one more day ----------------------
 #
 # The ledger is written through the real store. `train` runs in a separate process, as it does in a
 # node, and the reported memory is the peak resident set size of that process.

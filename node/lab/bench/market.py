@@ -73,7 +73,7 @@ def run(progress: Callable[[str], None], data: Path) -> dict[str, Any]:
     return figures
 
 
-# --- Order book queries with a million open offers in one city ---
+# --- Order book queries with a million open offers in one city -----------------------------------
 #
 # The city covers LOTS / DENSITY_KM2 square kilometres. Its offers fall into CATEGORIES categories
 # of decreasing frequency. Each query applies all hard constraints and the ranking in process, and
@@ -209,7 +209,7 @@ def _asked(book: Book, wishes: Sequence[BookLot]) -> list[float]:
     return times
 
 
-# --- Matching by product name among NAMED_LOTS offers in one city ---
+# --- Matching by product name among NAMED_LOTS offers in one city --------------------------------
 #
 # Each offer is named with a synonym from the product lexicon, in any of its five languages. One in
 # UNKNOWN_ONE_IN has a made-up name instead. A query classifies the name of a request, which is
@@ -296,7 +296,7 @@ def _lexicon_lines() -> list[ThingLine]:
     ]
 
 
-# --- Full-text search among LOTS offers ---
+# --- Full-text search among LOTS offers ----------------------------------------------------------
 #
 # Offers with real product names are written to an on-disk index, in batches of the size that a node
 # uses. Each search consists of two words from a product name, the second usually truncated. The

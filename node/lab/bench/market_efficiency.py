@@ -205,7 +205,7 @@ def _possible_trades(town: Town, among: Collection[int]) -> list[tuple[int, int,
     return plans
 
 
-# --- Simulating one day of trading ---
+# --- Simulating one day of trading ---------------------------------------------------------------
 
 
 class TownOutcome(NamedTuple):

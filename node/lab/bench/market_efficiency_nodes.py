@@ -174,7 +174,7 @@ class Node:
         self._salts += 1
         return sha256(b"%d %d" % (self.number, self._salts)).digest()[:size]
 
-    # --- Selling ---
+    # --- Selling ---------------------------------------------------------------------------------
 
     def list_lot(self, lot: Lot) -> None:
         """Publish an offer, open its auction and gossip the offer to all other nodes."""
@@ -276,10 +276,10 @@ class Node:
         if bidder in selling.counter.promised:
             self._events.send(lambda: node.invited(selling.entry.id, bidder))
 
-    # --- Buying ---
+    # --- Buying ----------------------------------------------------------------------------------
 
     def hear(self, seen: _RemoteOffer) -> None:
-        """Handle a newly received offer: evaluate it for each of our requests and update the bids."""
+        """Handle a newly received offer: evaluate it for our requests and update the bids."""
         self._known_offers[seen.entry.id] = seen
         for seeking in self._requests:
             self._evaluate(seeking, seen)
@@ -425,7 +425,7 @@ class Node:
         seeking.seeker.bind(lot)
         self._advance(deal)
 
-    # --- Trade steps ---
+    # --- Trade steps -----------------------------------------------------------------------------
 
     def receive(self, sender: Node, wish_id: bytes, said: Deal, entries: list[Entry]) -> None:
         """Store trade entries from the counterparty, and take any steps that are now due.

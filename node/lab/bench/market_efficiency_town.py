@@ -223,7 +223,7 @@ def _finest_cell(place: Coordinates) -> int:
     return cell_at(*place, CELL_RESOLUTION_MAX)
 
 
-# --- Random generation ---
+# --- Random generation ---------------------------------------------------------------------------
 
 
 @lru_cache(maxsize=2)
@@ -308,7 +308,7 @@ def _entered_ms(rng: random.Random) -> int:
     return OPENS_MS + rng.randrange(ENTERED_WITHIN_MS)
 
 
-# --- Simulated network, behaviour and reputation ---
+# --- Simulated network, behaviour and reputation -------------------------------------------------
 
 DELAY_MS: Final = (50, 2_000)
 """Minimum and maximum one-way message delay, in milliseconds."""
@@ -381,7 +381,7 @@ class Memory:
         self._silent: set[tuple[int, int]] = set()
 
     def broke(self, who: int, by: int) -> None:
-        """Record publicly that person `who` failed to take a trade step that `by` was waiting for."""
+        """Record publicly that person `who` missed a trade step that `by` was waiting for."""
         self._complainants.setdefault(who, set()).add(by)
 
     def kept(self, one: int, other: int) -> None:
@@ -399,7 +399,7 @@ class Memory:
         return by in broken or (who, by) in self._silent or len(broken) > len(kept)
 
 
-# --- Entries for the steps of a two-party trade ---
+# --- Entries for the steps of a two-party trade --------------------------------------------------
 
 CONFIRMS_MS: Final = 2 * 60_000
 """Milliseconds that a seller allows for the buyer's confirm entry after reserving.

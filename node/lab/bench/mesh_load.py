@@ -145,7 +145,7 @@ def outcome(
     }
 
 
-# --- Worker protocol, shared by passby nodes and baseline nodes ---
+# --- Worker protocol, shared by passby nodes and baseline nodes ----------------------------------
 #
 # A worker process reads one line of JSON that says which nodes to start, and replies with their
 # addresses. It then reads commands from stdin, one line of JSON each, and replies to each with one
@@ -170,7 +170,7 @@ class MeshMember(Protocol):
         """Connect to the node at `address`."""
 
     async def load(self, start_s: float, per_s: float, seconds: float) -> None:
-        """Publish `per_s` entries a second at random times, from Unix time `start_s` for `seconds`."""
+        """Publish `per_s` entries a second from Unix time `start_s`, randomly over `seconds`."""
 
 
 N = TypeVar("N", bound=MeshMember)

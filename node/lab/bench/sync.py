@@ -293,7 +293,7 @@ def _processes(node: Household) -> dict[str, list[int]]:
     return {"daemon": [pid], "helper": children(pid)}
 
 
-# --- Cost of finding changes when two peers reconnect ---
+# --- Cost of finding changes when two peers reconnect --------------------------------------------
 #
 # Two sync sessions are connected in memory, and the bytes between them are counted. Both sides
 # store SHARED chains. When they reconnect, CHANGED of the chains are longer on one side.

@@ -134,7 +134,7 @@ def _wait_interactively(story: Story) -> None:
         signal.pause()
 
 
-# --- The interactive trade ---
+# --- The interactive trade -----------------------------------------------------------------------
 #
 # The user gets a node of their own, and a scripted neighbour who proposes a trade. These two nodes
 # stay disconnected from the story's nodes until the story ends, so that no click can disturb it.

@@ -128,7 +128,7 @@ def _notices(node: Household) -> list[Any]:
     return notices
 
 
-# --- The shelf scene: a low sensor reading drafts a request, and a neighbour fills it ---
+# --- The shelf scene: a low sensor reading drafts a request, and a neighbour fills it ------------
 
 SHELF_ML: Final = 1000
 LOW: Final = 18
@@ -162,7 +162,8 @@ def fill_shelf(
         (draft,) = _report_until(sensor, LOW, "a draft", lambda: owner.get("/v1/drafts")["drafts"])
         amount_ml = draft["lot"]["amount"]
         tell(
-            f"The shelf says {LOW} %: the node proposes to ask neighbours for {amount_ml} ml of oil."
+            f"The shelf says {LOW} %:"
+            f" the node proposes to ask neighbours for {amount_ml} ml of oil."
         )
         request = owner.post(f"/v1/drafts/{draft['id']}/agree")["entry"]
         wait_for(f"the request at {neighbour.name}'s node", lambda: request in neighbour.heard)
@@ -205,7 +206,7 @@ def _level(node: Household) -> float | None:
     return value
 
 
-# --- The demo's sensor: MQTT through Mosquitto if it is installed, otherwise a file ---
+# --- The demo's sensor: MQTT through Mosquitto if it is installed, otherwise a file --------------
 
 _LOOPBACK: Final = "127.0.0.1"
 _TOPIC: Final = "kitchen/shelf"
@@ -266,7 +267,7 @@ def _mqtt_reporter(port: int) -> Callable[[int], None]:
     return report
 
 
-# --- A private Mosquitto MQTT broker on the loopback interface ---
+# --- A private Mosquitto MQTT broker on the loopback interface -----------------------------------
 
 _START_TIMEOUT_S: Final = 30.0
 _POLL_INTERVAL_S: Final = 0.05

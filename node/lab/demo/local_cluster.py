@@ -198,7 +198,7 @@ An ephemeral port could be assigned to another socket before a node starts or re
 
 
 def free_ports(count: int) -> list[int]:
-    """Return up to `count` random loopback ports that are currently free, without reserving them."""
+    """Return up to `count` random loopback ports that are free now, without reserving them."""
     ports: list[int] = []
     for port in SystemRandom().sample(_PORTS, 10 * count + 100):
         if len(ports) == count:

@@ -128,7 +128,7 @@ class Story:
         )
         self._guard.watch([*node_pids, *others])
 
-    # --- Scenes ---
+    # --- Scenes ----------------------------------------------------------------------------------
 
     def _connect_nodes(self) -> None:
         for node in self.nodes:
@@ -187,7 +187,7 @@ class Story:
         )
 
     def _publish(self, node: Household, lot: dict[str, Any]) -> str:
-        """Publish a listing, record its start time for the propagation figures and return its ID."""
+        """Publish a listing, record the time for measuring propagation and return its ID."""
         started_s = time.monotonic()
         (result,) = node.post("/v1/lots", {"lots": [lot]})["results"]
         if "error" in result:
@@ -375,7 +375,7 @@ def _ring_order(cells: tuple[int, ...]) -> list[int]:
     return circle
 
 
-# --- Watchdog that stops the nodes however the demo ends ---
+# --- Watchdog that stops the nodes however the demo ends -----------------------------------------
 #
 # After SIGKILL or a closed terminal, the demo cannot stop its nodes, which run in their own
 # sessions. A shell therefore waits on a pipe from the demo, and cleans up when it reads end of

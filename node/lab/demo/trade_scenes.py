@@ -86,7 +86,8 @@ def deliver(
             )
         custody.append(recipient.name)
         tell(
-            f"{sender.name} hands the paint to {recipient.name}, who signs for it with four words: {code}"
+            f"{sender.name} hands the paint to {recipient.name},"
+            f" who signs for it with four words: {code}"
         )
     taker.post(f"{path}/receive")
     for node in (giver, carrier):
@@ -138,7 +139,7 @@ class NoShow:
         self._backup_trade = ""
 
     def begin(self) -> None:
-        """Offer the bread, accept the first buyer and queue the second. This starts the deadline."""
+        """Offer the bread, accept the first buyer and queue the second, starting the clock."""
         bread = self._publish(
             self._giver,
             {
@@ -173,8 +174,8 @@ class NoShow:
             node.wait_for_state(self._backup_trade, "CONFIRMED")
         missed_trade = giver.get(f"/v1/trades/{self._first_trade}")
         self._narrate(
-            f"{self._first.name} has not come ({missed_trade['state']}): {giver.name}'s node sets the "
-            f"bread aside for {second.name} by itself."
+            f"{self._first.name} has not come ({missed_trade['state']}): {giver.name}'s node "
+            f"sets the bread aside for {second.name} by itself."
         )
         giver.post(f"{path}/handover", {"code": second.get(path)["code"]})
         second.wait_for_state(self._backup_trade, "IN_CUSTODY")
@@ -198,7 +199,7 @@ def _has_received(node: Household, lot: str) -> bool:
     return lot in node.heard
 
 
-# --- The route scene: finding an offer along a real trip without publishing the route ---
+# --- The route scene: finding an offer along a real trip without publishing the route ------------
 
 CATEGORY: Final = "garden/pumpkins"
 LEAVES_IN_MS: Final = 10 * 60_000
@@ -304,7 +305,7 @@ def _find_stop(node: Household, ride_id: str, lot: str) -> dict[str, Any] | None
     return None
 
 
-# --- Pending activity for the user to find in the web app ---
+# --- Pending activity for the user to find in the web app ----------------------------------------
 
 _DAY_S: Final = 24 * 3600
 
@@ -329,7 +330,7 @@ def _free(name: str, amount: int = 1, **more: object) -> dict[str, Any]:
     return {"side": "offer", "name": name, "unit": "H87", "amount": amount, "price": price, **more}
 
 
-# --- Sample offers with photos, published through the ordinary API ---
+# --- Sample offers with photos, published through the ordinary API -------------------------------
 
 _WEEK_S: Final = 7 * 24 * 3600
 _OFFERS: Final[tuple[tuple[str, str, int, dict[str, Any]], ...]] = (

@@ -161,7 +161,7 @@ class MemoryNetwork:
         self._nursery: trio.Nursery | None = None
         self._has_run = False
 
-    # --- Lifecycle ---
+    # --- Lifecycle -------------------------------------------------------------------------------
 
     @asynccontextmanager
     async def run(self) -> AsyncIterator[None]:
@@ -198,16 +198,16 @@ class MemoryNetwork:
             link.cut()
 
     def addresses(self) -> list[str]:
-        """Return this node's simulated multiaddr in a list, or an empty list if it is not running."""
+        """Return a list with this node's simulated multiaddr, empty if it is not running."""
         return [f"{self._base_address}/p2p/{self.peer_id}"] if self._nursery else []
 
     def move(self, ip: str) -> None:
-        """Change the node's IPv4 address, as a nightly DSL reconnect does, cutting all connections."""
+        """Change the node's IPv4 address, as ISPs do overnight, cutting all connections."""
         self._base_address = f"/ip4/{ip}/tcp/{_PORT}"
         for link in list(self.links.values()):
             link.cut()
 
-    # --- Relaying (not needed, because every simulated node is directly reachable) ---
+    # --- Relaying (not needed, because every simulated node is directly reachable) ---------------
 
     def relay_for(self, serves: Callable[[PeerId], bool]) -> None:
         """Do nothing, because the simulated network needs no relays."""
@@ -219,7 +219,7 @@ class MemoryNetwork:
     async def turn_away(self) -> None:
         """Do nothing, because the simulated network has no relayed peers to disconnect."""
 
-    # --- Peers ---
+    # --- Peers -----------------------------------------------------------------------------------
 
     async def connect(self, address: str, *, keep: bool = True) -> PeerId:
         """Connect to the peer at `address` unless already connected, and return its peer ID.
@@ -297,7 +297,7 @@ class MemoryNetwork:
         self._emit(PeerConnected(peer, address, outbound=link.dialler is self))
 
     def link_down(self, link: _MemoryConnection, peer: PeerId) -> None:
-        """Remove a lost connection, emit `PeerDisconnected` and redial if the peer is persistent."""
+        """Remove a lost connection, emit `PeerDisconnected` and redial a persistent peer."""
         if self.links.get(peer) is link:
             del self.links[peer]
             self._air.note("down", self.peer_id, peer)
@@ -340,7 +340,7 @@ class MemoryNetwork:
         if self.gate.blame(peer, amount, None) and self._nursery is not None:
             self._nursery.start_soon(self._disconnect_banned, peer)
 
-    # --- Streams ---
+    # --- Streams ---------------------------------------------------------------------------------
 
     async def open_stream(self, peer: PeerId, protocol: str) -> MemoryStream:
         """Open a stream to a connected peer, after one simulated round trip.
@@ -394,7 +394,7 @@ class MemoryNetwork:
         """Register the handler for inbound streams of `protocol`."""
         self._handlers[protocol] = handler
 
-    # --- Gossip ---
+    # --- Gossip ----------------------------------------------------------------------------------
 
     async def subscribe(self, topic: str) -> None:
         """Start receiving gossip messages on `topic`. Idempotent."""

@@ -139,7 +139,7 @@ class MemoryStream:
             self._schedule(self.partner.broken)
 
     async def finish(self) -> None:
-        """Close the stream, and reset it unless the peer closes within `STREAM_LINGER_S` seconds."""
+        """Close the stream, and reset it unless the peer closes within `STREAM_LINGER_S`."""
         await self.close()
         with trio.move_on_after(limits.STREAM_LINGER_S):
             try:
@@ -166,7 +166,7 @@ class MemoryStream:
             self.wake()
 
     def end(self) -> None:
-        """Handle the arrival of the peer's close: readers get end of file after the buffered data."""
+        """Handle the peer's close: readers get end of file after the buffered data."""
         self._is_eof = True
         self.wake()
         self._unregister_if_done()
@@ -203,7 +203,7 @@ class MemoryStream:
         return RemoteError(Code.GONE, f"{self.protocol} with {self.peer}: broken", penalty=0)
 
 
-# --- Fault injection and delayed delivery ---
+# --- Fault injection and delayed delivery --------------------------------------------------------
 
 _SEEN_MAX: Final = 65_536
 """Maximum number of gossip message IDs that a node remembers for deduplication."""

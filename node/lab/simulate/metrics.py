@@ -157,7 +157,7 @@ def percentile_ms(delays_s: Sequence[float], share: float) -> float | None:
     return 1000 * delays_s[min(len(delays_s) - 1, int(share * len(delays_s)))]
 
 
-# --- Properties that must hold at the end of a run, regardless of faults ---
+# --- Properties that must hold at the end of a run, regardless of faults -------------------------
 
 _LISTED_MAX: Final = 3
 """Maximum number of violations to list for each property."""
@@ -212,7 +212,8 @@ def judged(
             stored_head = by_name[name].store.head(author)
             if stored_head != head:
                 behind.append(
-                    f"{name} has {stored_head and stored_head.seq} of {lister.name}, not {head and head.seq}"
+                    f"{name} has {stored_head and stored_head.seq} of {lister.name},"
+                    f" not {head and head.seq}"
                 )
             lost += [
                 f"{name} lacks {entry_id.hex()[:12]} of {lister.name}"

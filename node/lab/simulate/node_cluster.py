@@ -184,7 +184,7 @@ class Village:
             await villager.join(self.villagers[number - 1], *others)
 
     def converged(self) -> bool:
-        """Return whether all nodes have the same head for every node that has published a listing."""
+        """Return whether all nodes have the same head for every node that has a listing."""
         listers = {
             member.key.public for member in self.villagers if member.store.spoken(member.key.public)
         }
@@ -203,7 +203,7 @@ class Village:
                 await trio.sleep(0.25)
 
 
-# --- Random locations and topology ---
+# --- Random locations and topology ---------------------------------------------------------------
 
 _NEAR_K = 5
 """Number of resolution 8 rings around a topic cell's centre that are certain to lie inside it."""
@@ -265,7 +265,7 @@ def neighbours(at: Sequence[int], degree: int, dice: random.Random) -> list[list
     return dialled
 
 
-# --- Deterministic runs ---
+# --- Deterministic runs --------------------------------------------------------------------------
 #
 # trio shuffles the tasks that are ready at the same time, so that no code relies on their order. A
 # reproducible simulation has to seed that shuffle, using a private switch that trio provides for

@@ -165,7 +165,7 @@ def _latency_chart(points: Sequence[SweepPoint]) -> Chart:
     )
 
 
-# --- A cost model fitted to the sweep, for extrapolating to larger networks ---
+# --- A cost model fitted to the sweep, for extrapolating to larger networks ----------------------
 
 
 class SweepPoint(msgspec.Struct, frozen=True, kw_only=True):
@@ -264,7 +264,7 @@ def fitted(points: Sequence[SweepPoint]) -> Model | None:
     )
 
 
-# --- Small SVG line charts, in a fixed layout that keeps labels from overlapping ---
+# --- Small SVG line charts, in a fixed layout that keeps labels from overlapping -----------------
 
 WIDTH_PX: Final = 380
 HEIGHT_PX: Final = 250

@@ -183,7 +183,7 @@ def shortened(
     return best
 
 
-# --- A full node on virtual time, without sockets, driven through its local API ---
+# --- A full node on virtual time, without sockets, driven through its local API ------------------
 
 _CELL: Final = cell_text(cell_at(52.375, 4.884))
 
@@ -308,7 +308,7 @@ class VirtualHome:
         self._stopped.set()
 
 
-# --- Playing random moves and checking the invariants after each pause ---
+# --- Playing random moves and checking the invariants after each pause ---------------------------
 #
 # The nodes may be simulated or real. A run is recorded as a list of moves, which can be printed and
 # replayed with some moves left out.
@@ -348,7 +348,7 @@ class Disagreement(NamedTuple):
 
 
 def kind_of(what: str) -> str:
-    """Return a failure description with names, IDs and numbers masked, to group similar failures."""
+    """Return a failure description with names, IDs and numbers masked, for grouping."""
     names = "|".join(map(re.escape, sorted((*NAMES, *THINGS), key=len, reverse=True)))
     return re.sub(rf"\b({names}|[\da-f]{{8,}}|\d+)\b", "_", what)
 

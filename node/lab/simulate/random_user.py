@@ -102,7 +102,7 @@ class RandomPerson:
         )
 
     async def says(self, words: Words, giver: str) -> str | None:
-        """Return the handover or return code that this user gives to `giver`, or None if unknown."""
+        """Return this user's handover or return code for `giver`, or None if there is none yet."""
         trade = await self.ask("GET", f"/v1/trades/{words.trade}", {})
         if words.is_back:
             code: str | None = trade["return_code"] or trade["back_code"]
@@ -111,7 +111,7 @@ class RandomPerson:
         return next((code for code in codes if code), None)
 
     async def could(self, draw: int, now_ms: int) -> list[PossibleStep]:
-        """Return the actions that the user could take now. `draw` seeds amounts, prices and dates."""
+        """Return the user's currently possible actions. `draw` seeds amounts, prices and dates."""
         trades = (await self.ask("GET", "/v1/trades", {}))["trades"]
         own = await self.ask("GET", "/v1/book", {"own": 1, "limit": 200})
         near = (await self.ask("GET", "/v1/book", {"own": 0, "limit": 200}))["lots"]

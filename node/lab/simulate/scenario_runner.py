@@ -129,7 +129,7 @@ class _SimulatedTown:
         self.own: dict[bytes, list[bytes]] = {}
         self._subscribers: dict[int, list[str]] = {}
 
-    # --- Start-up, load and faults ---
+    # --- Start-up, load and faults ---------------------------------------------------------------
 
     async def live(self) -> SeedRun:
         startup_meter = Meter()
@@ -242,7 +242,7 @@ class _SimulatedTown:
             self._dial_known(villager, nursery)
 
     async def _split_network(self) -> None:
-        """Split the honest nodes into two random groups `partitions` times, each for `partition_s`."""
+        """Split the network at random `partitions` times, each for `partition_s` seconds."""
         began_s, slot_s = (
             trio.current_time(),
             self.scenario.duration_s / max(1, self.scenario.partitions),
@@ -289,7 +289,7 @@ class _SimulatedTown:
     def _forked(self) -> list[Villager]:
         return [forker.one for forker in self.forkers if forker.has_forked]
 
-    # --- Convergence and results ---
+    # --- Convergence and results -----------------------------------------------------------------
 
     async def _wait_for_convergence(self) -> float | None:
         """Return the virtual seconds until all properties hold, or None after `settle_s`."""
