@@ -1,4 +1,8 @@
-"""What neighbours have paused, as for a holiday: nobody can have it now, and it comes back."""
+"""Helpers for paused offers, which are temporarily unavailable, for example during a holiday.
+
+`resting_offers` finds other people's paused offers. `leave_off` pauses the user's own offers when a
+trade is cancelled because the goods are damaged or gone.
+"""
 
 from __future__ import annotations
 
@@ -21,12 +25,15 @@ from passby.protocol.trade import Trade
 
 _PEOPLE_MAX: Final = 50
 _ENTRIES_MAX: Final = 300
-"""The newest of each: this is looked for only where nothing is on offer."""
+"""Maximum number of recent entries per chain that are scanned for paused offers.
+
+The scan runs only when a search finds no open offer.
+"""
 _SHOWN_MAX: Final = 20
 
 
 def resting_offers(node: Participant, text: str | None) -> list[Json]:
-    """Return paused offers of people who are trusted here, of those that `text` names."""
+    """Return paused offers from the user's web of trust whose name matches `text`, if given."""
     wanted = set(telling_words(text or ""))
     same = node.market.meanings.same
 
@@ -58,17 +65,15 @@ def _paused(node: Participant) -> Iterator[Json]:
                 }
 
 
-# What its lister calls broken or gone while they leave a trade: it stays off the market.
-
-
 async def leave_off(node: Participant, trade: Trade, reason: str) -> None:
-    """Pause the own offers of a trade that the reason for leaving it says are no longer good.
+    """Pause our offers in `trade` if the cancellation `reason` says they are damaged or gone.
 
-    That comes first: whoever waits for them would otherwise get them at once.
+    Call this before cancelling. Otherwise, the released stock would go straight to a buyer on the
+    waiting list.
     """
     for leg in trade.legs:
         said = said_in(node.chains.reader.record(leg.lot))
         is_own = leg.lister == node.desk.me and said is not None
         if is_own and said and tells_no_longer_good(reason, said.name):
-            with suppress(RefusedError):  # it is over, or closed
+            with suppress(RefusedError):  # the offer has expired or is closed
                 await node.own_offers.pause(leg.lot)

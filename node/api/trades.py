@@ -1,8 +1,8 @@
-"""What the local API does about trades: propose one, take its steps, and show it.
+"""API routes for proposing a trade, taking its steps and viewing it.
 
-A proposal may leave open what it asks for: a quote, a request, or the one request that an offer
-fits fill that in. `_asked` does so first; `propose` then has all it needs. The steps stand in a
-table, by the names that the route has for them.
+A proposal may omit the offer or the amount. `_asked` fills them in from a quote, from the user's
+request that the body names, or from the only request that the offer matches. Steps are dispatched
+through two tables, keyed by the step's name in the route.
 """
 
 from __future__ import annotations
@@ -46,11 +46,14 @@ from passby.protocol.trade import OPEN_STATES, Trade, TradeState
 from passby.protocol.units import SYMBOL, Unit
 
 NODE_ANSWERS_S: Final = 5
-"""How long a yes waits for the taker's node to take a lower price: if it is on, a second."""
+"""Seconds that `accept` waits for the buyer's node to agree to a lowered price.
+
+A node that is online needs about a second.
+"""
 
 
 class PartBody(msgspec.Struct, forbid_unknown_fields=True):
-    """A lot in a proposal; how much of it, and the unit in which that was typed."""
+    """One offer in a proposal, with the amount wanted and the unit in which the user typed it."""
 
     lot: str
     amount: int | None = None
@@ -61,20 +64,21 @@ Parts = Annotated[list[PartBody], Meta(max_length=LOTS_PER_PROPOSE_MAX)]
 
 
 class ProposeBody(msgspec.Struct, forbid_unknown_fields=True):
-    """A proposal as the local API takes it.
+    """Request body of `POST /v1/trades`, which proposes a trade.
 
     Attributes:
-        lot: what is asked for; where it is empty, all that is suggested for `request`.
-        amount: how much; for a `request`, what matches it unless told.
-        request: the own one that it is for: unless told, the only one that the lot matches; none
-            where it is empty.
-        more: lots that come with it.
-        carriers: capacity lots on the way from the giver.
-        given: an own lot that goes for it.
-        even: nobody pays for what is given, nor for what is taken.
-        quote: a message that says lot, amount and total.
-        backup: it may ask for what is set aside for somebody else.
-        seen: what the person was shown, and has said yes to; None to be told what that would be.
+        lot: the ID of the offer. If empty, all offers suggested for `request` are proposed.
+        amount: the quantity. With a `request`, defaults to the quantity that matches it.
+        request: the user's request that the trade fulfils. Defaults to the only request that the
+            offer matches. "" links the trade to no request.
+        more: additional offers to include in the trade.
+        carriers: offers of transport that will deliver the goods from the seller.
+        given: the user's own offers to give in exchange.
+        even: the trade is an even swap, in which neither side pays.
+        quote: the ID of a quote message, which supplies the offer, amount and total price.
+        backup: allow proposing for goods that are currently reserved for someone else.
+        seen: the terms that the user saw and agreed to. None previews the terms, which are returned
+            in a `ChangedError`, without proposing.
     """
 
     lot: str = ""
@@ -94,9 +98,10 @@ class ProposeBody(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class StepBody(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
-    """What goes with a step of a trade; each takes what it needs.
+    """Request body of a trade step. Each step uses only the fields that it needs.
 
-    What is left out is not sent to another device, which may be of a version that lacks it.
+    Fields with default values are omitted when the step is forwarded to another device, which may
+    run an older version that does not know them.
     """
 
     code: str | None = None
@@ -110,13 +115,13 @@ class StepBody(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
 
 
 class _AskedLots(NamedTuple):
-    """What a proposal asks for.
+    """The offers and amounts of a proposal, after defaults have been filled in.
 
     Attributes:
-        lot: the first lot, of which `amount` is wanted; None: all that is left.
-        request: the own request that it is for.
-        quoted_minor: the total that the lister has promised for the first lot.
-        more: further lots for the same request, and how much of each.
+        lot: the first offer, of which `amount` is wanted. An amount of None means all its stock.
+        request: the user's request that the trade fulfils.
+        quoted_minor: the total price that the seller has quoted for the first offer.
+        more: additional offers for the same request, each with its amount.
     """
 
     lot: bytes
@@ -127,11 +132,11 @@ class _AskedLots(NamedTuple):
 
 
 class TradesApi(ApiComponent):
-    """Trades of this device.
+    """Routes for proposing, advancing and viewing the user's trades.
 
     Args:
-        talking: what is said about a trade.
-        witnesses: are asked before something is paid in advance.
+        talking: sends and lists the messages about a trade.
+        witnesses: checks for cosignatures before the user pays in advance.
     """
 
     def __init__(
@@ -151,7 +156,8 @@ class TradesApi(ApiComponent):
             "check": lambda trade, _: witnesses.check(trade),
             "cancel": self._cancel,
         }
-        # Said beside the trade: the answer is the trade with all that was said.
+        # Steps that do not advance the trade directly. Their response includes the trade's
+        # messages.
         self._remarks: dict[str, Callable[[bytes, StepBody], Awaitable[None]]] = {
             "say": lambda trade, it: talking.say(trade, it.text or ""),
             "pay": self._pay,
@@ -165,18 +171,18 @@ class TradesApi(ApiComponent):
 
     @route("POST /v1/trades")
     async def propose(self, body: ProposeBody) -> Json:
-        """Propose for a lot, for what serves a request, or as quoted."""
+        """Propose a trade for an offer, a quote, or the offers suggested for one of our requests."""
         return shown_trade(self._node, await self._proposed(body))
 
     async def begin(self, body: ProposeBody) -> Json:
-        """Propose as `propose` does, and return the id alone, for who looks at the trade next."""
+        """Propose a trade like `propose`, but return only its ID, for callers that fetch it next."""
         return {"id": (await self._proposed(body)).id.hex()}
 
     async def _proposed(self, body: ProposeBody) -> Trade:
-        """Propose.
+        """Validate the request body and append the proposal to our chain.
 
         Raises:
-            ChangedError: it is not as the person saw it.
+            ChangedError: the terms have changed since the user saw them.
         """
         asked = await self._asked(body)
         more, carriers, given = map(self._named, (body.more, body.carriers, body.given))
@@ -206,7 +212,7 @@ class TradesApi(ApiComponent):
         return trade
 
     async def _asked(self, body: ProposeBody) -> _AskedLots:
-        """Return what a proposal asks for, with what its body leaves open filled in."""
+        """Determine a proposal's offers, amounts and request, filling in values that `body` omits."""
         request = self._own_request(body.request) if body.request else None
         if body.quote is not None:
             asked = self._quoted(body.quote)
@@ -227,10 +233,10 @@ class TradesApi(ApiComponent):
         return asked
 
     async def _ask_no_more(self, quote: str) -> None:
-        """Take back what was asked for before the offer changed: the quote has been taken."""
+        """Cancel the pending proposal that the accepted `quote` replaces, if there is one."""
         before = self._node.quotes.asked_before(self._node.messenger.find(quote))
         if before is not None and before.state is TradeState.PROPOSED:
-            with suppress(RefusedError):  # answered meanwhile
+            with suppress(RefusedError):  # the seller has responded in the meantime
                 await self._node.desk.cancel(before.id)
 
     def _own_request(self, text: str) -> bytes:
@@ -242,7 +248,7 @@ class TradesApi(ApiComponent):
         return request
 
     def _quoted(self, quote: str) -> _AskedLots:
-        """Return what a quote promises, and the own request that it answers."""
+        """Return the offer, amount and price of a received quote, and the request that it answers."""
         message = self._node.messenger.find(quote)
         said = message.body
         if not isinstance(said, Quote):
@@ -251,13 +257,13 @@ class TradesApi(ApiComponent):
             )
         if said.valid_until_ms < self._node.clock():
             raise RefusedError("This price no longer holds.", "`passby bid` asks for another.")
-        # What a quote is about is its author's word: it may be a request for something else.
+        # Do not trust the sender's `about`: it may name a request for different goods.
         is_asked_for = self._node.fulfilled_requests.is_asked_for(said.lot, message.about)
         request = message.about if is_asked_for else None
         return _AskedLots(said.lot, said.amount, request, said.total_minor)
 
     async def _suggested_for(self, request: bytes) -> _AskedLots:
-        """Return the lots that a request is best served from, the most of it first."""
+        """Return the offers suggested for one of the user's requests, largest amount first."""
         rivals = await in_pieces(self._node.market.rivals(request))
         shares = await a_piece(lambda: shared_out(rivals))
         found = [(lot, much) for (lot, asker), much in shares.items() if asker == request]
@@ -278,14 +284,14 @@ class TradesApi(ApiComponent):
         return match.amount
 
     def _named(self, parts: Sequence[PartBody]) -> list[tuple[bytes, int | None]]:
-        """Return which lots are meant, and how much of each, in its own unit."""
+        """Resolve and validate `parts`, returning an `(offer ID, amount)` pair for each."""
         found = [(self._lot(part.lot), part) for part in parts]
         for lot, part in found:
             self._check_lot(lot, part.unit)
         return [(lot, part.amount) for lot, part in found]
 
     def _check_lot(self, lot: bytes, unit: Unit | None) -> None:
-        """Refuse a blocked lister's lot, and one that is not counted in `unit`."""
+        """Reject an offer whose seller is blocked or is another own device, or with another unit."""
         record = find_entry(self._node.chains, lot.hex())
         lister = record.entry.author
         if self._node.blocking.has(lister):
@@ -303,7 +309,7 @@ class TradesApi(ApiComponent):
         if unit is None:
             return
         listed = offer_of(record).unit
-        # A number alone is read as pieces, and of seats nobody says more.
+        # A bare number is parsed as pieces, and users give a number of seats without a unit.
         if listed is not unit and (listed, unit) != (Unit.SEAT, Unit.PIECE):
             raise UsageError(
                 _(
@@ -314,16 +320,16 @@ class TradesApi(ApiComponent):
                 _("Give the amount in {symbol}.", symbol=SYMBOL[listed]),
             )
 
-    # --- its steps ---------------------------------------------------------------------
+    # --- steps -------------------------------------------------------------------------
 
     @route("POST /v1/trades/{id}/{step}")
     async def step(self, id: str, step: str, body: StepBody) -> Json:
-        """Take a step of a trade, or say something about it; return how it stands then.
+        """Take the named step of a trade, such as `accept` or `say`, and return the updated trade.
 
         Raises:
-            ChangedError: it is not as the person saw it.
+            ChangedError: the terms have changed since the user saw them.
         """
-        # Words need no signature of the device that takes part.
+        # `pay` only sends a message, so it need not be signed by the device that is a party.
         if step != "pay" and await taken_elsewhere(self._node, id, step, body, body.code):
             return self.trade(id)
         if step in self._steps:
@@ -338,15 +344,15 @@ class TradesApi(ApiComponent):
         )
 
     def _as_seen(self, step: str, body: StepBody) -> TradeCheck:
-        """Return what checks a trade against what the person was shown before this step."""
+        """Return a callback that checks a trade against the terms in `body.seen` for `step`."""
 
         def check(trade: Trade) -> None:
-            # Of one that is over, the step itself says why it cannot be taken.
+            # For a finished trade, the step itself reports why it is not possible.
             if body.seen and trade.state in OPEN_STATES | {TradeState.DISPUTED}:
                 shown = seen_in_trade(shown_trade(self._node, trade), step)
                 now = msgspec.convert(shown, list[Seen])
                 if step == "accept" and self._node.desk.is_agreed(trade):
-                    # It has moved on by a yes to this very question.
+                    # The state changed only because this same proposal was already accepted.
                     now = [msgspec.structs.replace(one, state=UNSET) for one in now]
                 check_seen(body.seen, now)
 
@@ -357,7 +363,7 @@ class TradesApi(ApiComponent):
         trade = node.desk.trade(trade_id)
         asked = node.another_day.open_ask(trade)
         if asked and asked[0] != node.desk.me and node.desk.is_agreed(trade):
-            # A second yes is none to the new day: that is said by `later`.
+            # Accepting again must not agree to the new date. That requires the `later` step.
             day = named_day(asked[1], local_zone())
             raise RefusedError(_("Another day is asked for now: {day}.", day=day))
         try:
@@ -368,7 +374,7 @@ class TradesApi(ApiComponent):
             raise
         except RefusedError as error:
             if (instead := node.yes_for_less.instead_of(node.desk.trade(trade_id))) is not None:
-                return instead  # a yes from a page that was open before the first one
+                return instead  # a repeated acceptance, such as from a stale web page
             own = [leg.lot for leg in node.desk.trade(trade_id).legs if leg.lister == node.desk.me]
             if all(node.own_offers.newest(lot) == lot for lot in own):
                 raise
@@ -381,10 +387,13 @@ class TradesApi(ApiComponent):
             ) from error
 
     async def _agreed_for_less(self, asked: Trade) -> Trade:
-        """Return the trade at the lower price that stands in the place of what was asked for.
+        """Wait for the buyer's node to replace a proposal with one at the lowered price.
+
+        Returns:
+            The replacement trade.
 
         Raises:
-            LocalError: as nothing wrong, that the taker's node has not answered yet.
+            LocalError: with `Exit.DONE`, the buyer's node has not responded yet.
         """
         node = self._node
         is_here = node.messenger.is_here(asked.taker)
@@ -405,7 +414,7 @@ class TradesApi(ApiComponent):
         )
 
     async def _cancel(self, trade_id: bytes, body: StepBody) -> Trade:
-        """Leave a trade. What is broken or gone stays off the market until it is resumed."""
+        """Cancel a trade, first pausing our offers if the reason says they are damaged or gone."""
         node, check = self._node, self._as_seen("cancel", body)
         trade = node.desk.trade(trade_id)
         if body.reason and node.desk.may_leave(trade, node.desk.me):
@@ -423,7 +432,7 @@ class TradesApi(ApiComponent):
         await self._node.kept_ratings.give(trade_id, body.stars or 0, body.text)
 
     async def _later(self, trade_id: bytes, body: StepBody) -> None:
-        """Ask for another day, or say yes to the one that is asked for."""
+        """Request a new handover or return date, or agree to the one that another party requested."""
         node = self._node
         trade = node.desk.trade(trade_id)
         self._as_seen("later", body)(trade)
@@ -440,14 +449,14 @@ class TradesApi(ApiComponent):
             is_yes=until_ms in asked,
             is_loan=node.another_day.is_lent_out(trade),
         )
-        # An earlier version shows the words alone, so they name the day, too.
+        # Older versions display only the text, so the text must state the date too.
         whole = f"{text} {body.text or ''}".strip()
         text = whole if len(whole) <= TEXT_MAX else body.text or text
         node.another_day.ask(trade, until_ms, text)
         node.desk.look()
 
     async def _pay(self, trade_id: bytes, body: StepBody) -> None:
-        """Say that all is paid that this person owes; whoever gets it has yet to confirm that."""
+        """Notify the other parties that the user has paid in full. The payee must still confirm."""
         node = self._node
         debts = own_debts(node, node.desk.trade(trade_id))
         owed = [one for one in debts if one.debtor in node.circle.own and not one.is_refund]
@@ -459,32 +468,32 @@ class TradesApi(ApiComponent):
         await self._talking.say(trade_id, text, paid_minor=minor)
 
     async def _refund(self, trade_id: bytes, body: StepBody) -> None:
-        """Say that so much more of the money was given back."""
+        """Notify the other parties that the user has refunded a further `body.amount_minor`."""
         node = self._node
         before = refunds_of(node.messenger, node.desk.trade(trade_id)).get(node.desk.me, 0)
         await self._talking.say(trade_id, body.text or "", before + (body.amount_minor or 0))
 
     async def _queue(self, trade_id: bytes, body: StepBody) -> None:
-        """Have the trade accepted as soon as what it asks for is free."""
+        """Queue a proposal, so that it is accepted as soon as the requested stock is available."""
         trade = self._node.desk.trade(trade_id)
         self._as_seen("accept", body)(trade)
         self._node.waiting_list.add(trade)
         self._node.desk.look()
 
-    # --- looking -----------------------------------------------------------------------
+    # --- queries -----------------------------------------------------------------------
 
     def has_borrowed(self) -> bool:
-        """Tell whether something that others have lent is here, or on its way."""
+        """Return whether the user is the borrower in any open trade for a loan."""
         found = self.newest(only_open=True)
         return any(one["role"] == "taker" and leg["lent_s"] for one in found for leg in one["legs"])
 
     @route("GET /v1/trades")
     def trades(self, state: str = "") -> Json:
-        """Return the own trades; only those that are not over, if `state` is "open"."""
+        """Return the user's trades, newest first. If `state` is "open", only unfinished ones."""
         return {"trades": self.newest(only_open=state == "open")}
 
     def newest(self, limit: int = API_LIST_MAX, *, only_open: bool = False) -> list[Json]:
-        """Return the own trades, newest first; also those of the person's other devices."""
+        """Return the trades of all the user's devices as JSON, newest first."""
         desk = self._node.desk
         trades = desk.open_trades()[::-1] if only_open else desk.trades()
         if others := self._of_other_devices(only_open=only_open):
@@ -495,7 +504,7 @@ class TradesApi(ApiComponent):
         ]
 
     def _of_other_devices(self, *, only_open: bool) -> list[Trade]:
-        """Return the trades in which only other devices of this person take part."""
+        """Return the trades in which another of the user's devices is a party and this one is not."""
         node, me = self._node, self._node.chains.author
         others = node.circle.own - {me}
         if not others:
@@ -509,12 +518,12 @@ class TradesApi(ApiComponent):
 
     @route("GET /v1/trades/{id}")
     async def agreed_trade(self, id: str) -> Json:
-        """Return what `trade` does; of one that was just accepted, once the nodes agree, too."""
+        """Return one trade like `trade`, but wait briefly for confirmation if it was just accepted."""
         await self._nodes.agreed(self._node.desk.trade(self._id(id)))
         return self.trade(id)
 
     def trade(self, text: str) -> Json:
-        """Return one trade with its entries, and what was said about it."""
+        """Return one trade by ID prefix, with its entries, messages, payment details and ratings."""
         node = self._node
         trade = node.desk.trade(self._id(text))
         return {

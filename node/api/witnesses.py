@@ -1,4 +1,4 @@
-"""Witnesses as the local API shows them: the own one, the neighbours', and what they vouch for."""
+"""API routes for witnesses: this node's own witness role and its peers' cosignatures."""
 
 from __future__ import annotations
 
@@ -19,15 +19,18 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.trade import Trade, TradeState
 
 FRESH_WITHIN_S: Final = 120
-"""Before paying in advance: how old a cosignature may be, which is how far clocks may differ."""
+"""Maximum age in seconds of a cosignature that is checked before paying in advance.
+
+This equals the tolerated difference between clocks.
+"""
 
 
 class WitnessesApi(ApiComponent):
-    """The witness in this node, and those that its policy names."""
+    """Routes for this node's witness role and for checking chains with other witnesses."""
 
     @route("GET /v1/witnesses")
     async def show(self) -> Json:
-        """Return what this node cosigned, and who of the neighbours is a witness."""
+        """Return the checkpoints that this node has cosigned, and the peers that act as witnesses."""
         node = self._node
         names = {str(key): readable(name) for name, key in node.quorum.policy.witnesses.items()}
         known = await node.quorum.known()
@@ -54,11 +57,10 @@ class WitnessesApi(ApiComponent):
 
     @route("GET /v1/witnesses/{id}")
     async def seen(self, id: str) -> Json:
-        """Return which neighbours have seen the chain of an entry as it is held here.
+        """Return the peers that confirm our version of an author's chain, up to a given entry.
 
         Args:
-            id: that of an entry up to which they must have seen it; or of a trade, for the
-                newest promise of who gives the goods.
+            id: the ID of the entry. For a trade, the seller's latest `commit` or `reserve` is used.
         """
         node = self._node
         author, seq = self._place(find_lot(node, id).entry)
@@ -78,7 +80,7 @@ class WitnessesApi(ApiComponent):
         }
 
     def _place(self, entry: Entry) -> tuple[bytes, int]:
-        """Return up to where a chain is to be seen for an offer, or for a trade."""
+        """Return the author and sequence number up to which a chain must be witnessed for `entry`."""
         if entry.body.type == EntryType.PROPOSE:
             leg = self._node.desk.trade(entry.id).legs[0]
             if (promise := newest_promise(leg)) is not None:
@@ -89,19 +91,20 @@ class WitnessesApi(ApiComponent):
 
     @route("POST /v1/witness")
     def turn(self, *, on: bool) -> Json:
-        """Begin to cosign for neighbours, or end it."""
+        """Enable or disable cosigning the checkpoints of peers."""
         self._node.own_witness.is_on = on
         return {"on": on, "vkey": str(self._node.own_witness.verifier)}
 
     async def check(self, trade_id: bytes) -> Trade:
-        """Ask the witnesses once more before something is paid in advance.
+        """Check a confirmed trade with the witnesses again, before the user pays in advance.
 
-        The newest promise of each lister must be under a tree that a quorum has cosigned within
-        FRESH_WITHIN_S, and that shows nothing which took the promise back.
+        Each seller's latest `commit` or `reserve` must be covered by a checkpoint that a quorum has
+        cosigned within `FRESH_WITHIN_S`. The checkpoint must not include an entry that withdraws
+        the commitment.
 
         Raises:
-            RefusedError: not a trade that is waiting for goods, or no policy to ask by.
-            NoQuorumError: too few witnesses vouch for it now.
+            RefusedError: the trade is not in the CONFIRMED state, or there is no witness policy.
+            NoQuorumError: too few witnesses have cosigned.
         """
         node = self._node
         if node.quorum.policy.quorum == NONE:

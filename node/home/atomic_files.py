@@ -1,12 +1,13 @@
-"""Private files: only their owner can read them, and they are written completely or not at all.
+"""Private files, which only their owner can read, and crash-safe ways to write them.
 
-    write_private, replace_private    bytes
-    PrivateFile                       one value, as JSON
-    PrivateLog                        records, one a line; new ones are added at the end
-    PrivateList                       things with an id, which a person adds and removes
-    check_private                     refuses files that others could read
+    write_private, replace_private    write bytes durably, the latter also atomically
+    PrivateFile                       one value, stored as JSON
+    PrivateLog                        an append-only file with one JSON record per line
+    PrivateList                       a bounded list of records with IDs, edited by the user
+    check_private                     rejects a file that other users can access
+    whole_file                        atomically writes an output file that the user names
 
-The command line reads such files too, so what is slow to import is imported where it is needed.
+The CLI uses this module too, so slow imports are deferred to the functions that need them.
 """
 
 from __future__ import annotations
@@ -27,18 +28,18 @@ from passby.protocol.text_encoding import in_utf_8
 
 
 class HasId(Protocol):
-    """Something with an id."""
+    """Protocol for a record that has a string `id`."""
 
     @property
     def id(self) -> str:
-        """A few random hexadecimal digits."""
+        """The record's ID, a few random hex digits."""
 
 
 T = TypeVar("T")
 N = TypeVar("N", bound=HasId)
 P = ParamSpec("P")
 _OF_THE_MACHINE: Final = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOSPC})
-"""It has no room left. Another try may find the file as it was."""
+"""Error codes for exhausted system resources. The file may be intact, so a retry can succeed."""
 _FRESH: Final = ".{}.new"
 FROM_BACKUP: Final = (
     "Put it back from a copy of the home. If there is none, `passby restore` makes a new device of"
@@ -47,7 +48,10 @@ FROM_BACKUP: Final = (
 
 
 def write_private(path: Path, data: bytes) -> None:
-    """Write a new private file in place of what is there; it is on disk when this returns."""
+    """Create a file with mode 0600, replacing any existing one. Durable on return.
+
+    Not atomic: use `replace_private` if the old content must survive a crash.
+    """
     path.unlink(missing_ok=True)
     handle = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     with os.fdopen(handle, "wb") as file:
@@ -58,7 +62,7 @@ def write_private(path: Path, data: bytes) -> None:
 
 
 def replace_private(path: Path, data: bytes) -> None:
-    """Put `data` in place of what `path` holds, whole or not at all."""
+    """Atomically replace the content of a private file with `data`. Durable on return."""
     fresh = path.with_name(_FRESH.format(path.name))
     write_private(fresh, data)
     make_way(path)
@@ -67,9 +71,10 @@ def replace_private(path: Path, data: bytes) -> None:
 
 
 def go_on_with_copy(path: Path) -> None:
-    """Set a closed database aside in which something cannot be read, and put a copy in its place.
+    """Set a partly unreadable database aside, and put a copy of it in its place.
 
-    The caller takes that out of the copy. Only the node that runs on the home may call this.
+    The database must be closed. The caller then removes the unreadable data from the copy. Only the
+    node that runs on the data directory may call this.
     """
     import logging
     import shutil
@@ -78,7 +83,7 @@ def go_on_with_copy(path: Path) -> None:
     try:
         shutil.copy(path, fresh)
         aside = set_aside(path)
-        fresh.rename(path)  # after a crash before this, the part begins anew, as with any damage
+        fresh.rename(path)  # a crash before this leaves no file, so the store starts empty
     except OSError as error:
         raise unwritable(path, error, "Make room on the disk.") from error
     log = logging.getLogger(__name__)
@@ -86,7 +91,7 @@ def go_on_with_copy(path: Path) -> None:
 
 
 def unwritable(path: Path, error: OSError, hint: str = "") -> LocalError:
-    """Return the error for what cannot be written, as on a full disk."""
+    """Return the `LocalError` for a failed write to `path`, such as on a full disk."""
     return LocalError(
         _("{path} cannot be written: {why}.", path=path, why=error.strerror),
         hint,
@@ -95,7 +100,11 @@ def unwritable(path: Path, error: OSError, hint: str = "") -> LocalError:
 
 
 def unreadable(path: Path, error: OSError) -> LocalError:
-    """Return the error for what cannot be read: a ConfigError, if that is the fault of the file."""
+    """Return the error for a failed read of `path`.
+
+    This is a `ConfigError` if the file is at fault, or a plain `LocalError` if the system has run
+    out of resources.
+    """
     said = _("{path} cannot be read: {why}.", path=path, why=error.strerror)
     if error.errno in _OF_THE_MACHINE:
         return LocalError(said, "", Exit.IO)
@@ -103,12 +112,12 @@ def unreadable(path: Path, error: OSError) -> LocalError:
 
 
 def files_in(folder: Path, pattern: str = "*") -> list[Path]:
-    """Return the files in a folder, and nothing else; none if there is no folder."""
+    """Return the sorted regular files in `folder` that match `pattern`, or [] if it is missing."""
     return sorted(path for path in folder.glob(pattern) if path.is_file())
 
 
 def sync_folder(path: Path) -> None:
-    """Return once the names of files in a folder are on disk."""
+    """Fsync a directory, so that file creations, renames and deletions in it are durable."""
     handle = os.open(path, os.O_RDONLY)
     try:
         os.fsync(handle)
@@ -117,7 +126,7 @@ def sync_folder(path: Path) -> None:
 
 
 async def in_thread(write: Callable[P, None], *args: P.args, **kwargs: P.kwargs) -> None:
-    """Write in a worker thread, so that the node goes on meanwhile; finish even if cancelled."""
+    """Run a blocking write in a worker thread, shielded from cancellation."""
     import trio
 
     with trio.CancelScope(shield=True):
@@ -125,7 +134,7 @@ async def in_thread(write: Callable[P, None], *args: P.args, **kwargs: P.kwargs)
 
 
 def is_there(path: Path) -> bool:
-    """Tell whether `path` is there; a folder that this user may not open is an error."""
+    """Return whether `path` exists. Raises `ConfigError` if its directory is not accessible."""
     try:
         path.stat()
     except PermissionError:
@@ -142,7 +151,11 @@ def is_there(path: Path) -> bool:
 
 
 def check_no_link(path: Path) -> None:
-    """Refuse a link in a place where any user may put one, and later point it elsewhere."""
+    """Raise `ConfigError` if `path` is a symlink.
+
+    Use this in world-writable directories, where another user could create a symlink and later
+    redirect it.
+    """
     if path.is_symlink():
         raise ConfigError(
             _("{path} is a link, which another user may have put there.", path=path),
@@ -151,7 +164,7 @@ def check_no_link(path: Path) -> None:
 
 
 def check_private(path: Path) -> None:
-    """Refuse a file that is missing, belongs to another user, or can be read by others."""
+    """Raise `ConfigError` if `path` is missing, owned by another user or open to other users."""
     try:
         found = path.stat()
     except OSError:
@@ -171,14 +184,15 @@ def check_private(path: Path) -> None:
 
 
 class PrivateFile(Generic[T]):
-    """One value, as JSON in a private file.
+    """One value, cached in memory and stored as JSON in a private file.
 
-    A node that runs sets a file aside that it cannot read, and begins with `empty`.
+    If the file is corrupt, a running node sets it aside and starts with `empty`. Other processes
+    get a `ConfigError`.
 
     Args:
-        path: the file, made when first written; None keeps the value in memory.
-        kind: the type of the value, as msgspec knows it.
-        empty: the value while there is no file.
+        path: the file, created on the first write. None keeps the value in memory only.
+        kind: the type of the value, which must be supported by msgspec.
+        empty: the value to use while the file does not exist.
     """
 
     def __init__(self, path: Path | None, kind: type[T], empty: T) -> None:
@@ -192,10 +206,10 @@ class PrivateFile(Generic[T]):
         return self._held
 
     def write(self, value: T) -> None:
-        """Store `value` instead of the one before.
+        """Atomically replace the stored value. Durable on return.
 
         Raises:
-            LocalError: the disk is full or failing; the old value stays.
+            LocalError: the disk is full or failing. The old value is unchanged.
         """
         import msgspec
 
@@ -221,7 +235,7 @@ class PrivateFile(Generic[T]):
         try:
             if len(data) > PRIVATE_FILE_MAX:
                 raise msgspec.DecodeError(f"over {PRIVATE_FILE_MAX} bytes")
-            data = in_utf_8(data)  # a person may have mended it in an editor
+            data = in_utf_8(data)  # the user may have repaired it in an editor that writes UTF-16
             if self._is_of_later(data):
                 raise msgspec.ValidationError("Nothing in it is known here")
             return msgspec.json.decode(data, type=self._kind)
@@ -232,9 +246,10 @@ class PrivateFile(Generic[T]):
             ) from error
 
     def _is_of_later(self, data: bytes) -> bool:
-        """Tell whether an object has none of the known fields: the file has got another form.
+        """Return whether `data` is a non-empty JSON object with none of the expected fields.
 
-        Fields that a later passby has added are passed over.
+        Such a file has a different format, presumably from a later version. Additional fields next
+        to known ones are simply ignored.
         """
         import msgspec
 
@@ -246,26 +261,26 @@ class PrivateFile(Generic[T]):
 
 
 class PrivateLog(Generic[T]):
-    """Records of one type, each a line of JSON in a private file; new ones are added at the end.
+    """An append-only private file of records of one type, with one line of JSON per record.
 
-    Its methods return when all is on disk. Call them in a worker thread, one at a time.
+    Writes are durable on return. The methods block, so call them in a worker thread, one at a time.
 
     Args:
-        path: the file, made when first written.
-        kind: the type of a record, as msgspec knows it.
+        path: the file, created by the first `renew`.
+        kind: the type of a record, which must be supported by msgspec.
     """
 
     def __init__(self, path: Path, kind: type[T]) -> None:
         self._path = path
         self._kind = kind
         self._size: int | None = None
-        """Bytes of the file; None if the next change must write the whole file anew."""
+        """Size of the file in bytes, or None if the next change must rewrite the whole file."""
 
     def read(self) -> list[T]:
-        """Return the records, in the order they were written.
+        """Return the records in the order in which they were written, skipping corrupt lines.
 
-        A line that cannot be read is skipped. If more than the end is damaged, a node that runs
-        sets the file aside, and goes on with a new one of what could be read.
+        If the damage goes beyond a torn last line, a running node sets the file aside and continues
+        with a new file that contains the readable records.
         """
         found, wrong = read_or_begin(self._path, self._read)
         if wrong:
@@ -273,7 +288,8 @@ class PrivateLog(Generic[T]):
 
             log = logging.getLogger(__name__)
             log.warning("%s: %d lines cannot be read and are skipped", self._path, wrong)
-            # A crash may leave a last line that was not finished: nobody was told that it is kept.
+            # A crash can leave a torn last line. That write was never acknowledged, so it is safe
+            # to drop.
             is_torn = wrong == 1 and self._size is None and found
             if is_run_here(self._path) and not is_torn:
                 aside = set_aside(self._path)
@@ -287,7 +303,7 @@ class PrivateLog(Generic[T]):
         return found
 
     def _read(self) -> tuple[list[T], int]:
-        """Return the records, and how many lines are none."""
+        """Return the valid records and the number of lines that could not be parsed."""
         import msgspec
 
         try:
@@ -311,9 +327,10 @@ class PrivateLog(Generic[T]):
             )
         found: list[T] = []
         wrong = 0
-        if data.startswith(b"["):  # an old file, which is one list
+        if data.startswith(b"["):  # the old format: a single JSON array
             with suppress(msgspec.DecodeError, UnicodeDecodeError):
-                return msgspec.json.decode(data, type=list[self._kind]), 0  # type: ignore[name-defined]  # mypy takes no type from a value
+                # mypy cannot use a value as a type
+                return msgspec.json.decode(data, type=list[self._kind]), 0  # type: ignore[name-defined]
         for line in data.splitlines():
             try:
                 found.append(msgspec.json.decode(line, type=self._kind))
@@ -323,17 +340,17 @@ class PrivateLog(Generic[T]):
         return found, wrong
 
     def has_room(self, data: bytes) -> bool:
-        """Tell whether `data` may be added; if not, the file must be written anew."""
+        """Return whether `data` can be appended. If not, the caller must rewrite with `renew`."""
         return self._size is not None and self._size + len(data) <= PRIVATE_FILE_MAX
 
     def add(self, data: bytes) -> None:
-        """Add lines; they are on disk when this returns.
+        """Append encoded lines (see `lines_of`) to the file. Durable on return.
 
         Raises:
-            OSError: the disk; the next change must write the whole file anew.
+            OSError: the write failed. The next change must rewrite the whole file.
         """
         size, self._size = self._size, None
-        # Without O_CREAT: only `renew` makes the file such that nobody else can read it.
+        # No O_CREAT: only `renew` creates the file, with private permissions.
         handle = os.open(self._path, os.O_WRONLY | os.O_APPEND)
         with os.fdopen(handle, "ab") as file:
             file.write(data)
@@ -342,10 +359,10 @@ class PrivateLog(Generic[T]):
         self._size = None if size is None else size + len(data)
 
     def renew(self, records: Iterable[T]) -> None:
-        """Write the whole file with these records; they are on disk when this returns.
+        """Atomically rewrite the whole file with `records`. Durable on return.
 
         Raises:
-            OSError: the disk; the file is as it was.
+            OSError: the write failed. The file is unchanged.
         """
         data = lines_of(records)
         replace_private(self._path, data)
@@ -353,22 +370,22 @@ class PrivateLog(Generic[T]):
 
 
 def lines_of(records: Iterable[object]) -> bytes:
-    """Return records as the lines of a `PrivateLog`."""
+    """Encode records as the JSON lines of a `PrivateLog`."""
     import msgspec
 
     return b"".join(msgspec.json.encode(record) + b"\n" for record in records)
 
 
 class PrivateList(Generic[N]):
-    """Things with an id that a person adds and removes, such as wishes or rides.
+    """A bounded list of records with IDs that the user manages, such as saved searches or routes.
 
     Args:
-        read: gives them; see `PrivateFile.read`.
-        write: stores them.
-        most: how many there may be.
-        what: their name in the plural, for messages.
-        drop: the command that removes one.
-        show: the command that lists them.
+        read: returns the stored records, as `PrivateFile.read` does.
+        write: stores the records.
+        most: the maximum number of records.
+        what: the plural noun for the records, used in error messages.
+        drop: the CLI command that removes a record, used in hints.
+        show: the CLI command that lists the records, used in hints.
     """
 
     def __init__(
@@ -389,7 +406,7 @@ class PrivateList(Generic[N]):
         self._show = show
 
     def check_room(self) -> None:
-        """Raise RefusedError if there are as many as there may be."""
+        """Raise `RefusedError` if the list is full."""
         if len(self._read()) >= self._most:
             raise RefusedError(
                 _("{most} {what} are kept already.", most=self._most, what=self._what),
@@ -402,7 +419,7 @@ class PrivateList(Generic[N]):
         return one
 
     def find(self, text: str) -> N:
-        """Return the one whose id begins with `text`."""
+        """Return the only record whose ID starts with `text`, or raise `RefusedError`."""
         found = [one for one in self._read() if text and one.id.startswith(text)]
         if len(found) != 1:
             raise RefusedError(
@@ -417,24 +434,22 @@ class PrivateList(Generic[N]):
         return found[0]
 
     def drop(self, text: str) -> N:
-        """Forget the one whose id begins with `text`, and return it."""
+        """Remove and return the only record whose ID starts with `text`."""
         gone = self.find(text)
         self._write(tuple(one for one in self._read() if one.id != gone.id))
         return gone
 
 
-# Files that a person names to be written: whole or not at all, and over nothing else.
-#
-# A rename puts a file in place of whatever has that name: rename(2) asks neither whose it was, nor
-# whether it was a file.
+# Output files that the user names are written atomically, by a rename. rename(2) replaces the
+# target without checking its owner or its type, so the functions below check both.
 
 
 def place_to_write(path: Path) -> Path:
-    """Return where a rename may put what is to stand at `path`: an own link is followed.
+    """Return the path that a rename should target to write `path`, following our own symlinks.
 
     Raises:
-        RefusedError: a file, a folder or a link of another user is there.
-        OSError: links that lead round in a circle.
+        RefusedError: the path, or its target, belongs to another user.
+        OSError: the symlinks form a loop.
     """
     place = path.resolve()
     for one in (path, place):
@@ -447,7 +462,7 @@ def place_to_write(path: Path) -> Path:
 
 
 def _is_special(path: Path) -> bool:
-    """Tell whether a device, a pipe or a socket is there, perhaps behind a link as /dev/stdout."""
+    """Return whether `path` is, or links to, a device, pipe or socket, such as /dev/stdout."""
     try:
         mode = path.stat().st_mode
     except OSError:
@@ -457,17 +472,18 @@ def _is_special(path: Path) -> bool:
 
 @contextmanager
 def whole_file(path: Path, mode: int = 0o666) -> Iterator[IO[bytes]]:
-    """Give a file to write, which stands at `path` once the block has ended well.
+    """Open a temporary file that atomically replaces `path` if the `with` block succeeds.
 
-    Then it is on disk, its name too. A device or a pipe is written into as it is.
+    The content and the directory entry are then durable. A device or a pipe is written to directly
+    instead.
 
     Args:
-        path: as the person typed it.
-        mode: who may use a new file, before the umask.
+        path: the destination that the user gave.
+        mode: the permissions of the new file, before the umask is applied.
 
     Raises:
-        RefusedError: a file or a link of another user is there.
-        OSError: it cannot be written.
+        RefusedError: the destination is a file or symlink that belongs to another user.
+        OSError: the file cannot be written.
     """
     if _is_special(path):
         with path.open("wb") as straight:
@@ -488,21 +504,22 @@ def whole_file(path: Path, mode: int = 0o666) -> Iterator[IO[bytes]]:
         fresh.replace(place)
     finally:
         fresh.unlink(missing_ok=True)
-    # A folder may take files and show nobody what is in it.
+    # A write-only directory cannot be opened for fsync.
     with suppress(PermissionError):
         sync_folder(place.parent)
 
 
-# How large the home's own files may grow, each bound with its reason.
-#
-# Sizes are bytes, times carry their unit in the name.
+# Size limits for the files in the data directory. Sizes are in bytes.
 
 # --- files -------------------------------------------------------------------------------
 PRIVATE_FILE_MAX: Final = 4 * 2**20
-"""One of the home's own files, such as followed.json or rides.json: each is held in memory."""
+"""Maximum size in bytes of a state file such as followed.json, which is loaded into memory."""
 RULES_FILE_MAX: Final = 65_536
-"""rules.toml: more than RULES_MAX rules of each kind take."""
+"""Maximum size in bytes of rules.toml. Enough for `RULES_MAX` rules of each kind."""
 
-# --- what stands in them -----------------------------------------------------------------
+# --- file contents ----------------------------------------------------------------------
 FOLLOWED_MAX: Final = 512
-"""Authors followed by name: half of SCOPE_AUTHORS_MAX; the rest is for parties of own trades."""
+"""Maximum number of authors that the user can follow.
+
+This is half of `SCOPE_AUTHORS_MAX`, which leaves the rest for the parties of the user's trades.
+"""
