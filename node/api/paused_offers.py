@@ -29,24 +29,24 @@ _ENTRIES_MAX: Final = 300
 
 The scan runs only when a search finds no open offer.
 """
-_SHOWN_MAX: Final = 20
+_RESULTS_MAX: Final = 20
 
 
 def resting_offers(node: Participant, text: str | None) -> list[Json]:
     """Return paused offers from the user's web of trust whose name matches `text`, if given."""
-    wanted = set(telling_words(text or ""))
-    same = node.market.meanings.same
+    query_words = set(telling_words(text or ""))
+    similarity = node.market.meanings.same
 
-    def is_meant(name: str) -> bool:
-        return wanted <= set(telling_words(name)) or same(text or "", name) >= SURE
+    def matches_query(name: str) -> bool:
+        return query_words <= set(telling_words(name)) or similarity(text or "", name) >= SURE
 
-    found = (one for one in _paused(node) if is_meant(str(one["name"])))
-    return list(islice(found, _SHOWN_MAX))
+    matches = (offer for offer in _paused_offers(node) if matches_query(str(offer["name"])))
+    return list(islice(matches, _RESULTS_MAX))
 
 
-def _paused(node: Participant) -> Iterator[Json]:
+def _paused_offers(node: Participant) -> Iterator[Json]:
     reader, now_ms = node.chains.reader, node.clock()
-    others = [one for one in node.circle.members() if one not in node.circle.own]
+    others = [member for member in node.circle.members() if member not in node.circle.own]
     for author in others[:_PEOPLE_MAX]:
         if node.blocking.has(author):
             continue
@@ -55,11 +55,11 @@ def _paused(node: Participant) -> Iterator[Json]:
             stock = reader.lot(record.entry.id) if is_offer else None
             if stock is None or stock.closed or stock.remaining or until_ms(record.entry) < now_ms:
                 continue
-            said = said_in(record)
-            if said is not None and put_by(node.chains, author, stock):
+            payload = said_in(record)
+            if payload is not None and put_by(node.chains, author, stock):
                 yield {
                     "id": record.entry.id.hex(),
-                    "name": said.name,
+                    "name": payload.name,
                     "author": author.hex(),
                     "author_name": node.names.of(author),
                 }
@@ -72,8 +72,8 @@ async def leave_off(node: Participant, trade: Trade, reason: str) -> None:
     waiting list.
     """
     for leg in trade.legs:
-        said = said_in(node.chains.reader.record(leg.lot))
-        is_own = leg.lister == node.desk.me and said is not None
-        if is_own and said and tells_no_longer_good(reason, said.name):
+        payload = said_in(node.chains.reader.record(leg.lot))
+        is_own = leg.lister == node.desk.me and payload is not None
+        if is_own and payload and tells_no_longer_good(reason, payload.name):
             with suppress(RefusedError):  # the offer has expired or is closed
                 await node.own_offers.pause(leg.lot)

@@ -1,6 +1,6 @@
 """API routes for proposing a trade, taking its steps and viewing it.
 
-A proposal may omit the offer or the amount. `_asked` fills them in from a quote, from the user's
+A proposal may omit the offer or the amount. `_resolve_lots` fills them in from a quote, from the user's
 request that the body names, or from the only request that the offer matches. Steps are dispatched
 through two tables, keyed by the step's name in the route.
 """
@@ -114,7 +114,7 @@ class StepBody(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
     seen: SeenLots = []
 
 
-class _AskedLots(NamedTuple):
+class _ProposedLots(NamedTuple):
     """The offers and amounts of a proposal, after defaults have been filled in.
 
     Attributes:
@@ -143,23 +143,27 @@ class TradesApi(ApiComponent):
         self, participant: Participant, talking: MessagesApi, witnesses: WitnessesApi
     ) -> None:
         super().__init__(participant)
-        self._talking = talking
-        desk = participant.desk
-        self._nodes = NodesAgree(participant)
+        self._messages_api = talking
+        trade_service = participant.desk
+        self._confirmations = NodesAgree(participant)
         self._steps: dict[str, Callable[[bytes, StepBody], Awaitable[Trade]]] = {
-            "accept": lambda trade, it: self._accept(trade, self._as_seen("accept", it)),
-            "handover": lambda trade, it: desk.handover(trade, it.code or "", it.amount),
-            "return": lambda trade, it: desk.give_back(trade, it.code or ""),
-            "putback": lambda trade, it: desk.put_back(trade, it.amount),
+            "accept": lambda trade, body: self._accept(trade, self._terms_check("accept", body)),
+            "handover": lambda trade, body: trade_service.handover(
+                trade, body.code or "", body.amount
+            ),
+            "return": lambda trade, body: trade_service.give_back(trade, body.code or ""),
+            "putback": lambda trade, body: trade_service.put_back(trade, body.amount),
             "receive": self._receive,
-            "paid": lambda trade, it: desk.paid(trade, it.amount_minor, self._as_seen("paid", it)),
+            "paid": lambda trade, body: trade_service.paid(
+                trade, body.amount_minor, self._terms_check("paid", body)
+            ),
             "check": lambda trade, _: witnesses.check(trade),
             "cancel": self._cancel,
         }
         # Steps that do not advance the trade directly. Their response includes the trade's
         # messages.
-        self._remarks: dict[str, Callable[[bytes, StepBody], Awaitable[None]]] = {
-            "say": lambda trade, it: talking.say(trade, it.text or ""),
+        self._side_steps: dict[str, Callable[[bytes, StepBody], Awaitable[None]]] = {
+            "say": lambda trade, body: talking.say(trade, body.text or ""),
             "pay": self._pay,
             "refund": self._refund,
             "rate": self._rate,
@@ -172,110 +176,112 @@ class TradesApi(ApiComponent):
     @route("POST /v1/trades")
     async def propose(self, body: ProposeBody) -> Json:
         """Propose a trade for an offer, a quote, or the offers suggested for one of our requests."""
-        return shown_trade(self._node, await self._proposed(body))
+        return shown_trade(self._node, await self._propose(body))
 
     async def begin(self, body: ProposeBody) -> Json:
         """Propose a trade like `propose`, but return only its ID, for callers that fetch it next."""
-        return {"id": (await self._proposed(body)).id.hex()}
+        return {"id": (await self._propose(body)).id.hex()}
 
-    async def _proposed(self, body: ProposeBody) -> Trade:
+    async def _propose(self, body: ProposeBody) -> Trade:
         """Validate the request body and append the proposal to our chain.
 
         Raises:
             ChangedError: the terms have changed since the user saw them.
         """
-        asked = await self._asked(body)
-        more, carriers, given = map(self._named, (body.more, body.carriers, body.given))
+        wanted = await self._resolve_lots(body)
+        more, carriers, given = map(self._resolve_parts, (body.more, body.carriers, body.given))
         if body.handover_until_ms is not None and not 0 <= body.handover_until_ms <= AT_MS_MAX:
             raise UsageError("That is no time at which a hand-over could end.")
         within_s = RESPOND_WITHIN_S if body.respond_within_s is None else body.respond_within_s
         if not 1 <= within_s <= ANSWER_AWAITED_MAX_S:
             raise UsageError("An answer can be awaited for 1 second to 30 days.")
         trade = await self._node.desk.propose(
-            asked.lot,
-            asked.amount,
+            wanted.lot,
+            wanted.amount,
             handover_until_ms=body.handover_until_ms,
             respond_within_s=within_s,
             text=body.text,
-            more=[*asked.more, *more],
+            more=[*wanted.more, *more],
             carriers=carriers,
             given=given,
             is_even=body.even,
-            quoted_minor=asked.quoted_minor,
+            quoted_minor=wanted.quoted_minor,
             backup=body.backup,
             check=as_seen(body.seen, given=len(given)),
         )
-        if asked.request is not None:
-            self._node.fulfilled_requests.note(asked.request, trade.id, 1 + len(asked.more))
+        if wanted.request is not None:
+            self._node.fulfilled_requests.note(wanted.request, trade.id, 1 + len(wanted.more))
         if body.quote is not None:
-            await self._ask_no_more(body.quote)
+            await self._cancel_replaced_proposal(body.quote)
         return trade
 
-    async def _asked(self, body: ProposeBody) -> _AskedLots:
+    async def _resolve_lots(self, body: ProposeBody) -> _ProposedLots:
         """Determine a proposal's offers, amounts and request, filling in values that `body` omits."""
         request = self._own_request(body.request) if body.request else None
         if body.quote is not None:
-            asked = self._quoted(body.quote)
+            wanted = self._lots_from_quote(body.quote)
             if body.request is not None:
-                asked = asked._replace(request=request)
+                wanted = wanted._replace(request=request)
         elif request is not None and not body.lot:
-            asked = await self._suggested_for(request)
+            wanted = await self._suggested_for(request)
         else:
-            asked = _AskedLots(self._lot(body.lot), body.amount, request)
-        self._check_lot(asked.lot, body.unit)
-        if asked.request is not None and asked.amount is None:
-            return asked._replace(amount=self._matching(asked.lot, asked.request))
-        if asked.request is None and body.request is None:
-            met = self._node.fulfilled_requests.met_by(asked.lot)
-            if met is not None:
-                amount = met.amount if asked.amount is None else asked.amount
-                return asked._replace(request=met.request.id, amount=amount)
-        return asked
+            wanted = _ProposedLots(self._find_lot_id(body.lot), body.amount, request)
+        self._check_lot(wanted.lot, body.unit)
+        if wanted.request is not None and wanted.amount is None:
+            return wanted._replace(amount=self._matching_amount(wanted.lot, wanted.request))
+        if wanted.request is None and body.request is None:
+            match = self._node.fulfilled_requests.met_by(wanted.lot)
+            if match is not None:
+                amount = match.amount if wanted.amount is None else wanted.amount
+                return wanted._replace(request=match.request.id, amount=amount)
+        return wanted
 
-    async def _ask_no_more(self, quote: str) -> None:
+    async def _cancel_replaced_proposal(self, quote: str) -> None:
         """Cancel the pending proposal that the accepted `quote` replaces, if there is one."""
-        before = self._node.quotes.asked_before(self._node.messenger.find(quote))
-        if before is not None and before.state is TradeState.PROPOSED:
+        previous = self._node.quotes.asked_before(self._node.messenger.find(quote))
+        if previous is not None and previous.state is TradeState.PROPOSED:
             with suppress(RefusedError):  # the seller has responded in the meantime
-                await self._node.desk.cancel(before.id)
+                await self._node.desk.cancel(previous.id)
 
     def _own_request(self, text: str) -> bytes:
-        request = self._lot(text)
+        request = self._find_lot_id(text)
         if self._node.fulfilled_requests.own(request) is None:
             raise RefusedError(
                 "This is no open request of yours.", "`passby book --own --wanted` lists them."
             )
         return request
 
-    def _quoted(self, quote: str) -> _AskedLots:
+    def _lots_from_quote(self, quote: str) -> _ProposedLots:
         """Return the offer, amount and price of a received quote, and the request that it answers."""
         message = self._node.messenger.find(quote)
-        said = message.body
-        if not isinstance(said, Quote):
+        body = message.body
+        if not isinstance(body, Quote):
             raise UsageError(
                 "This is no price that somebody offered you.", "`passby quotes` lists them."
             )
-        if said.valid_until_ms < self._node.clock():
+        if body.valid_until_ms < self._node.clock():
             raise RefusedError("This price no longer holds.", "`passby bid` asks for another.")
         # Do not trust the sender's `about`: it may name a request for different goods.
-        is_asked_for = self._node.fulfilled_requests.is_asked_for(said.lot, message.about)
-        request = message.about if is_asked_for else None
-        return _AskedLots(said.lot, said.amount, request, said.total_minor)
+        matches_request = self._node.fulfilled_requests.is_asked_for(body.lot, message.about)
+        request = message.about if matches_request else None
+        return _ProposedLots(body.lot, body.amount, request, body.total_minor)
 
-    async def _suggested_for(self, request: bytes) -> _AskedLots:
+    async def _suggested_for(self, request: bytes) -> _ProposedLots:
         """Return the offers suggested for one of the user's requests, largest amount first."""
-        rivals = await in_pieces(self._node.market.rivals(request))
-        shares = await a_piece(lambda: shared_out(rivals))
-        found = [(lot, much) for (lot, asker), much in shares.items() if asker == request]
-        if not found:
+        competing = await in_pieces(self._node.market.rivals(request))
+        shares = await a_piece(lambda: shared_out(competing))
+        suggestions = [
+            (lot, share) for (lot, request_id), share in shares.items() if request_id == request
+        ]
+        if not suggestions:
             raise RefusedError(
                 "Nothing is suggested for this request.", "`passby matches` lists what there is."
             )
-        found.sort(key=lambda each: (-each[1], each[0]))
-        (lot, amount), *more = found[:LOTS_PER_PROPOSE_MAX]
-        return _AskedLots(lot, amount, request, more=tuple(more))
+        suggestions.sort(key=lambda pair: (-pair[1], pair[0]))
+        (lot, amount), *more = suggestions[:LOTS_PER_PROPOSE_MAX]
+        return _ProposedLots(lot, amount, request, more=tuple(more))
 
-    def _matching(self, lot: bytes, request: bytes) -> int:
+    def _matching_amount(self, lot: bytes, request: bytes) -> int:
         match = self._node.fulfilled_requests.match(lot, request)
         if match is None:
             raise RefusedError(
@@ -283,12 +289,12 @@ class TradesApi(ApiComponent):
             )
         return match.amount
 
-    def _named(self, parts: Sequence[PartBody]) -> list[tuple[bytes, int | None]]:
+    def _resolve_parts(self, parts: Sequence[PartBody]) -> list[tuple[bytes, int | None]]:
         """Resolve and validate `parts`, returning an `(offer ID, amount)` pair for each."""
-        found = [(self._lot(part.lot), part) for part in parts]
-        for lot, part in found:
+        resolved = [(self._find_lot_id(part.lot), part) for part in parts]
+        for lot, part in resolved:
             self._check_lot(lot, part.unit)
-        return [(lot, part.amount) for lot, part in found]
+        return [(lot, part.amount) for lot, part in resolved]
 
     def _check_lot(self, lot: bytes, unit: Unit | None) -> None:
         """Reject an offer whose seller is blocked or is another own device, or with another unit."""
@@ -308,16 +314,16 @@ class TradesApi(ApiComponent):
             )
         if unit is None:
             return
-        listed = offer_of(record).unit
+        offer_unit = offer_of(record).unit
         # A bare number is parsed as pieces, and users give a number of seats without a unit.
-        if listed is not unit and (listed, unit) != (Unit.SEAT, Unit.PIECE):
+        if offer_unit is not unit and (offer_unit, unit) != (Unit.SEAT, Unit.PIECE):
             raise UsageError(
                 _(
                     "This is counted in {unit}, not in {typed}.",
-                    unit=SYMBOL[listed],
+                    unit=SYMBOL[offer_unit],
                     typed=SYMBOL[unit],
                 ),
-                _("Give the amount in {symbol}.", symbol=SYMBOL[listed]),
+                _("Give the amount in {symbol}.", symbol=SYMBOL[offer_unit]),
             )
 
     # --- steps -------------------------------------------------------------------------
@@ -333,50 +339,52 @@ class TradesApi(ApiComponent):
         if step != "pay" and await taken_elsewhere(self._node, id, step, body, body.code):
             return self.trade(id)
         if step in self._steps:
-            after = await self._steps[step](self._id(id), body)
-            return shown_trade(self._node, await self._nodes.agreed(after))
-        if step in self._remarks:
-            await self._remarks[step](self._id(id), body)
+            updated = await self._steps[step](self._find_entry_id(id), body)
+            return shown_trade(self._node, await self._confirmations.agreed(updated))
+        if step in self._side_steps:
+            await self._side_steps[step](self._find_entry_id(id), body)
             return self.trade(id)
-        known = ", ".join((*self._steps, *self._remarks))
+        step_names = ", ".join((*self._steps, *self._side_steps))
         raise UsageError(
-            _("“{step}” is no step of a trade.", step=step), _("Steps: {known}.", known=known)
+            _("“{step}” is no step of a trade.", step=step), _("Steps: {known}.", known=step_names)
         )
 
-    def _as_seen(self, step: str, body: StepBody) -> TradeCheck:
+    def _terms_check(self, step: str, body: StepBody) -> TradeCheck:
         """Return a callback that checks a trade against the terms in `body.seen` for `step`."""
 
         def check(trade: Trade) -> None:
             # For a finished trade, the step itself reports why it is not possible.
             if body.seen and trade.state in OPEN_STATES | {TradeState.DISPUTED}:
-                shown = seen_in_trade(shown_trade(self._node, trade), step)
-                now = msgspec.convert(shown, list[Seen])
+                snapshot = seen_in_trade(shown_trade(self._node, trade), step)
+                current = msgspec.convert(snapshot, list[Seen])
                 if step == "accept" and self._node.desk.is_agreed(trade):
                     # The state changed only because this same proposal was already accepted.
-                    now = [msgspec.structs.replace(one, state=UNSET) for one in now]
-                check_seen(body.seen, now)
+                    current = [msgspec.structs.replace(terms, state=UNSET) for terms in current]
+                check_seen(body.seen, current)
 
         return check
 
     async def _accept(self, trade_id: bytes, check: TradeCheck) -> Trade:
         node = self._node
         trade = node.desk.trade(trade_id)
-        asked = node.another_day.open_ask(trade)
-        if asked and asked[0] != node.desk.me and node.desk.is_agreed(trade):
+        date_request = node.another_day.open_ask(trade)
+        if date_request and date_request[0] != node.desk.me and node.desk.is_agreed(trade):
             # Accepting again must not agree to the new date. That requires the `later` step.
-            day = named_day(asked[1], local_zone())
+            day = named_day(date_request[1], local_zone())
             raise RefusedError(_("Another day is asked for now: {day}.", day=day))
         try:
             return await node.desk.accept(trade_id, check)
         except LoweredPriceError:
-            return await self._agreed_for_less(node.desk.trade(trade_id))
+            return await self._wait_for_lowered_trade(node.desk.trade(trade_id))
         except ChangedError:
             raise
         except RefusedError as error:
-            if (instead := node.yes_for_less.instead_of(node.desk.trade(trade_id))) is not None:
-                return instead  # a repeated acceptance, such as from a stale web page
-            own = [leg.lot for leg in node.desk.trade(trade_id).legs if leg.lister == node.desk.me]
-            if all(node.own_offers.newest(lot) == lot for lot in own):
+            if (replacement := node.yes_for_less.instead_of(node.desk.trade(trade_id))) is not None:
+                return replacement  # a repeated acceptance, such as from a stale web page
+            own_lots = [
+                leg.lot for leg in node.desk.trade(trade_id).legs if leg.lister == node.desk.me
+            ]
+            if all(node.own_offers.newest(lot) == lot for lot in own_lots):
                 raise
             raise RefusedError(
                 "You have changed this offer since it was asked for.",
@@ -386,7 +394,7 @@ class TradesApi(ApiComponent):
                 ),
             ) from error
 
-    async def _agreed_for_less(self, asked: Trade) -> Trade:
+    async def _wait_for_lowered_trade(self, proposal: Trade) -> Trade:
         """Wait for the buyer's node to replace a proposal with one at the lowered price.
 
         Returns:
@@ -396,26 +404,26 @@ class TradesApi(ApiComponent):
             LocalError: with `Exit.DONE`, the buyer's node has not responded yet.
         """
         node = self._node
-        is_here = node.messenger.is_here(asked.taker)
+        is_connected = node.messenger.is_here(proposal.taker)
         with (
-            node.events.listen() as happened,
-            trio.move_on_after(NODE_ANSWERS_S if is_here else 0),
+            node.events.listen() as events,
+            trio.move_on_after(NODE_ANSWERS_S if is_connected else 0),
         ):
-            while (found := node.yes_for_less.instead_of(asked)) is None:
-                await happened.receive()
-            return found
+            while (replacement := node.yes_for_less.instead_of(proposal)) is None:
+                await events.receive()
+            return replacement
         raise LocalError(
             _(
                 "You have said yes. You have made it cheaper since, and {who} pays the price of now"
                 " as soon as their node is on.",
-                who=node.names.shown(asked.taker),
+                who=node.names.shown(proposal.taker),
             ),
             exit_code=Exit.DONE,
         )
 
     async def _cancel(self, trade_id: bytes, body: StepBody) -> Trade:
         """Cancel a trade, first pausing our offers if the reason says they are damaged or gone."""
-        node, check = self._node, self._as_seen("cancel", body)
+        node, check = self._node, self._terms_check("cancel", body)
         trade = node.desk.trade(trade_id)
         if body.reason and node.desk.may_leave(trade, node.desk.me):
             check(trade)
@@ -423,7 +431,7 @@ class TradesApi(ApiComponent):
         return await node.desk.cancel(trade_id, body.reason, check)
 
     async def _receive(self, trade_id: bytes, body: StepBody) -> Trade:
-        check = self._as_seen("receive", body)
+        check = self._terms_check("receive", body)
         trade = await self._node.desk.receive(trade_id, body.amount, check)
         await self._node.fulfilled_requests.see_goods(trade.id)
         return trade
@@ -435,9 +443,13 @@ class TradesApi(ApiComponent):
         """Request a new handover or return date, or agree to the one that another party requested."""
         node = self._node
         trade = node.desk.trade(trade_id)
-        self._as_seen("later", body)(trade)
-        asked = [at for who, at in node.another_day.asked(trade).items() if who != node.desk.me]
-        until_ms = body.until_ms if body.until_ms is not None else next(reversed(asked), None)
+        self._terms_check("later", body)(trade)
+        requested_times = [
+            at_ms for party, at_ms in node.another_day.asked(trade).items() if party != node.desk.me
+        ]
+        until_ms = (
+            body.until_ms if body.until_ms is not None else next(reversed(requested_times), None)
+        )
         if until_ms is None:
             raise UsageError(
                 "Nobody has asked for another day.",
@@ -446,12 +458,12 @@ class TradesApi(ApiComponent):
         text = another_day_words(
             until_ms,
             local_zone(),
-            is_yes=until_ms in asked,
+            is_yes=until_ms in requested_times,
             is_loan=node.another_day.is_lent_out(trade),
         )
         # Older versions display only the text, so the text must state the date too.
-        whole = f"{text} {body.text or ''}".strip()
-        text = whole if len(whole) <= TEXT_MAX else body.text or text
+        combined = f"{text} {body.text or ''}".strip()
+        text = combined if len(combined) <= TEXT_MAX else body.text or text
         node.another_day.ask(trade, until_ms, text)
         node.desk.look()
 
@@ -459,24 +471,26 @@ class TradesApi(ApiComponent):
         """Notify the other parties that the user has paid in full. The payee must still confirm."""
         node = self._node
         debts = own_debts(node, node.desk.trade(trade_id))
-        owed = [one for one in debts if one.debtor in node.circle.own and not one.is_refund]
+        owed = [debt for debt in debts if debt.debtor in node.circle.own and not debt.is_refund]
         if not owed:
             raise RefusedError(_("Nothing is left to pay here."))
-        sums = _(" and ").join(show_money(one.minor, one.currency) for one in owed)
+        sums = _(" and ").join(show_money(debt.minor, debt.currency) for debt in owed)
         text = body.text or _("I have paid {money}.", money=sums)
-        minor = min(sum(one.minor for one in owed), AMOUNT_MAX)
-        await self._talking.say(trade_id, text, paid_minor=minor)
+        minor = min(sum(debt.minor for debt in owed), AMOUNT_MAX)
+        await self._messages_api.say(trade_id, text, paid_minor=minor)
 
     async def _refund(self, trade_id: bytes, body: StepBody) -> None:
         """Notify the other parties that the user has refunded a further `body.amount_minor`."""
         node = self._node
-        before = refunds_of(node.messenger, node.desk.trade(trade_id)).get(node.desk.me, 0)
-        await self._talking.say(trade_id, body.text or "", before + (body.amount_minor or 0))
+        refunded_minor = refunds_of(node.messenger, node.desk.trade(trade_id)).get(node.desk.me, 0)
+        await self._messages_api.say(
+            trade_id, body.text or "", refunded_minor + (body.amount_minor or 0)
+        )
 
     async def _queue(self, trade_id: bytes, body: StepBody) -> None:
         """Queue a proposal, so that it is accepted as soon as the requested stock is available."""
         trade = self._node.desk.trade(trade_id)
-        self._as_seen("accept", body)(trade)
+        self._terms_check("accept", body)(trade)
         self._node.waiting_list.add(trade)
         self._node.desk.look()
 
@@ -484,8 +498,12 @@ class TradesApi(ApiComponent):
 
     def has_borrowed(self) -> bool:
         """Return whether the user is the borrower in any open trade for a loan."""
-        found = self.newest(only_open=True)
-        return any(one["role"] == "taker" and leg["lent_s"] for one in found for leg in one["legs"])
+        open_trades = self.newest(only_open=True)
+        return any(
+            trade["role"] == "taker" and leg["lent_s"]
+            for trade in open_trades
+            for leg in trade["legs"]
+        )
 
     @route("GET /v1/trades")
     def trades(self, state: str = "") -> Json:
@@ -494,10 +512,10 @@ class TradesApi(ApiComponent):
 
     def newest(self, limit: int = API_LIST_MAX, *, only_open: bool = False) -> list[Json]:
         """Return the trades of all the user's devices as JSON, newest first."""
-        desk = self._node.desk
-        trades = desk.open_trades()[::-1] if only_open else desk.trades()
+        trade_service = self._node.desk
+        trades = trade_service.open_trades()[::-1] if only_open else trade_service.trades()
         if others := self._of_other_devices(only_open=only_open):
-            trades = sorted((*trades, *others), key=lambda one: (-one.propose.at_ms, one.id))
+            trades = sorted((*trades, *others), key=lambda trade: (-trade.propose.at_ms, trade.id))
         return [
             {**shown_trade(self._node, trade), "queued": self._node.waiting_list.has(trade.id)}
             for trade in trades[:limit]
@@ -509,28 +527,28 @@ class TradesApi(ApiComponent):
         others = node.circle.own - {me}
         if not others:
             return []
-        found = [
-            node.desk.trade(each)
-            for each in node.chains.reader.trades(0)
-            if (parties := parties_of(node.chains, each)) & others and me not in parties
+        trades = [
+            node.desk.trade(trade_id)
+            for trade_id in node.chains.reader.trades(0)
+            if (parties := parties_of(node.chains, trade_id)) & others and me not in parties
         ]
-        return [trade for trade in found if not only_open or node.desk.is_open(trade)]
+        return [trade for trade in trades if not only_open or node.desk.is_open(trade)]
 
     @route("GET /v1/trades/{id}")
     async def agreed_trade(self, id: str) -> Json:
         """Return one trade like `trade`, but wait briefly for confirmation if it was just accepted."""
-        await self._nodes.agreed(self._node.desk.trade(self._id(id)))
+        await self._confirmations.agreed(self._node.desk.trade(self._find_entry_id(id)))
         return self.trade(id)
 
     def trade(self, text: str) -> Json:
         """Return one trade by ID prefix, with its entries, messages, payment details and ratings."""
         node = self._node
-        trade = node.desk.trade(self._id(text))
+        trade = node.desk.trade(self._find_entry_id(text))
         return {
             **shown_trade(node, trade, entries=True),
-            "talk": self._talking.about(trade.id),
+            "talk": self._messages_api.about(trade.id),
             "back_code": node.desk.return_code(trade, also_kept=True),
-            "payments": self._talking.payments(trade),
+            "payments": self._messages_api.payments(trade),
             "queued": node.waiting_list.has(trade.id),
             "kept_rating": node.kept_ratings.shown(trade),
             "ratings": [
@@ -545,8 +563,8 @@ class TradesApi(ApiComponent):
             ],
         }
 
-    def _id(self, text: str) -> bytes:
+    def _find_entry_id(self, text: str) -> bytes:
         return find_entry(self._node.chains, text).entry.id
 
-    def _lot(self, text: str) -> bytes:
+    def _find_lot_id(self, text: str) -> bytes:
         return find_lot(self._node, text).entry.id

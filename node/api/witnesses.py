@@ -33,9 +33,9 @@ class WitnessesApi(ApiComponent):
         """Return the checkpoints that this node has cosigned, and the peers that act as witnesses."""
         node = self._node
         names = {str(key): readable(name) for name, key in node.quorum.policy.witnesses.items()}
-        known = await node.quorum.known()
+        peer_witnesses = await node.quorum.known()
         cosigned = node.chains.reader.all_witnessed()
-        cosigned.sort(key=lambda found: (-found[1].at_s, found[0]))
+        cosigned.sort(key=lambda row: (-row[1].at_s, row[0]))
         return {
             "on": node.own_witness.is_on,
             "vkey": str(node.own_witness.verifier),
@@ -43,15 +43,15 @@ class WitnessesApi(ApiComponent):
                 {
                     "author": (author := author_of(origin)).hex(),
                     "name": node.names.of(author),
-                    "size": held.size,
-                    "root": held.root.hex(),
-                    "at_ms": held.at_s * 1000,
+                    "size": checkpoint.size,
+                    "root": checkpoint.root.hex(),
+                    "at_ms": checkpoint.at_s * 1000,
                 }
-                for origin, held in cosigned[:API_LIST_MAX]
+                for origin, checkpoint in cosigned[:API_LIST_MAX]
             ],
             "witnesses": [
                 {"peer": peer, "vkey": str(key), "policy_name": names.get(str(key))}
-                for peer, key in known.items()
+                for peer, key in peer_witnesses.items()
             ],
         }
 
@@ -63,23 +63,25 @@ class WitnessesApi(ApiComponent):
             id: the ID of the entry. For a trade, the seller's latest `commit` or `reserve` is used.
         """
         node = self._node
-        author, seq = self._place(find_lot(node, id).entry)
-        is_false = node.chains.is_frozen(author)
-        seen = None if is_false else await node.neighbour_witnesses.seen(author, seq)
-        last = node.chains.reader.record_at(author, seen.entries) if seen else None
+        author, seq = self._position_to_witness(find_lot(node, id).entry)
+        is_frozen = node.chains.is_frozen(author)
+        confirmations = None if is_frozen else await node.neighbour_witnesses.seen(author, seq)
+        last_record = (
+            node.chains.reader.record_at(author, confirmations.entries) if confirmations else None
+        )
         return {
             "author": author.hex(),
             "name": node.names.of(author),
-            "proven_false": is_false or node.chains.is_frozen(author),
-            "asked": seen.asked if seen else 0,
-            "until_ms": last.entry.at_ms if last else None,
+            "proven_false": is_frozen or node.chains.is_frozen(author),
+            "asked": confirmations.asked if confirmations else 0,
+            "until_ms": last_record.entry.at_ms if last_record else None,
             "seen_by": [
-                {"author": one.hex(), "name": node.names.of(one), "at_ms": at_s * 1000}
-                for one, at_s in (seen.by if seen else {}).items()
+                {"author": witness.hex(), "name": node.names.of(witness), "at_ms": at_s * 1000}
+                for witness, at_s in (confirmations.by if confirmations else {}).items()
             ],
         }
 
-    def _place(self, entry: Entry) -> tuple[bytes, int]:
+    def _position_to_witness(self, entry: Entry) -> tuple[bytes, int]:
         """Return the author and sequence number up to which a chain must be witnessed for `entry`."""
         if entry.body.type == EntryType.PROPOSE:
             leg = self._node.desk.trade(entry.id).legs[0]
@@ -113,7 +115,7 @@ class WitnessesApi(ApiComponent):
                 "Name witnesses that you trust in policy.txt; `passby policy show` tells where.",
             )
         since_s = node.clock() // 1000 - FRESH_WITHIN_S
-        cover = await node.quorum.renew(node.desk.trade(trade_id), since_s)
+        coverage = await node.quorum.renew(node.desk.trade(trade_id), since_s)
         trade = node.desk.trade(trade_id)
         if trade.state is not TradeState.CONFIRMED:
             raise RefusedError(
@@ -123,6 +125,6 @@ class WitnessesApi(ApiComponent):
                 ),
                 "`passby trade show` says what comes next.",
             )
-        if cover is not None and not cover.reached:
-            raise NoQuorumError(cover)
+        if coverage is not None and not coverage.reached:
+            raise NoQuorumError(coverage)
         return trade

@@ -38,9 +38,9 @@ class HasId(Protocol):
 T = TypeVar("T")
 N = TypeVar("N", bound=HasId)
 P = ParamSpec("P")
-_OF_THE_MACHINE: Final = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOSPC})
+_RESOURCE_ERRORS: Final = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOSPC})
 """Error codes for exhausted system resources. The file may be intact, so a retry can succeed."""
-_FRESH: Final = ".{}.new"
+_TEMPORARY_NAME: Final = ".{}.new"
 FROM_BACKUP: Final = (
     "Put it back from a copy of the home. If there is none, `passby restore` makes a new device of"
     " yours from a backup."
@@ -53,8 +53,8 @@ def write_private(path: Path, data: bytes) -> None:
     Not atomic: use `replace_private` if the old content must survive a crash.
     """
     path.unlink(missing_ok=True)
-    handle = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-    with os.fdopen(handle, "wb") as file:
+    fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    with os.fdopen(fd, "wb") as file:
         file.write(data)
         file.flush()
         os.fsync(file.fileno())
@@ -63,10 +63,10 @@ def write_private(path: Path, data: bytes) -> None:
 
 def replace_private(path: Path, data: bytes) -> None:
     """Atomically replace the content of a private file with `data`. Durable on return."""
-    fresh = path.with_name(_FRESH.format(path.name))
-    write_private(fresh, data)
+    temporary = path.with_name(_TEMPORARY_NAME.format(path.name))
+    write_private(temporary, data)
     make_way(path)
-    fresh.replace(path)
+    temporary.replace(path)
     sync_folder(path.parent)
 
 
@@ -79,15 +79,17 @@ def go_on_with_copy(path: Path) -> None:
     import logging
     import shutil
 
-    fresh = path.with_name(_FRESH.format(path.name))
+    temporary = path.with_name(_TEMPORARY_NAME.format(path.name))
     try:
-        shutil.copy(path, fresh)
-        aside = set_aside(path)
-        fresh.rename(path)  # a crash before this leaves no file, so the store starts empty
+        shutil.copy(path, temporary)
+        damaged_path = set_aside(path)
+        temporary.rename(path)  # a crash before this leaves no file, so the store starts empty
     except OSError as error:
         raise unwritable(path, error, "Make room on the disk.") from error
     log = logging.getLogger(__name__)
-    log.warning("something in %s cannot be read: the whole file is kept as %s", path, aside.name)
+    log.warning(
+        "something in %s cannot be read: the whole file is kept as %s", path, damaged_path.name
+    )
 
 
 def unwritable(path: Path, error: OSError, hint: str = "") -> LocalError:
@@ -105,10 +107,10 @@ def unreadable(path: Path, error: OSError) -> LocalError:
     This is a `ConfigError` if the file is at fault, or a plain `LocalError` if the system has run
     out of resources.
     """
-    said = _("{path} cannot be read: {why}.", path=path, why=error.strerror)
-    if error.errno in _OF_THE_MACHINE:
-        return LocalError(said, "", Exit.IO)
-    return ConfigError(said)
+    message = _("{path} cannot be read: {why}.", path=path, why=error.strerror)
+    if error.errno in _RESOURCE_ERRORS:
+        return LocalError(message, "", Exit.IO)
+    return ConfigError(message)
 
 
 def files_in(folder: Path, pattern: str = "*") -> list[Path]:
@@ -118,11 +120,11 @@ def files_in(folder: Path, pattern: str = "*") -> list[Path]:
 
 def sync_folder(path: Path) -> None:
     """Fsync a directory, so that file creations, renames and deletions in it are durable."""
-    handle = os.open(path, os.O_RDONLY)
+    fd = os.open(path, os.O_RDONLY)
     try:
-        os.fsync(handle)
+        os.fsync(fd)
     finally:
-        os.close(handle)
+        os.close(fd)
 
 
 async def in_thread(write: Callable[P, None], *args: P.args, **kwargs: P.kwargs) -> None:
@@ -166,20 +168,20 @@ def check_no_link(path: Path) -> None:
 def check_private(path: Path) -> None:
     """Raise `ConfigError` if `path` is missing, owned by another user or open to other users."""
     try:
-        found = path.stat()
+        status = path.stat()
     except OSError:
         raise ConfigError(_("{path} is missing.", path=path), FROM_BACKUP) from None
-    if found.st_uid != os.geteuid():
+    if status.st_uid != os.geteuid():
         raise ConfigError(
-            _("{path} belongs to another user (uid {st_uid}).", path=path, st_uid=found.st_uid),
+            _("{path} belongs to another user (uid {st_uid}).", path=path, st_uid=status.st_uid),
             _("sudo chown -R $USER {path}", path=path),
         )
-    mode = stat.S_IMODE(found.st_mode)
+    mode = stat.S_IMODE(status.st_mode)
     if mode & 0o077:
-        wanted = "700" if stat.S_ISDIR(found.st_mode) else "600"
+        private_mode = "700" if stat.S_ISDIR(status.st_mode) else "600"
         raise ConfigError(
             _("{path} is open to other users (mode {mode:04o}).", path=path, mode=mode),
-            _("chmod {wanted} {path}", wanted=wanted, path=path),
+            _("chmod {wanted} {path}", wanted=private_mode, path=path),
         )
 
 
@@ -198,12 +200,12 @@ class PrivateFile(Generic[T]):
     def __init__(self, path: Path | None, kind: type[T], empty: T) -> None:
         self._path = path
         self._kind = kind
-        self._held = empty
+        self._value = empty
         if path is not None:
-            self._held = read_or_begin(path, lambda: self._load(path))
+            self._value = read_or_begin(path, lambda: self._load(path))
 
     def read(self) -> T:
-        return self._held
+        return self._value
 
     def write(self, value: T) -> None:
         """Atomically replace the stored value. Durable on return.
@@ -214,13 +216,13 @@ class PrivateFile(Generic[T]):
         import msgspec
 
         if self._path is not None:
-            shown = msgspec.json.format(msgspec.json.encode(value)) + b"\n"
+            data = msgspec.json.format(msgspec.json.encode(value)) + b"\n"
             try:
-                replace_private(self._path, shown)
+                replace_private(self._path, data)
             except OSError as error:
                 hint = "Make room on the disk, and try again."
                 raise unwritable(self._path, error, hint) from error
-        self._held = value
+        self._value = value
 
     def _load(self, path: Path) -> T:
         import msgspec
@@ -230,13 +232,13 @@ class PrivateFile(Generic[T]):
                 data = file.read(PRIVATE_FILE_MAX + 1)
         except OSError as error:
             if isinstance(error, FileNotFoundError) and not path.is_symlink():
-                return self._held
+                return self._value
             raise unreadable(path, error) from error
         try:
             if len(data) > PRIVATE_FILE_MAX:
                 raise msgspec.DecodeError(f"over {PRIVATE_FILE_MAX} bytes")
             data = in_utf_8(data)  # the user may have repaired it in an editor that writes UTF-16
-            if self._is_of_later(data):
+            if self._has_unknown_format(data):
                 raise msgspec.ValidationError("Nothing in it is known here")
             return msgspec.json.decode(data, type=self._kind)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
@@ -245,7 +247,7 @@ class PrivateFile(Generic[T]):
                 _("Repair it, or remove it to start with an empty one: rm {path}", path=path),
             ) from error
 
-    def _is_of_later(self, data: bytes) -> bool:
+    def _has_unknown_format(self, data: bytes) -> bool:
         """Return whether `data` is a non-empty JSON object with none of the expected fields.
 
         Such a file has a different format, presumably from a later version. Additional fields next
@@ -255,9 +257,11 @@ class PrivateFile(Generic[T]):
 
         if not (isinstance(self._kind, type) and issubclass(self._kind, msgspec.Struct)):
             return False
-        found = msgspec.json.decode(data)
-        known = {field.encode_name for field in msgspec.structs.fields(self._kind)}
-        return isinstance(found, dict) and bool(found) and found.keys().isdisjoint(known)
+        decoded = msgspec.json.decode(data)
+        field_names = {field.encode_name for field in msgspec.structs.fields(self._kind)}
+        return (
+            isinstance(decoded, dict) and bool(decoded) and decoded.keys().isdisjoint(field_names)
+        )
 
 
 class PrivateLog(Generic[T]):
@@ -282,25 +286,25 @@ class PrivateLog(Generic[T]):
         If the damage goes beyond a torn last line, a running node sets the file aside and continues
         with a new file that contains the readable records.
         """
-        found, wrong = read_or_begin(self._path, self._read)
-        if wrong:
+        records, bad_lines = read_or_begin(self._path, self._read)
+        if bad_lines:
             import logging
 
             log = logging.getLogger(__name__)
-            log.warning("%s: %d lines cannot be read and are skipped", self._path, wrong)
+            log.warning("%s: %d lines cannot be read and are skipped", self._path, bad_lines)
             # A crash can leave a torn last line. That write was never acknowledged, so it is safe
             # to drop.
-            is_torn = wrong == 1 and self._size is None and found
+            is_torn = bad_lines == 1 and self._size is None and records
             if is_run_here(self._path) and not is_torn:
-                aside = set_aside(self._path)
-                log.warning("the damaged file is kept as %s", aside)
+                damaged_path = set_aside(self._path)
+                log.warning("the damaged file is kept as %s", damaged_path)
                 try:
-                    self.renew(found)
+                    self.renew(records)
                 except OSError as error:
                     raise unwritable(self._path, error, "Make room on the disk.") from error
-                return found
+                return records
             self._size = None
-        return found
+        return records
 
     def _read(self) -> tuple[list[T], int]:
         """Return the valid records and the number of lines that could not be parsed."""
@@ -325,19 +329,19 @@ class PrivateLog(Generic[T]):
                     path=self._path,
                 ),
             )
-        found: list[T] = []
-        wrong = 0
+        records: list[T] = []
+        bad_lines = 0
         if data.startswith(b"["):  # the old format: a single JSON array
             with suppress(msgspec.DecodeError, UnicodeDecodeError):
                 # mypy cannot use a value as a type
                 return msgspec.json.decode(data, type=list[self._kind]), 0  # type: ignore[name-defined]
         for line in data.splitlines():
             try:
-                found.append(msgspec.json.decode(line, type=self._kind))
+                records.append(msgspec.json.decode(line, type=self._kind))
             except (msgspec.DecodeError, UnicodeDecodeError):
-                wrong += 1
+                bad_lines += 1
         self._size = len(data) if data.endswith(b"\n") else None
-        return found, wrong
+        return records, bad_lines
 
     def has_room(self, data: bytes) -> bool:
         """Return whether `data` can be appended. If not, the caller must rewrite with `renew`."""
@@ -351,8 +355,8 @@ class PrivateLog(Generic[T]):
         """
         size, self._size = self._size, None
         # No O_CREAT: only `renew` creates the file, with private permissions.
-        handle = os.open(self._path, os.O_WRONLY | os.O_APPEND)
-        with os.fdopen(handle, "ab") as file:
+        fd = os.open(self._path, os.O_WRONLY | os.O_APPEND)
+        with os.fdopen(fd, "ab") as file:
             file.write(data)
             file.flush()
             os.fsync(file.fileno())
@@ -401,16 +405,16 @@ class PrivateList(Generic[N]):
         self._read = read
         self._write = write
         self._most = most
-        self._what = what
-        self._drop = drop
-        self._show = show
+        self._plural_noun = what
+        self._remove_command = drop
+        self._list_command = show
 
     def check_room(self) -> None:
         """Raise `RefusedError` if the list is full."""
         if len(self._read()) >= self._most:
             raise RefusedError(
-                _("{most} {what} are kept already.", most=self._most, what=self._what),
-                _("Drop one: `{drop} ID`.", drop=self._drop),
+                _("{most} {what} are kept already.", most=self._most, what=self._plural_noun),
+                _("Drop one: `{drop} ID`.", drop=self._remove_command),
             )
 
     def keep(self, one: N) -> N:
@@ -420,24 +424,24 @@ class PrivateList(Generic[N]):
 
     def find(self, text: str) -> N:
         """Return the only record whose ID starts with `text`, or raise `RefusedError`."""
-        found = [one for one in self._read() if text and one.id.startswith(text)]
-        if len(found) != 1:
+        matches = [record for record in self._read() if text and record.id.startswith(text)]
+        if len(matches) != 1:
             raise RefusedError(
                 _(
                     "{number} {what} have an id that begins with “{text}”.",
-                    number=len(found) or _("No"),
-                    what=self._what,
+                    number=len(matches) or _("No"),
+                    what=self._plural_noun,
                     text=text[:20],
                 ),
-                _("`{show}` lists them.", show=self._show),
+                _("`{show}` lists them.", show=self._list_command),
             )
-        return found[0]
+        return matches[0]
 
     def drop(self, text: str) -> N:
         """Remove and return the only record whose ID starts with `text`."""
-        gone = self.find(text)
-        self._write(tuple(one for one in self._read() if one.id != gone.id))
-        return gone
+        removed = self.find(text)
+        self._write(tuple(record for record in self._read() if record.id != removed.id))
+        return removed
 
 
 # Output files that the user names are written atomically, by a rename. rename(2) replaces the
@@ -451,14 +455,14 @@ def place_to_write(path: Path) -> Path:
         RefusedError: the path, or its target, belongs to another user.
         OSError: the symlinks form a loop.
     """
-    place = path.resolve()
-    for one in (path, place):
+    target = path.resolve()
+    for candidate in (path, target):
         with suppress(FileNotFoundError):
-            if one.lstat().st_uid != os.geteuid():
+            if candidate.lstat().st_uid != os.geteuid():
                 raise RefusedError(
                     _("{path} belongs to another user.", path=path), "Choose another name."
                 )
-    return place
+    return target
 
 
 def _is_special(path: Path) -> bool:
@@ -486,27 +490,27 @@ def whole_file(path: Path, mode: int = 0o666) -> Iterator[IO[bytes]]:
         OSError: the file cannot be written.
     """
     if _is_special(path):
-        with path.open("wb") as straight:
-            yield straight
+        with path.open("wb") as special:
+            yield special
         return
-    place = place_to_write(path)
-    if place.is_dir():
+    target = place_to_write(path)
+    if target.is_dir():
         raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR), str(path))
     import secrets
 
-    fresh = place.with_name(f".passby-{secrets.token_hex(8)}")
-    handle = os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
+    temporary = target.with_name(f".passby-{secrets.token_hex(8)}")
+    fd = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
     try:
-        with os.fdopen(handle, "wb") as file:
+        with os.fdopen(fd, "wb") as file:
             yield file
             file.flush()
             os.fsync(file.fileno())
-        fresh.replace(place)
+        temporary.replace(target)
     finally:
-        fresh.unlink(missing_ok=True)
+        temporary.unlink(missing_ok=True)
     # A write-only directory cannot be opened for fsync.
     with suppress(PermissionError):
-        sync_folder(place.parent)
+        sync_folder(target.parent)
 
 
 # Size limits for the files in the data directory. Sizes are in bytes.
