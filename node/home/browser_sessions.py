@@ -1,10 +1,12 @@
-"""Who may see this node's pages: a pass in a browser's cookie, and links that give one, once.
+"""Session tokens for the web UI, and the single-use sign-in links that issue them.
 
-A link's key is known to this run only. Of a pass the home keeps a digest, so that a copy of the
-home opens no page.
+A browser stores its session token (a "pass") in a cookie. The data directory stores only a hash of
+the token, so a copy of the directory gives no access. Sign-in links exist only in memory, and do
+not survive a restart.
 
-Whatever fetches a link is given a pass, and the first page that is opened with one uses the link
-up. So a chat that fetches it for a preview, and goes no further, takes it from nobody.
+Any client that fetches a link gets a token, but the link is consumed only when a page is first
+opened with that token. A chat app that fetches the link for a preview therefore does not invalidate
+it.
 """
 
 from __future__ import annotations
@@ -27,36 +29,41 @@ from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 
 Scope = Literal["whole", "door", "look"]
-"""All that the owner may do; codes at the door and messages; only to look."""
+"""Permissions of a browser session.
+
+`whole` is full access, `door` allows browsing, handover codes and messages, and `look` allows only
+browsing.
+"""
 
 PASSES_MAX: Final = 64
-"""Browsers and phones of one household; the oldest goes first."""
+"""Maximum number of browser sessions, enough for one household. The oldest is evicted first."""
 LINKS_MAX: Final = 64
-"""Links that nobody has opened yet; the oldest goes first."""
+"""Maximum number of unused sign-in links. The oldest is evicted first."""
 LINK_VALID_MS: Final = 10 * 60 * 1000
-"""Long enough to walk to the phone."""
+"""Lifetime of a sign-in link in milliseconds, long enough for the user to fetch their phone."""
 PASS_VALID_MS: Final = 365 * 24 * 3600 * 1000
-"""A browser that has not come for a year is nobody's any more."""
+"""Lifetime of a session in milliseconds. A browser unused for a year counts as abandoned."""
 PASS_NOTED_MS: Final = 30 * 24 * 3600 * 1000
-"""How often a pass is written anew whose browser still comes."""
+"""Minimum interval in milliseconds between renewals of the expiry time of a session in use."""
 
 
 _HERE: Final = ("127.", "localhost:", "[::1]:")
-"""How the addresses begin that only this machine can call."""
+"""Prefixes of loopback addresses, which only this machine can connect to."""
 
 
 class BrowserSession(msgspec.Struct, frozen=True):
-    """A browser that may see the pages.
+    """A browser that is signed in to the web UI.
 
     Attributes:
-        id: a few random hexadecimal digits.
-        digest: of the cookie's value, hex.
-        name: what the owner calls the phone; "" for this computer.
-        scope: what it may do.
-        given_ms: when, Unix milliseconds.
-        until_ms: when it ends; 0 of an earlier passby, which means a year after that.
-        user: the user of this machine whose browser it is, by number; None if that is not known, as
-            of a phone, or of an earlier passby until the browser comes again.
+        id: a few random hex digits.
+        digest: the hash of the session token, in hex.
+        name: the user's label for a phone, or "" for this computer.
+        scope: the browser's permissions.
+        given_ms: when the session was created, in Unix milliseconds.
+        until_ms: when the session expires. Older versions left this at 0, which means a year after
+            `given_ms`.
+        user: the UID of the local user who runs the browser, or None if unknown. It is unknown for
+            a phone, and for a session from an older version until its next use.
     """
 
     id: str
@@ -69,20 +76,20 @@ class BrowserSession(msgspec.Struct, frozen=True):
 
     @property
     def ends_ms(self) -> int:
-        """When it ends, Unix milliseconds."""
+        """The session's expiry time, in Unix milliseconds."""
         return self.until_ms or self.given_ms + PASS_VALID_MS
 
     def is_of(self, user: int | None) -> bool:
-        """Tell whether a user of this machine may use it; None is somebody elsewhere.
+        """Return whether the local user with UID `user` may use this session. None means remote.
 
-        A browser shows its cookies to every port of a machine, where another user's program may
-        listen. There they are worth nothing.
+        Browsers send a cookie to every port of a host, where another user's program may be
+        listening. Binding the session to a UID makes a cookie captured in that way useless.
         """
         return self.user in {None, user}
 
 
 class _Link(NamedTuple):
-    """What a link gives, until when, and the pass that it has given to whatever fetched it last."""
+    """An unused sign-in link. `given` is the ID of the session that it issued most recently."""
 
     until_ms: int
     scope: Scope
@@ -91,11 +98,11 @@ class _Link(NamedTuple):
 
 
 class BrowserSessions:
-    """The passes of one home.
+    """Issues, validates and revokes the session tokens of a node's web UI.
 
     Args:
-        path: the private file that keeps them; None keeps them in memory.
-        clock: the time, Unix milliseconds.
+        path: the private file that stores the sessions. None keeps them in memory only.
+        clock: returns the time in Unix milliseconds.
     """
 
     def __init__(self, path: Path | None, clock: Callable[[], int]) -> None:
@@ -107,23 +114,24 @@ class BrowserSessions:
         self._links: dict[str, _Link] = {}
         self._on_take_back: list[Callable[[str], None]] = []
         self.address: str | None = None
-        """Where the pages are served, as "127.0.0.1:4480"; None while they are not."""
+        """The web UI's listening address, such as "127.0.0.1:4480", or None if it is not served."""
         self.home_address: Callable[[], str | None] = lambda: None
-        """Returns where phones find them, as "192.0.2.5:4481"; None if nowhere."""
+        """Returns the web UI's LAN address for phones, such as "192.0.2.5:4481", or None."""
         self.page_link: str | None = None
-        """How the pages' addresses begin elsewhere, if a server with a certificate leads here."""
+        """The web UI's public base URL if an HTTPS reverse proxy forwards to it, else None."""
         self.is_secure_at_home = False
-        """Whether phones call there by HTTPS."""
+        """Whether the web UI is served over HTTPS on the LAN."""
 
     def link(self, scope: Scope = "whole", name: str = "", *, by_host: bool = False) -> str:
-        """Return a link to the pages that works once, within LINK_VALID_MS.
+        """Create a sign-in link that works once and expires after `LINK_VALID_MS`.
 
-        A whole pass works on this machine, or by HTTPS for a phone, which has a name: on any other
-        way over the home network it could be read. To a guest's node the host leads phones,
-        `by_host`, and keeps to that.
+        A link with a `name` or a limited scope is for a phone, and uses the LAN address. Full
+        access is granted only on this machine or over HTTPS, because a token sent over plain HTTP
+        on the LAN could be intercepted. With `by_host`, this is a guest's node, whose host forwards
+        the requests of phones and enforces that rule.
 
         Raises:
-            RefusedError: this node serves no pages there.
+            RefusedError: the web UI is not served at the required address, or not securely enough.
         """
         is_phone = (scope != "whole" or bool(name)) and not by_host
         if not is_phone and self.address is None:
@@ -153,29 +161,28 @@ class BrowserSessions:
         return f"{self.home_origin() if is_phone else f'http://{self.address}'}/enter/{key}"
 
     def home_origin(self) -> str | None:
-        """Return how the pages' addresses begin for phones; None if they cannot be opened there."""
+        """Return the web UI's base URL on the LAN, or None if it is not served there."""
         address = self.home_address()
         scheme = "https" if self.is_secure_at_home else "http"
         return None if address is None else f"{scheme}://{address}"
 
     def origin_outside(self) -> str | None:
-        """Return how the address of a page for everybody begins; None if nobody could open it."""
+        """Return the base URL for public pages: `page_link`, else the LAN URL, else None."""
         return self.page_link or self.home_origin()
 
     def enter(
         self, key: str, *, is_here: bool = True, held: str = "", user: int | None = None
     ) -> str | None:
-        """Return the cookie's value that a link gives; None if it is used up or was never given.
+        """Redeem a sign-in link. Returns the session token, or None if the link is not valid.
 
         Args:
-            key: as the link ends.
-            is_here: whether the browser runs on this machine, or calls by HTTPS; else it gets no
-                whole pass.
-            held: the cookie's value that the browser has. It stays, if it is good for as much.
-            user: whose browser it is, as `BrowserSession` has it.
+            key: the last path segment of the link.
+            is_here: whether the browser is on this machine or uses HTTPS. Required for full access.
+            held: the browser's current token, which is reused if its scope covers the link's.
+            user: the UID of the local user who runs the browser, or None if unknown.
 
         Raises:
-            LocalError: the disk.
+            LocalError: the session file cannot be written.
         """
         link = self._links.get(key)
         if link is None or link.until_ms < self._clock() or (link.scope == "whole" and not is_here):
@@ -185,17 +192,17 @@ class BrowserSessions:
             self._use(before, user)
             self._links.pop(key, None)
             return held
-        # Until a page is opened with it, the pass ends with the link.
+        # The session expires with the link unless a page is opened with it first.
         given = BrowserSession(_id(), "", link.name, link.scope, self._clock(), link.until_ms, user)
         value = self._give(given, instead_of=link.given)
         self._links[key] = link._replace(given=given.id)
         return value
 
     def give(self, scope: Scope = "whole", name: str = "", user: int | None = None) -> str:
-        """Return the cookie's value of a new pass.
+        """Create a session without a sign-in link, and return its token.
 
         Raises:
-            LocalError: the disk.
+            LocalError: the session file cannot be written.
         """
         now_ms = self._clock()
         return self._give(
@@ -214,13 +221,14 @@ class BrowserSessions:
     def holder(
         self, value: str, *, is_here: bool = True, user: int | None = None
     ) -> BrowserSession | None:
-        """Return the pass of a cookie's value; None if there is none, or it has ended.
+        """Return the session for a token, or None if the token is unknown, expired or not allowed.
 
         Args:
-            value: of the cookie.
-            is_here: whether the browser runs on this machine, or calls by HTTPS; else a whole pass
-                does not count.
-            user: who shows it, as `BrowserSession` has it; nobody else's pass counts.
+            value: the session token from the cookie.
+            is_here: whether the browser is on this machine or uses HTTPS. If not, a session with
+                full access is rejected.
+            user: the UID of the local user who presents the token, or None if unknown. A session
+                that is bound to another user is rejected.
         """
         digest = _digest(value)
         held = (
@@ -229,30 +237,30 @@ class BrowserSessions:
         return next((each for each in held if hmac.compare_digest(each.digest, digest)), None)
 
     def open_page(self, held: BrowserSession, user: int | None = None) -> BrowserSession:
-        """Return the pass with which a browser opens a page: another one if that had to be noted.
+        """Record that a session has opened a page, and return the session, renewed if necessary.
 
-        With the first page, the link is used up.
+        The first page consumes the sign-in link that issued the session.
 
         Args:
-            held: the pass.
-            user: whose browser it is, as `BrowserSession` has it.
+            held: the session.
+            user: the UID of the local user who runs the browser, or None if unknown.
         """
         is_noted = held.ends_ms - self._clock() > PASS_VALID_MS - PASS_NOTED_MS
         is_known = held.user is not None or user is None
         return held if is_noted and is_known else self._use(held, user)
 
     def _use(self, held: BrowserSession, user: int | None) -> BrowserSession:
-        """Have a pass count for a year from now on, and for this user alone."""
+        """Extend a session by a year from now, consume its link, and bind it to `user` if unbound."""
         until_ms = self._clock() + PASS_VALID_MS
         whose = user if held.user is None else held.user
         used = msgspec.structs.replace(held, until_ms=until_ms, user=whose)
         self._links = {key: link for key, link in self._links.items() if link.given != held.id}
-        with suppress(LocalError):  # a full disk keeps nobody out
+        with suppress(LocalError):  # a full disk must not lock the user out
             self._keep(used)
         return used
 
     def all(self) -> tuple[BrowserSession, ...]:
-        """Return every pass that has not ended, the newest last."""
+        """Return all unexpired sessions, the most recently created or renewed last."""
         now_ms = self._clock()
         return tuple(each for each in self._file.read() if now_ms < each.ends_ms)
 
@@ -263,11 +271,11 @@ class BrowserSessions:
         return held
 
     def on_take_back(self, tell: Callable[[str], None]) -> None:
-        """Call `tell` with the id of each pass before it is taken back."""
+        """Register the callback `tell`, which receives a session's ID just before it is revoked."""
         self._on_take_back.append(tell)
 
     def take_back(self, pass_id: str) -> None:
-        """Have a browser see nothing any more."""
+        """Revoke a session, which signs its browser out."""
         for tell in self._on_take_back:
             tell(pass_id)
         self._file.write(tuple(each for each in self.all() if each.id != pass_id))
@@ -281,14 +289,13 @@ def _digest(value: str) -> str:
     return hashlib.blake2b(value.encode("utf-8", "replace"), digest_size=32).hexdigest()
 
 
-# The private page that leads the person's browser to a link.
+# A private HTML file that redirects the user's browser to a sign-in link.
 #
-# Whoever is on the machine can read with what arguments its programs were started: a link among
-# them would let another user in. So the browser is started with this file, and finds the link in
-# there.
+# Every user of a machine can read the arguments of running programs, so passing the link as an
+# argument would let another user sign in. The browser is started with this file instead.
 
 _LEFT_S: Final = 3600
-"""No link is good for longer. A page that is older was opened by no browser."""
+"""Age in seconds at which an unused redirect file is deleted. No link is valid for longer."""
 _PAGE: Final = """<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -300,14 +307,16 @@ _PAGE: Final = """<!doctype html>
 
 
 def write_opening_page(home: Path, link: str) -> Path:
-    """Write the page; return where it stands until the link is opened.
+    """Write a private HTML file that redirects to a sign-in link, and return its path.
+
+    Also deletes stale redirect files. Call `remove_opening_page` once the link has been used.
 
     Args:
-        home: the folder, which need not exist yet.
-        link: as the browser is to open it.
+        home: the data directory, which need not exist yet.
+        link: the URL for the browser to open.
 
     Raises:
-        OSError: the disk.
+        OSError: the file cannot be written.
     """
     path = _path(home, link.rpartition("/")[2])
     for left in path.parent.glob(path.name.replace(path.stem.rpartition("-")[2], "*")):
@@ -318,18 +327,18 @@ def write_opening_page(home: Path, link: str) -> Path:
 
 
 def remove_opening_page(home: Path, key: str) -> None:
-    """Remove the page of a link, which ends with this key."""
+    """Delete the redirect file of the sign-in link that ends in `key`. Ignores errors."""
     with suppress(OSError, RuntimeError):
         _path(home, key).unlink()
 
 
 def _path(home: Path, key: str) -> Path:
-    # Each link has a page of its own: who clicks twice opens both.
+    # Each link has its own file, so that both work if the user launches the app twice.
     name = f"passby-open-{blake2b(key.encode(), digest_size=4).hexdigest()}.html"
-    # A browser that is a snap opens nothing in hidden folders, and has a /tmp of its own:
+    # A browser installed as a snap cannot read hidden directories, and has its own /tmp:
     # https://snapcraft.io/docs/home-interface.
     if Path("/snap").is_dir():
         return Path.home() / name
-    # Where there is no home yet, its folder has to stay away.
+    # If the data directory is not initialised yet, it must not be created here.
     is_made = (home / "config.toml").exists()
     return (home if is_made else home.parent) / f".{name}"

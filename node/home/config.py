@@ -1,7 +1,8 @@
-"""config.toml: the person's settings, read strictly and written back with their comments.
+"""Parses, validates and edits config.toml, preserving the user's comments.
 
-An unknown key is passed over where a node must go on, since another version may have written it.
-It is named, with the closest known one: a mistyped key has no effect.
+A node ignores unknown keys, because another version may have written them. Since a mistyped key
+would silently have no effect, each unknown key is logged together with the closest known one.
+Strict parsing rejects unknown keys.
 """
 
 from __future__ import annotations
@@ -25,20 +26,20 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 PORT: Final = 4411
-"""The port on which a node listens by default."""
+"""Default TCP port on which a node listens for peers."""
 
 PAGE: Final = "127.0.0.1:4480"
-"""Where a node shows its pages by default."""
+"""Default listening address of the web UI."""
 
 BOOTSTRAP_MAX: Final = 64
-"""Each of these nodes is dialled at the start, and again until it answers."""
+"""Maximum number of bootstrap peers. Each is dialled at startup and retried until it connects."""
 
 _BASE_CELLS: Final = 122
 _PENTAGONS: Final = frozenset({4, 14, 24, 38, 49, 58, 63, 72, 83, 97, 107, 117})
-"""H3's base cells with five sides."""
+"""The numbers of the twelve H3 base cells that are pentagons."""
 
-# Patterns end in \Z: `$` also holds before a last line break (Python's `re`, "Regular Expression
-# Syntax").
+# Patterns end in \Z because `$` also matches before a trailing newline (see "Regular Expression
+# Syntax" in the documentation of Python's `re`).
 DialAddress = Annotated[
     str, Meta(max_length=512, pattern=r"^(/[a-z0-9]+/[^/,\s]+(/[^/,\s]+)+|passby://join/[\w-]+)\Z")
 ]
@@ -51,12 +52,12 @@ _HTTPS: Final = r"^https://[a-z0-9.-]+(:\d{1,5})?\Z"
 
 
 def everywhere(port: int) -> tuple[str, str]:
-    """Return the addresses by which a node listens at a port on all of its machine's networks."""
+    """Return the IPv4 and IPv6 multiaddrs for listening on TCP `port` on all interfaces."""
     return f"/ip4/0.0.0.0/tcp/{port}", f"/ip6/::/tcp/{port}"
 
 
 class Config(msgspec.Struct, frozen=True, kw_only=True):
-    """Everything config.toml may say, with its defaults."""
+    """The settings in config.toml, with their constraints and defaults."""
 
     name: Annotated[str, Meta(min_length=1, max_length=120)]
     cell: Annotated[str, Meta(pattern=r"^[0-9a-f]{15}\Z")]
@@ -110,36 +111,37 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     log_level: Annotated[str, Meta(pattern=r"^(debug|info|warning|error)\Z")] = "info"
 
 
-with open(f"{__file__.removesuffix('.py')}.txt", encoding="utf-8") as _file:  # noqa: PTH123  # quick
+# faster than pathlib
+with open(f"{__file__.removesuffix('.py')}.txt", encoding="utf-8") as _file:  # noqa: PTH123
     _SETTINGS: Final = [line.rstrip().split(" | ") for line in _file]
 KEYS: Final = {key: meaning for key, meaning, _ in _SETTINGS}
-"""Every key with its meaning."""
+"""The description of each setting, by key."""
 AT_ONCE: Final = frozenset(
     {
         *("language", "page_language", "theme", "place", "pay_to", "page_home", "hints", "pool"),
         *("notify", "notify_command", "notify_quiet"),
     }
 )
-"""The keys that a running node heeds without beginning anew."""
+"""The settings that a running node applies without a restart."""
 
 
 def _allowed(key: str) -> str:
-    """Return in words what a key may be."""
+    """Return a translated description of the values that the setting `key` accepts."""
     return next(_(allowed) for name, __, allowed in _SETTINGS if name == key)
 
 
 def load(path: Path, *, strict: bool = False) -> Config:
-    """Read and check the file. Without `strict`, the log names unknown keys, and they are ignored.
+    """Read and validate a settings file. Unless `strict`, unknown keys are logged and ignored.
 
     Raises:
-        ConfigError: unreadable, not TOML, or a value that does not fit; with `strict`, an unknown
-            key, too.
+        ConfigError: the file is unreadable, is not TOML, or has an invalid value. With `strict`,
+            also for an unknown key.
     """
     return parse(read_settings(path), str(path), strict=strict)
 
 
 def read_settings(path: Path) -> str:
-    """Return the text of config.toml, also as an editor saved it in UTF-16."""
+    """Return the text of a settings file with LF line endings. Accepts UTF-8 and UTF-16."""
     try:
         data = in_utf_8(path.read_bytes())
     except OSError as error:
@@ -158,14 +160,15 @@ def read_settings(path: Path) -> str:
 
 
 def parse(text: str, where: str = "config.toml", *, strict: bool = True) -> Config:
-    """Return the configuration in TOML `text`; errors name `where`.
+    """Parse and validate settings in TOML. `where` names the source in error messages.
 
     Raises:
-        ConfigError: not TOML, or a value that does not fit; with `strict`, an unknown key, too.
+        ConfigError: `text` is not TOML, or has an invalid value. With `strict`, also for an unknown
+            key.
     """
     try:
         found = tomllib.loads(text)
-    except (ValueError, RecursionError) as error:  # too many digits, brackets in brackets
+    except (ValueError, RecursionError) as error:  # huge integers, deep nesting
         raise ConfigError(
             _("{where} is not TOML: {error}.", where=where, error=error),
             _("Correct that line in {where}.", where=where),
@@ -181,7 +184,7 @@ def parse(text: str, where: str = "config.toml", *, strict: bool = True) -> Conf
 
 @functools.cache
 def pass_over(said: str, hint: str) -> None:
-    """Say once what does not count, however often the file is read."""
+    """Log a warning about ignored settings once per process, however often the file is read."""
     import logging
 
     logging.getLogger(__name__).warning("%s %s", said, hint)
@@ -227,11 +230,11 @@ def _convert(found: dict[str, Any], where: str) -> Config:
 
 
 def _is_home_cell(text: str) -> bool:
-    """Tell whether H3 has such a cell of resolution 8.
+    """Return whether `text` is a valid H3 cell ID of resolution 8.
 
-    It is worked out here, since importing H3 takes longer than all else that a command does with
-    its arguments. After the resolution an id has the base cell in 7 bits, 3 bits for each digit,
-    and ones. A pentagon has no cells in direction 1.
+    This is checked by hand because importing H3 takes longer than all the rest of a command's
+    argument handling. After the resolution, an ID has 7 bits for the base cell and 3 bits for each
+    digit, and is padded with ones. A pentagon has no children in direction 1.
     """
     found = re.fullmatch(r"88([0-9a-f]{8})fffff", text)
     if found is None:
@@ -243,12 +246,12 @@ def _is_home_cell(text: str) -> bool:
 
 
 def nearest(key: str) -> str:
-    """Return a hint with the known key closest to `key`, or with all keys."""
+    """Return a hint that suggests the known key closest to `key`, or else lists all keys."""
     return _meant(key) or _("Known keys: {keys}.", keys=", ".join(KEYS))
 
 
 def _meant(key: str) -> str:
-    """Return the question whether the closest known key is meant; "" if none is close."""
+    """Return "Did you mean ...?" with the known key closest to `key`, or "" if none is close."""
     import difflib
 
     close = difflib.get_close_matches(key, KEYS, n=1, cutoff=0.5)
@@ -256,7 +259,7 @@ def _meant(key: str) -> str:
 
 
 def render(config: Config) -> str:
-    """Return the whole file for `config`, with the meaning above each key."""
+    """Return a complete config.toml for `config`, with a description above each key."""
     lines = ["# passby: this node's choices. `passby config check` reads it over.", ""]
     for key, meaning in KEYS.items():
         value = getattr(config, key)
@@ -265,7 +268,7 @@ def render(config: Config) -> str:
 
 
 def first_config(fields: dict[str, object]) -> Config:
-    """Return the settings of a new home from those that somebody has typed."""
+    """Build the settings of a new node from user input. Raises `UsageError` if it is invalid."""
     try:
         return parse(render_fields(fields), "init")
     except ConfigError as error:
@@ -273,29 +276,30 @@ def first_config(fields: dict[str, object]) -> Config:
 
 
 def render_fields(fields: dict[str, object]) -> str:
-    """Return TOML of just these keys; `parse` checks them and adds the defaults."""
+    """Return TOML with only the given keys, without validating them or adding defaults."""
     return "".join(f"{key} = {_toml(value)}\n" for key, value in fields.items())
 
 
 def with_value(text: str, key: str, typed: str) -> str:
-    """Return the file `text` with `key` set to what the person typed; comments stay.
+    """Return the TOML `text` with `key` set to the user's input `typed`, preserving comments.
 
-    A list is typed with commas. `none` empties a list, and removes a key that is optional.
+    The elements of a list are separated by commas. `none` empties a list or removes an optional
+    key.
 
     Raises:
-        UsageError: an unknown key, or a value that does not fit.
-        ConfigError: there is a mistake in `text` itself.
+        UsageError: the key is unknown or the value is invalid.
+        ConfigError: `text` itself is invalid.
     """
     if key not in KEYS:
         raise UsageError(_("There is no key {key!r}.", key=key), nearest(key))
     if any("\ud800" <= letter <= "\udfff" for letter in typed):
-        # These bytes are no text, and cannot be written in TOML.
+        # Surrogates stand for undecodable bytes, which TOML cannot represent.
         raise UsageError(
             _("`{key}` cannot be {typed!r}.", key=key, typed=typed),
             _("It is {allowed}.", allowed=_allowed(key)),
         )
     config = parse(text, strict=False)
-    # Banks print an IBAN in groups, and some with spaces at which no line breaks.
+    # Banks print an IBAN in groups, some of them with non-breaking spaces.
     value = _typed(key, " ".join(typed.upper().split()) if key == "pay_to" else typed)
     if key in ("bootstrap", "relay") and isinstance(value, list):
         for address in value:
@@ -320,7 +324,7 @@ def with_value(text: str, key: str, typed: str) -> str:
         if parse(edited, strict=False) == changed:
             return edited
     except ConfigError:
-        pass  # the old value had several lines, so the whole file is written anew
+        pass  # the old value spanned several lines, so regenerate the file
     return render(changed)
 
 
@@ -330,7 +334,7 @@ def _plain(config: Config) -> dict[str, Any]:
 
 
 def _typed(key: str, typed: str) -> str | int | bool | list[str] | None:
-    """Return what was typed, converted to the type of `key` if that is possible."""
+    """Convert user input to the type of the setting `key`, or return it unchanged on failure."""
     default = Config.__struct_defaults__
     fields = dict(zip(Config.__struct_fields__[-len(default) :], default, strict=True))
     match fields.get(key, ""):
@@ -342,7 +346,7 @@ def _typed(key: str, typed: str) -> str | int | bool | list[str] | None:
         case tuple() if typed.lower() == "none":
             return []
         case tuple():
-            # Brackets and quotes, as the file has them, may be typed too.
+            # Also accept TOML's list syntax, with brackets and quotes.
             parts = (part.strip(" \"'") for part in typed.strip().strip("[]").split(","))
             return [part for part in parts if part]
         case None if typed.lower() in {"none", ""}:
@@ -352,7 +356,7 @@ def _typed(key: str, typed: str) -> str | int | bool | list[str] | None:
 
 
 def typed_value(value: object) -> str:
-    """Return a setting's value as one types it; see `with_value`."""
+    """Format a setting's value as a user would type it, the inverse of `with_value`'s parsing."""
     match value:
         case None:
             return ""
@@ -373,5 +377,5 @@ def _toml(value: object) -> str:
         case list() | tuple():
             return "[" + ", ".join(_toml(part) for part in value) + "]"
         case _:
-            # A JSON string is a TOML string too, except for the character DEL.
+            # A JSON string is also a valid TOML string, except that TOML needs DEL escaped.
             return msgspec.json.encode(str(value)).decode().replace("\x7f", "\\u007f")

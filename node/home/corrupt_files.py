@@ -1,11 +1,12 @@
-"""Files of a home that cannot be read: the node sets them aside, whole, and begins new ones.
+"""Recovery from unreadable files: the node sets them aside intact and starts with new ones.
 
-    NAME.damaged-N    was set aside, and the person is told of it
-    NAME.back-N       comes back at the next start of the node
-    NAME.kept-N       is only kept: the person has decided so, or has brought another one back
+    NAME.damaged-N    was set aside, and is reported to the user
+    NAME.back-N       will be restored at the next start of the node
+    NAME.kept-N       is only archived, because the user dismissed it or restored another version
 
-Only the node that runs on a home sets anything aside there; whoever else reads gets the error.
-Files are renamed, never copied or written over. So nothing grows by it, and a crash loses nothing.
+Only the node that runs on a data directory sets files aside there. Any other process gets the read
+error instead. Files are renamed and never copied or overwritten, so recovery needs no disk space
+and a crash loses nothing.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _run_here: Final[set[Path]] = set()
 
 
 class FileAside(NamedTuple):
-    """A file that was set aside: where it is, what it was called, and when (Unix milliseconds)."""
+    """A file that was set aside: its current path, original name and time in Unix milliseconds."""
 
     path: Path
     name: str
@@ -36,7 +37,7 @@ class FileAside(NamedTuple):
 
 @contextmanager
 def runs_on(home: Path) -> Iterator[None]:
-    """Set aside what cannot be read in a home, while its node runs in this process."""
+    """Mark this process as the node running on `home`, which allows it to set files aside."""
     _run_here.add(home)
     try:
         yield
@@ -45,20 +46,21 @@ def runs_on(home: Path) -> Iterator[None]:
 
 
 def is_run_here(path: Path) -> bool:
-    """Tell whether the node of the home in which `path` lies runs in this process."""
+    """Return whether this process runs the node whose data directory contains `path`."""
     return any(path.is_relative_to(home) for home in _run_here)
 
 
 def read_or_begin(path: Path, read: Callable[[], T]) -> T:
-    """Return what `read` makes of a file; if that cannot be read, what it makes of none.
+    """Call `read`. If the file is corrupt, set it aside and call `read` again to start empty.
 
     Args:
-        path: the file, or a folder.
-        read: reads it, or begins with nothing where it is not there.
+        path: the file or directory that `read` loads.
+        read: loads `path`, and returns an empty state if `path` does not exist.
 
     Raises:
-        ConfigError, DamagedError: as `read`, unless the node runs in this process.
-        LocalError: as `read`: the disk is full or failing, which is no fault of the file.
+        ConfigError, DamagedError: `read` found the file corrupt, and the node does not run in this
+        process.
+        LocalError: `read` failed because the disk is full or failing, not because of the file.
     """
     try:
         return read()
@@ -70,7 +72,10 @@ def read_or_begin(path: Path, read: Callable[[], T]) -> T:
 
 
 def make_way(path: Path, *, is_folder: bool = False) -> None:
-    """Set aside what is no file, or no folder, where one should be; a link may lead to one."""
+    """Set `path` aside if it exists but is not a file (with `is_folder`, a directory).
+
+    A symlink to the right type of object is accepted.
+    """
     if os.path.lexists(path) and not (path.is_dir() if is_folder else path.is_file()):
         _set_aside_for(path, "it is something else")
 
@@ -83,12 +88,12 @@ def _set_aside_for(path: Path, why: str) -> None:
 
 
 def set_aside(path: Path) -> Path:
-    """Rename a damaged file, a database with its log, or a folder; return where it is now."""
+    """Rename a damaged file, database or directory to NAME.damaged-N, and return the new path."""
     return rename_numbered(path, path.with_name(path.name + _ASIDE))
 
 
 def rename_numbered(path: Path, to: Path) -> Path:
-    """Give a file this name and the first number that is free."""
+    """Rename `path` to `to` plus "-N" with the first unused N, and return the new path."""
     number = 1
     while os.path.lexists(free := to.with_name(f"{to.name}-{number}")):
         number += 1
@@ -97,24 +102,24 @@ def rename_numbered(path: Path, to: Path) -> Path:
 
 
 def _move(path: Path, to: Path) -> None:
-    for end in ("-wal", "-shm", ""):  # what SQLite keeps beside a database goes first
+    for end in ("-wal", "-shm", ""):  # move SQLite's auxiliary files first
         part = path.with_name(path.name + end)
         if os.path.lexists(part):
             part.rename(to.with_name(to.name + end))
 
 
 def files_aside(path: Path) -> list[Path]:
-    """Return the damaged files that were set aside for a new one at `path`, the oldest first."""
+    """Return the damaged versions of `path` that were set aside, oldest first."""
     return [one.path for one in _marked(path.parent, _ASIDE) if path.parent / one.name == path]
 
 
 def all_aside(home: Path) -> list[FileAside]:
-    """Return what was set aside in a home and is not decided yet, the oldest first."""
+    """Return the damaged files that the user has neither restored nor dismissed, oldest first."""
     return _marked(home, _ASIDE)
 
 
 _FOLDERS: Final = ("", "keys/", "guests/", "guests/.invited/")
-"""Where a home keeps files of its own; each guest's home tells of itself."""
+"""Directories searched for files that were set aside. Each guest's node reports its own files."""
 
 
 def _marked(home: Path, mark: str) -> list[FileAside]:
@@ -122,16 +127,19 @@ def _marked(home: Path, mark: str) -> list[FileAside]:
     for path in (one for folder in _FOLDERS for one in home.glob(f"{folder}*{mark}-*")):
         name, _, number = str(path.relative_to(home)).rpartition(f"{mark}-")
         if number.isdecimal():
-            at_ms = path.lstat().st_ctime_ns // 1_000_000  # only this time tells of a rename
+            at_ms = path.lstat().st_ctime_ns // 1_000_000  # a rename updates only ctime
             found.append((at_ms, int(number), FileAside(path, name, at_ms)))
     return [one for *_, one in sorted(found)]
 
 
 def check_decided(path: Path) -> None:
-    """Refuse what could be done a second time, because the file that remembers it was set aside.
+    """Check that no damaged version of `path` is waiting for the user's decision.
+
+    Call this before an action that could be repeated by mistake if the file that records it is
+    lost.
 
     Raises:
-        ConfigError: the person has not decided about that file yet.
+        ConfigError: the file was set aside, and the user has neither restored nor dismissed it.
     """
     if aside := files_aside(path):
         raise ConfigError(
@@ -141,12 +149,12 @@ def check_decided(path: Path) -> None:
 
 
 def decide(home: Path, name: str, *, comes_back: bool) -> None:
-    """Have a file that was set aside come back at the next start, or tell of it no more.
+    """Schedule a file that was set aside for restoration at the next start, or dismiss it.
 
     Args:
-        home: the folder of the home.
-        name: what the file is called there now.
-        comes_back: else it is only kept.
+        home: the path of the data directory.
+        name: the file's current name, relative to `home`.
+        comes_back: True to restore the file, or False to keep it but stop reporting it.
     """
     one = next((one for one in all_aside(home) if one.path == home / name), None)
     if one is None:
@@ -158,7 +166,7 @@ def decide(home: Path, name: str, *, comes_back: bool) -> None:
 
 
 def bring_back(home: Path) -> None:
-    """Put the files in place that are to come back; before the node reads any."""
+    """Restore the files that `decide` has scheduled. Call this before the node reads any file."""
     for one in _marked(home, _BACK):
         there = home / one.name
         if os.path.lexists(there):

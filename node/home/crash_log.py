@@ -1,4 +1,4 @@
-"""How the daemon's last runs ended, so that `status` can report crashes."""
+"""Records how the daemon's recent runs ended, so that `passby status` can report crashes."""
 
 from __future__ import annotations
 
@@ -13,17 +13,17 @@ from passby.node.home.atomic_files import PrivateFile
 from passby.protocol.errors import ConfigError
 
 RUNS_KEPT: Final = 32
-"""Runs of the daemon that are remembered: enough for `status` to report a day's trouble."""
+"""Maximum number of daemon runs recorded, enough for `passby status` to cover a day's crashes."""
 
 log = logging.getLogger(__name__)
 
 DAY_MS: Final = 86_400_000
 WITHOUT_A_WORD: Final = "killed, out of memory, or the machine lost power"
-"""What is said of a run that could not write how it ended."""
+"""The failure reason recorded for a run that ended without writing its own record."""
 
 
 class DaemonRun(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One run of the daemon; `ended_ms` is 0 while it runs, or if it could not write its end."""
+    """One run of the daemon. `ended_ms` is 0 while it runs, or if it could not record its end."""
 
     pid: int
     started_ms: int
@@ -32,11 +32,11 @@ class DaemonRun(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class DaemonRuns:
-    """The last runs of one home's daemon, the newest last.
+    """A log of the most recent runs of the daemon in one data directory, newest last.
 
     Args:
-        path: the private file that keeps them.
-        clock: Unix milliseconds.
+        path: the private file that stores the log.
+        clock: returns the time in Unix milliseconds.
     """
 
     def __init__(self, path: Path, clock: Callable[[], int]) -> None:
@@ -44,12 +44,15 @@ class DaemonRuns:
         self._clock = clock
 
     def begin(self, pid: int) -> None:
-        """Note the start of a run. The home is locked, so all runs before it have ended."""
+        """Record the start of a run, and mark any unfinished earlier run as crashed.
+
+        The caller holds the data directory's lock, so no earlier run can still be alive.
+        """
         now_ms = self._clock()
         try:
             held = self._file.read()
         except ConfigError as error:
-            # The node must start all the same; it only forgets how earlier runs ended.
+            # The node must still start. It loses only the record of earlier runs.
             log.warning("%s", error.message)
             held = []
         before = [
@@ -61,12 +64,12 @@ class DaemonRuns:
         self._file.write([*before, DaemonRun(pid, now_ms)][-RUNS_KEPT:])
 
     def end(self, fault: str = "") -> None:
-        """Note the end of this run; `fault` is empty if it was told to stop."""
+        """Record the end of the current run. `fault` is the error, or "" for a requested shutdown."""
         *before, last = self._file.read() or [DaemonRun(0, self._clock())]
         ended = msgspec.structs.replace(last, ended_ms=self._clock(), fault=fault)
         self._file.write([*before, ended])
 
     def failed(self) -> list[DaemonRun]:
-        """Return the runs of the last 24 hours that ended by a fault, the newest last."""
+        """Return the runs that ended in a failure during the last 24 hours, newest last."""
         since_ms = self._clock() - DAY_MS
         return [run for run in self._file.read() if run.fault and run.ended_ms > since_ms]

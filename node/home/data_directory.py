@@ -1,73 +1,73 @@
-"""The home folder: the one place where a node keeps what is its own.
+"""The data directory (`Home`), in which a node stores its keys, settings, ledger and state.
 
     HOME/                0700
-      config.toml        what the person chose; its presence makes the folder a home
-      worked.toml        the settings that worked last, for when config.toml cannot be read
+      config.toml        the settings; its presence marks an initialised data directory
+      worked.toml        the last working settings, used if config.toml cannot be read
       keys/              0700
-        ledger.key       0600, the seed of the device's chain, hex
-        transport.key    0600, the seed of the device's name on the network, hex
-        box.key          0600, the seed of the key to which others seal words, hex
-        former-boxes     0600, those of devices before this one, if a backup brought them
-        witness.key      0600, the seed of the key that cosigns checkpoints, hex
-      certificate        salt[16] and the certificate of the person's root for the ledger key
-      person             0600, that root's public key, hex, while the certificate is awaited
-      trip               exists if the chain must not show whose it is
-      passby.db          the chains
+        ledger.key       0600, seed of the device key that signs the chain, hex
+        transport.key    0600, seed of the libp2p identity key, hex
+        box.key          0600, seed of the key to which messages are encrypted, hex
+        former-boxes     0600, box key seeds of earlier devices, restored from a backup
+        witness.key      0600, seed of the key that cosigns checkpoints, hex
+      certificate        salt[16], then the root key's certificate for the device key
+      person             0600, the public root key, hex, while the certificate is pending
+      trip               exists on a trip device, whose chain must not reveal its owner
+      passby.db          the ledger
       before/            0700, databases from before an upgrade, see `storage/upgrade.py`
-      upgrade/, since    0700, 0600, there while one is under way, or was taken back
-      words.db           the words of open lots
-      books.npz          the open lots, saved between two runs
-      policy.txt         whose cosignatures the trades of this node need; nobody's without it
-      head.guard         how far the own chain has come; left out of backups, see `head_guard`
-      stock.json         0600, what rows of files became: until `passby.db` has taken it over
-      wishes.json        0600, saved wishes, which no neighbour learns
-      names.json         0600, what the person has said of names, which no neighbour learns
-      garage.json        0600, own vehicles and devices, which no neighbour learns
-      facts.json         0600, what Open Food Facts has said of bar codes; left out of backups
-      places.json        0600, own names for places, such as "school"
-      rides.json         0600, own ways of the next hours, which no neighbour learns
-      followed.json      0600, whom the person follows
-      blocked.json       0600, whom the person has blocked
-      standing.json      0600, scores and bans of peers; left out of backups
+      upgrade/, since    0700, 0600, exist during an upgrade or after it was rolled back
+      words.db           full-text index of the open listings
+      books.npz          snapshot of the open listings, saved between runs
+      policy.txt         the witnesses whose cosignatures trades need; none if absent
+      head.guard         the head of our own chain; not backed up, see `rollback_guard`
+      stock.json         0600, listings by imported row, until moved into `passby.db`
+      wishes.json        0600, saved searches, never shared with peers
+      names.json         0600, the user's corrections to product names, never shared
+      garage.json        0600, the user's vehicles and appliances, never shared
+      facts.json         0600, cached Open Food Facts data by barcode; not backed up
+      places.json        0600, the user's named places, such as "school"
+      rides.json         0600, the user's routes for the next hours, never shared
+      followed.json      0600, followed authors
+      blocked.json       0600, the block list
+      standing.json      0600, peer scores and bans; not backed up
       known.json         0600, peers that were reached, and the two that are dialled first
-      neighbours.json    0600, neighbours of before, with what they signed of where they are
-      queue.json         0600, proposals that wait for an own lot to be free again
-      fulfilled.json     0600, for which own requests trades were made
-      ratings.json       0600, ratings that wait for the end of their trade; left out of backups
-      things.db          0600, own things and what happened to them, which no neighbour learns
-      series.db          0600, what sensors said and where they were, which no neighbour learns
-      sources.json       0600, where they are heard, with passwords
-      drafts.json        0600, what the person's rules have proposed
-      ...                files of a feature, which says in its folder what they are
-      offers.json        0600, which own offers are paused or were changed
-      repeats.json       0600, which own offers come again by themselves
-      reminders.json     0600, what the person wants to be told, and when
-      codes.json         0600, the secrets of the hand-over codes of all devices of the person
-      news.json          0600, what the person was told, and looked at
-      lowest.json        0600, the lowest prices of own offers, which nobody is told
-      taken.json         0600, what saved wishes have bought by themselves
-      rules.toml         what the person agrees to in advance; nothing without it
-      talk.json          0600, messages to and from others, delivered or not
-      mail/              0700, messages held for others' devices while they are away
-      served.json        0600, for whom
-      street.json        0600, since when the node serves its street
-      taken-down.json    0600, others' offers that it does not show
-      passes.json        0600, digests of the passes by which browsers see the pages
-      .passby-open-*.html 0600, leads the browser to a link that gives one, until that is used
-      backups/           0700, sealed backups kept for others' devices
-      kept.json          0600, who keeps this device's backup, and since when
-      unwritten          0600, the 24 words, for as long as the person puts off writing them down
-      copied.json        0600, when the person last took a backup away, Unix milliseconds
-      witness.guard      how much was cosigned; left out of backups, see `witness_key`
-      passby.sock        0600, the socket on which the daemon answers
-      unanswered         0600, the last command whose answer never came, to do it only once
-      daemon.lock        locked by the daemon while it runs; its process id
-      runs.json          how the last runs of the daemon ended
+      neighbours.json    0600, earlier peers, with their signed address records
+      queue.json         0600, proposals that wait for stock of our offers to be released
+      fulfilled.json     0600, which of the user's requests each trade fulfils
+      ratings.json       0600, ratings held until their trade ends; not backed up
+      things.db          0600, the inventory and item histories, never shared
+      series.db          0600, sensor readings and locations, never shared
+      sources.json       0600, the sources of sensor readings, with passwords
+      drafts.json        0600, actions that the user's rules have suggested
+      ...                files of features, documented in each feature's package
+      offers.json        0600, which of our offers are paused or were edited
+      repeats.json       0600, which of our offers recur
+      reminders.json     0600, the user's reminders
+      codes.json         0600, secrets for the handover codes of all the user's devices
+      news.json          0600, notifications, and which of them the user has seen
+      lowest.json        0600, the lowest acceptable prices of our offers, never shared
+      taken.json         0600, automatic purchases made by saved searches
+      rules.toml         the user's automation rules; none if absent
+      talk.json          0600, sent and received messages, including undelivered ones
+      mail/              0700, messages stored for other people's offline devices
+      served.json        0600, the devices that this node serves as a mailbox
+      street.json        0600, since when this node has been a community node
+      taken-down.json    0600, other people's offers that this node hides
+      passes.json        0600, hashes of the web UI's session tokens
+      .passby-open-*.html 0600, redirects the browser to a sign-in link, until that is used
+      backups/           0700, encrypted backups stored for other people's devices
+      kept.json          0600, which nodes store this device's backup, and since when
+      unwritten          0600, the recovery phrase, until the user has written it down
+      copied.json        0600, when the user last exported a backup, Unix milliseconds
+      witness.guard      how much was cosigned; not backed up, see `witness_key`
+      passby.sock        0600, the socket of the local API
+      unanswered         0600, idempotency key of the last command that got no response
+      daemon.lock        locked while the daemon runs; contains its process ID
+      runs.json          how the daemon's recent runs ended
       log                the log of a detached daemon
 
-But for `unwritten`, the person's root key is not here: it exists only as words on paper. If others
-can read the folder or a key, the home is refused, and not just closed to them: they may have read
-it already.
+Apart from `unwritten`, the user's root key is not stored here. It exists only as the recovery
+phrase on paper. If other users can access the directory or a key, passby refuses to open it instead
+of silently fixing the permissions, because the keys may already have been read.
 """
 
 from __future__ import annotations
@@ -102,26 +102,30 @@ if TYPE_CHECKING:
 SEED_BYTES: Final = 32
 SALT_BYTES: Final = 16
 SOCKET_PATH_MAX: Final = 100
-"""A unix socket's address ends at 104 bytes on some systems, 108 on others."""
+"""Maximum length in bytes of a socket path. Systems allow either 104 or 108 bytes."""
 LOCK_TRIES: Final = 10
 LOCK_PAUSE_S: Final = 0.02
-"""Checking the lock takes it for an instant; a daemon that starts just then tries again."""
+"""Seconds between attempts to take the daemon lock.
+
+`Home.daemon_pid` holds the lock for an instant, so a daemon that starts at that moment has to
+retry.
+"""
 
 
 def default_path() -> Path:
-    """Return where the home is by default: PASSBY_HOME, or the user's data folder."""
+    """Return the default data directory: `PASSBY_HOME`, or else the platform's usual location."""
     return told_by_environment() or _usual_path()
 
 
 def told_by_environment() -> Path | None:
-    """Return the home that PASSBY_HOME names, None if that is the usual one."""
+    """Return the path in `PASSBY_HOME`, or None if it is unset or the platform's default."""
     told = os.environ.get("PASSBY_HOME")
     path = Path(told).expanduser().absolute() if told else None
     return None if path == _usual_path() else path
 
 
 def _usual_path() -> Path:
-    # The same path as platformdirs gives, whose import takes a tenth of a short command's time.
+    # Matches platformdirs, whose import would take a tenth of a short command's run time.
     data = Path(os.environ.get("XDG_DATA_HOME", ""))
     if not data.is_absolute():
         usual = "~/Library/Application Support" if sys.platform == "darwin" else "~/.local/share"
@@ -130,12 +134,13 @@ def _usual_path() -> Path:
 
 
 class _InHome:
-    """Where something of a home is.
+    """Descriptor for the path of a file or directory inside a `Home`.
 
     Args:
-        name: what it is called there.
-        is_folder: it is a folder.
-        is_asked: what it says counts, so the node never goes on as if it were not there.
+        name: the path relative to the data directory.
+        is_folder: the path is a directory.
+        is_asked: the node must never continue without this file, so `Home.make_way` does not set it
+            aside.
     """
 
     def __init__(self, name: str, *, is_folder: bool = False, is_asked: bool = False) -> None:
@@ -148,10 +153,11 @@ class _InHome:
 
 
 class Home:
-    """A home folder that exists, belongs to this user and can be read by nobody else.
+    """A node's data directory, with access to its paths, keys, settings and lock.
 
-    `create.create_home` makes one, `Home.open` opens it; both raise ConfigError if others can read
-    it.
+    `initialize.create_home` creates a data directory and `Home.open` opens one. Both raise
+    `ConfigError` unless it belongs to this user and is closed to all others. The plain constructor
+    checks nothing.
     """
 
     config_path = _InHome("config.toml", is_asked=True)
@@ -224,10 +230,10 @@ class Home:
 
     @classmethod
     def open(cls, path: Path) -> Self:
-        """Return the home in `path`, after checking who can read it.
+        """Open the data directory at `path`, after checking its ownership and permissions.
 
         Raises:
-            ConfigError: there is no home, it belongs to another user, or others can read it.
+            ConfigError: it is not initialised, belongs to another user, or is open to other users.
         """
         path = path.expanduser().absolute()
         home = cls(path)
@@ -242,10 +248,10 @@ class Home:
 
     @property
     def socket_path(self) -> Path:
-        """Where the daemon answers: in the home, or in /tmp if that path is too long for a socket.
+        """Path of the daemon's socket: in the data directory, or in /tmp if that is too long.
 
-        The path in /tmp depends on the home and the user alone, not on the environment, so that a
-        daemon started by the system and a command in a terminal agree on it.
+        The path in /tmp depends only on the data directory and the user, not on environment
+        variables. A daemon started by the system and a command in a terminal therefore agree on it.
         """
         here = self.path / "passby.sock"
         if len(os.fsencode(here)) <= SOCKET_PATH_MAX:
@@ -256,12 +262,12 @@ class Home:
         return Path(f"/tmp/passby-{os.geteuid()}-{mark}/passby.sock")  # noqa: S108 - 0700, checked
 
     def prepare_socket(self) -> Path:
-        """Return `socket_path`, with its folder made and an old socket removed.
+        """Create the socket's directory, remove any stale socket, and return `socket_path`.
 
         Only the daemon that holds the lock may call this.
 
         Raises:
-            ConfigError: the folder in /tmp belongs to another user.
+            ConfigError: the directory in /tmp is a symlink or is not private to this user.
         """
         path = self.socket_path
         if path.parent != self.path:
@@ -275,10 +281,10 @@ class Home:
         return path
 
     def reachable_socket(self) -> Path:
-        """Return `socket_path` for a command that connects to it, and may send it secrets.
+        """Return `socket_path` after checking that a client can safely send secrets to it.
 
         Raises:
-            ConfigError: the folder in /tmp belongs to another user.
+            ConfigError: the directory in /tmp is a symlink or is not private to this user.
         """
         path = self.socket_path
         if path.parent != self.path and is_there(path.parent):
@@ -286,26 +292,26 @@ class Home:
             check_private(path.parent)
         return path
 
-    # --- what it holds ---------------------------------------------------------------
+    # --- keys and settings -----------------------------------------------------------
     @property
     def ledger_seed(self) -> bytes:
-        """The 32 bytes from which the key of the device's chain is made."""
+        """The 32-byte seed of the device key, which signs this device's chain."""
         return _read_seed(self.key_paths[0])
 
     @property
     def transport_seed(self) -> bytes:
-        """The 32 bytes from which the device's key on the network is made."""
+        """The 32-byte seed of the transport key, from which the libp2p peer ID is derived."""
         return _read_seed(self.key_paths[1])
 
     @property
     def box_seed(self) -> bytes:
-        """The 32 bytes from which the box key is made; drawn if there are none yet."""
+        """The 32-byte seed of the box key, which decrypts messages. Generated if it is missing."""
         path = self.path / "keys" / "box.key"
         return _read_private_seed(path) if os.path.lexists(path) else _new_seed(path)
 
     @property
     def former_box_seeds(self) -> tuple[bytes, ...]:
-        """The same of the person's former devices, if a backup brought them."""
+        """The box key seeds of the user's earlier devices, if a backup has restored any."""
         path = self.path / "keys" / "former-boxes"
         if not is_there(path):
             return ()
@@ -319,18 +325,18 @@ class Home:
         return seeds
 
     def keep_former_box_seeds(self, seeds: Sequence[bytes]) -> None:
-        """Store the box keys of former devices, to read what was sealed for them."""
+        """Store the box key seeds of earlier devices, so that their messages can be decrypted."""
         if seeds:
             _write_seeds(self.path / "keys" / "former-boxes", seeds)
 
     @property
     def witness_seed(self) -> bytes | None:
-        """The 32 bytes from which the witness key is made; None if there are none yet."""
+        """The 32-byte seed of the witness key, or None if it has not been generated yet."""
         path = self.witness_key_path
         return _read_private_seed(path) if is_there(path) else None
 
     def renew_witness_seed(self) -> bytes:
-        """Replace the witness key by a new one, and return its seed."""
+        """Generate a new witness key, replacing any existing one, and return its seed."""
         return _new_seed(self.witness_key_path)
 
     def ledger_key(self) -> SigningKey:
@@ -340,24 +346,24 @@ class Home:
 
     @property
     def certificate(self) -> bytes:
-        """The root's certificate for this device, as on the wire; not verified here."""
+        """The root key's certificate for this device, in its wire encoding."""
         return self._certificate_file()[SALT_BYTES:]
 
     @property
     def certificate_salt(self) -> bytes:
-        """The 16 bytes that keep the genesis commitment from being guessed."""
+        """The 16-byte salt that hides the certificate in the genesis entry's commitment."""
         return self._certificate_file()[:SALT_BYTES]
 
     @property
     def awaited_root(self) -> bytes | None:
-        """The root whose certificate this device still waits for, None if it has one."""
+        """The public root key whose certificate this device is waiting for, or None if it has one."""
         if is_there(self.path / "certificate") or not is_there(self.path / "person"):
             return None
         return _read_seed(self.path / "person")
 
     @property
     def is_trip(self) -> bool:
-        """Whether the chain must not show whose it is."""
+        """Whether this is a trip device, whose chain must not reveal its owner."""
         return is_there(self.path / "trip")
 
     def _certificate_file(self) -> bytes:
@@ -387,10 +393,10 @@ class Home:
         return raw
 
     def config(self) -> Config:
-        """Return the settings, read now: those that worked last, if config.toml has a mistake.
+        """Read the settings, falling back to the last working ones if config.toml is invalid.
 
         Raises:
-            ConfigError: what is wrong in it, and where; there are none that worked.
+            ConfigError: config.toml is invalid and there are no working settings to fall back to.
         """
         from passby.node.home.config import load, pass_over
 
@@ -404,12 +410,12 @@ class Home:
             raise
 
     def chosen(self) -> Config:
-        """Return what config.toml says, read now."""
+        """Read and parse config.toml, without falling back to the last working settings."""
         from passby.node.home.config import parse, read_settings
 
         text = read_settings(self.config_path)
         if not text.endswith("\n") and self.worked_path.is_file():
-            # What is left of a file can be in order, and leave out where the node may listen.
+            # A truncated file can still be valid, yet omit a restriction on where the node listens.
             before = self.worked_path.read_text("utf-8", "replace")
             if before != text and before.startswith(text):
                 raise ConfigError(
@@ -419,11 +425,11 @@ class Home:
         return parse(text, str(self.config_path), strict=False)
 
     def write_config(self, text: str) -> None:
-        """Put `text` in place of config.toml, whole or not at all."""
+        """Atomically replace config.toml with `text`."""
         replace_private(self.config_path, text.encode())
 
     def keep_worked(self) -> None:
-        """Remember the settings by which the node runs."""
+        """Copy config.toml to worked.toml as the last working settings, unless it is invalid."""
         with suppress(ConfigError):
             self.chosen()
             try:
@@ -434,18 +440,18 @@ class Home:
                 raise unwritable(self.worked_path, error) from error
 
     def make_way(self) -> None:
-        """Set aside what is no file, or no folder, where the node keeps one of its own."""
+        """Set aside objects of the wrong type at the node's paths, such as a directory for a file."""
         for part in vars(Home).values():
             if isinstance(part, _InHome) and not part.is_asked:
                 make_way(part.__get__(self, Home), is_folder=part.is_folder)
 
-    # --- one daemon ------------------------------------------------------------------
+    # --- the daemon lock -------------------------------------------------------------
     @contextmanager
     def lock(self) -> Iterator[None]:
-        """Lock the home for one daemon; the lock ends with the process, however that ends.
+        """Hold the exclusive daemon lock. The system releases it even if the process crashes.
 
         Raises:
-            LocalError: another daemon holds it, named by its process id.
+            LocalError: another daemon holds the lock. The message includes its process ID.
         """
         make_way(self.lock_path)
         handle = os.open(self.lock_path, os.O_RDWR | os.O_CREAT, 0o600)
@@ -459,7 +465,7 @@ class Home:
                         raise _second_daemon(self.path, _pid_in(handle)) from None
                     time.sleep(LOCK_PAUSE_S)
             os.ftruncate(handle, 0)
-            with suppress(OSError):  # the disk is full; it is locked all the same
+            with suppress(OSError):  # on a full disk, the lock still works without the PID
                 os.pwrite(handle, f"{os.getpid()}\n".encode(), 0)
             yield
             os.ftruncate(handle, 0)
@@ -467,10 +473,10 @@ class Home:
             os.close(handle)
 
     def daemon_pid(self) -> int | None:
-        """Return the process id of the daemon that holds this home, 0 if unknown, else None."""
+        """Return the PID of the running daemon, 0 if its PID is unknown, or None if none runs."""
         try:
             handle = os.open(self.lock_path, os.O_RDONLY)
-        except OSError:  # without such a file, nobody holds it
+        except OSError:  # no lock file, so no daemon
             return None
         try:
             fcntl.flock(handle, fcntl.LOCK_SH | fcntl.LOCK_NB)

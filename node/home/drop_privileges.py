@@ -1,9 +1,10 @@
-"""Root types a command for a home that belongs to another user: it is done as that user.
+"""Runs a command typed by root as the user who owns the data directory.
 
-So `sudo passby --home /var/lib/passby status` works for the machine's own node, whose user nobody
-can log in as. Its home lies in a folder that only root may enter; as for the node itself, systemd
-puts another one in its place that has this home alone (systemd.exec(5), DynamicUser). That is done
-here for the one command, in a mount namespace of its own.
+This makes `sudo passby --home /var/lib/passby status` work for the system service, whose user
+cannot log in. The service's data directory is inside a directory that only root may enter. For the
+service itself, systemd mounts over that parent a directory that contains only the data directory
+(see `DynamicUser` in systemd.exec(5)). This module does the same for one command, in a private
+mount namespace.
 """
 
 from __future__ import annotations
@@ -28,7 +29,11 @@ exec "$@"
 
 
 def act_as_owner(args: list[str]) -> None:
-    """Give up root's rights for those of the home's owner, if root types this and is not that."""
+    """If root runs a command on another user's data directory, switch to that user.
+
+    If that user cannot enter the parent directory, the command is first re-executed in a new mount
+    namespace. Does nothing outside Linux or with `--system`.
+    """
     if sys.platform != "linux" or os.geteuid() != 0 or "--system" in args:
         return
     told = [one.partition("=")[2] for one in args if one.startswith("--home=")]

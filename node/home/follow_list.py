@@ -1,4 +1,4 @@
-"""The people whom the person follows, kept in the home."""
+"""The list of authors that the user follows, stored in the data directory."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ KeyHex = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f]{64}\Z")]
 
 
 class Followed(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One author, in hex, and since when, Unix milliseconds."""
+    """A followed author's key in hex, and when they were followed, in Unix milliseconds."""
 
     author: KeyHex
     since_ms: int
@@ -28,16 +28,16 @@ class Followed(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class FollowedAuthors:
-    """The authors that are followed, the longest followed first.
+    """The authors that the user follows, in the order in which they were added.
 
     Args:
-        path: the private file that keeps them; None keeps them in memory.
+        path: the private file that stores the list. None keeps it in memory only.
     """
 
     def __init__(self, path: Path | None = None) -> None:
         self._file: PrivateFile[tuple[Followed, ...]] = PrivateFile(path, tuple[Followed, ...], ())
         self.on_changed = Callbacks[Callable[[], None]]()
-        """Called whenever one is added or removed."""
+        """Callbacks that run after an author is followed or unfollowed."""
 
     def all(self) -> tuple[Followed, ...]:
         return self._file.read()[:FOLLOWED_MAX]
@@ -46,10 +46,10 @@ class FollowedAuthors:
         return tuple(one.key for one in self.all())
 
     def add(self, author: bytes, now_ms: int) -> bool:
-        """Follow an author; return False if it is followed already. On disk when this returns.
+        """Follow an author, or return False if they are already followed. Durable on return.
 
         Raises:
-            RefusedError: FOLLOWED_MAX are followed.
+            RefusedError: the user already follows `FOLLOWED_MAX` authors.
         """
         held = self.all()
         if author in self.authors():
@@ -66,7 +66,7 @@ class FollowedAuthors:
         return True
 
     def remove(self, author: bytes) -> bool:
-        """Stop following an author; return False if it was not followed."""
+        """Stop following an author. Returns False if they were not followed."""
         left = tuple(one for one in self.all() if one.key != author)
         if len(left) == len(self.all()):
             return False
