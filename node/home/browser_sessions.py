@@ -47,7 +47,7 @@ PASS_NOTED_MS: Final = 30 * 24 * 3600 * 1000
 """Minimum interval in milliseconds between renewals of the expiry time of a session in use."""
 
 
-_HERE: Final = ("127.", "localhost:", "[::1]:")
+_LOOPBACK_PREFIXES: Final = ("127.", "localhost:", "[::1]:")
 """Prefixes of loopback addresses, which only this machine can connect to."""
 
 
@@ -112,7 +112,7 @@ class BrowserSessions:
         )
         self._clock = clock
         self._links: dict[str, _Link] = {}
-        self._on_take_back: list[Callable[[str], None]] = []
+        self._revoke_callbacks: list[Callable[[str], None]] = []
         self.address: str | None = None
         """The web UI's listening address, such as "127.0.0.1:4480", or None if it is not served."""
         self.home_address: Callable[[], str | None] = lambda: None
@@ -149,7 +149,7 @@ class BrowserSessions:
                 _("On its way to a phone, others in your network could take this pass."),
                 _("Have your pages use HTTPS: `passby config set certificate FILE`"),
             )
-        if not is_phone and not str(self.address).startswith(_HERE):
+        if not is_phone and not str(self.address).startswith(_LOOPBACK_PREFIXES):
             raise RefusedError(
                 _("This node’s pages are open to a network, where others could take your pass."),
                 _("Show them here alone: passby config set page 127.0.0.1:4480"),
@@ -187,16 +187,18 @@ class BrowserSessions:
         link = self._links.get(key)
         if link is None or link.until_ms < self._clock() or (link.scope == "whole" and not is_here):
             return None
-        before = self.holder(held, is_here=is_here, user=user)
-        if before is not None and before.scope in {"whole", link.scope}:
-            self._use(before, user)
+        existing = self.holder(held, is_here=is_here, user=user)
+        if existing is not None and existing.scope in {"whole", link.scope}:
+            self._renew(existing, user)
             self._links.pop(key, None)
             return held
         # The session expires with the link unless a page is opened with it first.
-        given = BrowserSession(_id(), "", link.name, link.scope, self._clock(), link.until_ms, user)
-        value = self._give(given, instead_of=link.given)
-        self._links[key] = link._replace(given=given.id)
-        return value
+        session = BrowserSession(
+            _new_id(), "", link.name, link.scope, self._clock(), link.until_ms, user
+        )
+        token = self._issue(session, instead_of=link.given)
+        self._links[key] = link._replace(given=session.id)
+        return token
 
     def give(self, scope: Scope = "whole", name: str = "", user: int | None = None) -> str:
         """Create a session without a sign-in link, and return its token.
@@ -205,18 +207,18 @@ class BrowserSessions:
             LocalError: the session file cannot be written.
         """
         now_ms = self._clock()
-        return self._give(
-            BrowserSession(_id(), "", name, scope, now_ms, now_ms + PASS_VALID_MS, user)
+        return self._issue(
+            BrowserSession(_new_id(), "", name, scope, now_ms, now_ms + PASS_VALID_MS, user)
         )
 
-    def _give(self, given: BrowserSession, instead_of: str = "") -> str:
-        value = secrets.token_urlsafe(32)
-        self._keep(msgspec.structs.replace(given, digest=_digest(value)), instead_of)
-        return value
+    def _issue(self, session: BrowserSession, instead_of: str = "") -> str:
+        token = secrets.token_urlsafe(32)
+        self._store(msgspec.structs.replace(session, digest=_digest(token)), instead_of)
+        return token
 
-    def _keep(self, given: BrowserSession, instead_of: str = "") -> None:
-        others = tuple(each for each in self.all() if each.id not in {given.id, instead_of})
-        self._file.write((*others, given)[-PASSES_MAX:])
+    def _store(self, session: BrowserSession, instead_of: str = "") -> None:
+        others = tuple(other for other in self.all() if other.id not in {session.id, instead_of})
+        self._file.write((*others, session)[-PASSES_MAX:])
 
     def holder(
         self, value: str, *, is_here: bool = True, user: int | None = None
@@ -231,10 +233,14 @@ class BrowserSessions:
                 that is bound to another user is rejected.
         """
         digest = _digest(value)
-        held = (
-            each for each in self.all() if each.is_of(user) and (is_here or each.scope != "whole")
+        candidates = (
+            session
+            for session in self.all()
+            if session.is_of(user) and (is_here or session.scope != "whole")
         )
-        return next((each for each in held if hmac.compare_digest(each.digest, digest)), None)
+        return next(
+            (session for session in candidates if hmac.compare_digest(session.digest, digest)), None
+        )
 
     def open_page(self, held: BrowserSession, user: int | None = None) -> BrowserSession:
         """Record that a session has opened a page, and return the session, renewed if necessary.
@@ -245,43 +251,43 @@ class BrowserSessions:
             held: the session.
             user: the UID of the local user who runs the browser, or None if unknown.
         """
-        is_noted = held.ends_ms - self._clock() > PASS_VALID_MS - PASS_NOTED_MS
-        is_known = held.user is not None or user is None
-        return held if is_noted and is_known else self._use(held, user)
+        is_fresh = held.ends_ms - self._clock() > PASS_VALID_MS - PASS_NOTED_MS
+        is_user_recorded = held.user is not None or user is None
+        return held if is_fresh and is_user_recorded else self._renew(held, user)
 
-    def _use(self, held: BrowserSession, user: int | None) -> BrowserSession:
+    def _renew(self, session: BrowserSession, user: int | None) -> BrowserSession:
         """Extend a session by a year from now, consume its link, and bind it to `user` if unbound."""
         until_ms = self._clock() + PASS_VALID_MS
-        whose = user if held.user is None else held.user
-        used = msgspec.structs.replace(held, until_ms=until_ms, user=whose)
-        self._links = {key: link for key, link in self._links.items() if link.given != held.id}
+        bound_user = user if session.user is None else session.user
+        renewed = msgspec.structs.replace(session, until_ms=until_ms, user=bound_user)
+        self._links = {key: link for key, link in self._links.items() if link.given != session.id}
         with suppress(LocalError):  # a full disk must not lock the user out
-            self._keep(used)
-        return used
+            self._store(renewed)
+        return renewed
 
     def all(self) -> tuple[BrowserSession, ...]:
         """Return all unexpired sessions, the most recently created or renewed last."""
         now_ms = self._clock()
-        return tuple(each for each in self._file.read() if now_ms < each.ends_ms)
+        return tuple(session for session in self._file.read() if now_ms < session.ends_ms)
 
     def find(self, pass_id: str) -> BrowserSession:
-        held = next((each for each in self.all() if each.id == pass_id), None)
-        if held is None:
+        match = next((session for session in self.all() if session.id == pass_id), None)
+        if match is None:
             raise RefusedError(_("No browser has this pass."))
-        return held
+        return match
 
     def on_take_back(self, tell: Callable[[str], None]) -> None:
         """Register the callback `tell`, which receives a session's ID just before it is revoked."""
-        self._on_take_back.append(tell)
+        self._revoke_callbacks.append(tell)
 
     def take_back(self, pass_id: str) -> None:
         """Revoke a session, which signs its browser out."""
-        for tell in self._on_take_back:
-            tell(pass_id)
-        self._file.write(tuple(each for each in self.all() if each.id != pass_id))
+        for callback in self._revoke_callbacks:
+            callback(pass_id)
+        self._file.write(tuple(session for session in self.all() if session.id != pass_id))
 
 
-def _id() -> str:
+def _new_id() -> str:
     return secrets.token_hex(4)
 
 
@@ -294,9 +300,9 @@ def _digest(value: str) -> str:
 # Every user of a machine can read the arguments of running programs, so passing the link as an
 # argument would let another user sign in. The browser is started with this file instead.
 
-_LEFT_S: Final = 3600
+_STALE_AFTER_S: Final = 3600
 """Age in seconds at which an unused redirect file is deleted. No link is valid for longer."""
-_PAGE: Final = """<!doctype html>
+_REDIRECT_HTML: Final = """<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta http-equiv="refresh" content="0; url={link}">
@@ -319,10 +325,10 @@ def write_opening_page(home: Path, link: str) -> Path:
         OSError: the file cannot be written.
     """
     path = _path(home, link.rpartition("/")[2])
-    for left in path.parent.glob(path.name.replace(path.stem.rpartition("-")[2], "*")):
-        if left.stat().st_mtime < time.time() - _LEFT_S:
-            left.unlink()
-    replace_private(path, _PAGE.format(link=escape(link)).encode())
+    for old_page in path.parent.glob(path.name.replace(path.stem.rpartition("-")[2], "*")):
+        if old_page.stat().st_mtime < time.time() - _STALE_AFTER_S:
+            old_page.unlink()
+    replace_private(path, _REDIRECT_HTML.format(link=escape(link)).encode())
     return path
 
 
@@ -340,5 +346,5 @@ def _path(home: Path, key: str) -> Path:
     if Path("/snap").is_dir():
         return Path.home() / name
     # If the data directory is not initialised yet, it must not be created here.
-    is_made = (home / "config.toml").exists()
-    return (home if is_made else home.parent) / f".{name}"
+    is_initialised = (home / "config.toml").exists()
+    return (home if is_initialised else home.parent) / f".{name}"

@@ -125,7 +125,7 @@ AT_ONCE: Final = frozenset(
 """The settings that a running node applies without a restart."""
 
 
-def _allowed(key: str) -> str:
+def _allowed_values(key: str) -> str:
     """Return a translated description of the values that the setting `key` accepts."""
     return next(_(allowed) for name, __, allowed in _SETTINGS if name == key)
 
@@ -167,19 +167,19 @@ def parse(text: str, where: str = "config.toml", *, strict: bool = True) -> Conf
             key.
     """
     try:
-        found = tomllib.loads(text)
+        fields = tomllib.loads(text)
     except (ValueError, RecursionError) as error:  # huge integers, deep nesting
         raise ConfigError(
             _("{where} is not TOML: {error}.", where=where, error=error),
             _("Correct that line in {where}.", where=where),
         ) from None
-    for key in sorted(found.keys() - KEYS.keys()):
-        said = _("{where}: there is no key {key!r}.", where=where, key=key)
+    for key in sorted(fields.keys() - KEYS.keys()):
+        message = _("{where}: there is no key {key!r}.", where=where, key=key)
         if strict:
-            raise ConfigError(said, nearest(key))
-        pass_over(_("{said} It is ignored.", said=said), _meant(key))
-        del found[key]
-    return _convert(found, where)
+            raise ConfigError(message, nearest(key))
+        pass_over(_("{said} It is ignored.", said=message), _suggest_key(key))
+        del fields[key]
+    return _convert(fields, where)
 
 
 @functools.cache
@@ -190,27 +190,31 @@ def pass_over(said: str, hint: str) -> None:
     logging.getLogger(__name__).warning("%s %s", said, hint)
 
 
-def _convert(found: dict[str, Any], where: str) -> Config:
+def _convert(fields: dict[str, Any], where: str) -> Config:
     try:
-        config = msgspec.convert(found, Config, strict=True)
+        config = msgspec.convert(fields, Config, strict=True)
     except msgspec.ValidationError as error:
         match = re.search(r"(?:`\$\.|required field `)(\w+)", str(error))
         key = match.group(1) if match else ""
-        if key in KEYS and key not in found:
+        if key in KEYS and key not in fields:
             raise ConfigError(
                 _("{where}: {key} is missing.", where=where, key=key),
-                _("Add {key}: {allowed}.", key=key, allowed=_allowed(key)),
+                _("Add {key}: {allowed}.", key=key, allowed=_allowed_values(key)),
             ) from None
         raise ConfigError(
             _("{where}: {value} does not fit", where=where, value=key or _("a value"))
-            + (f" ({found[key]!r})." if key in found else f": {error}."),
-            (_("`{key}` is {allowed}.", key=key, allowed=_allowed(key)) if key in KEYS else ""),
+            + (f" ({fields[key]!r})." if key in fields else f": {error}."),
+            (
+                _("`{key}` is {allowed}.", key=key, allowed=_allowed_values(key))
+                if key in KEYS
+                else ""
+            ),
         ) from None
     name = unicodedata.normalize("NFC", config.name)
     if not name.strip():
         raise ConfigError(
             _("{where}: the name is empty.", where=where),
-            _("`name` is {name}.", name=_allowed("name")),
+            _("`name` is {name}.", name=_allowed_values("name")),
         )
     if not _is_home_cell(config.cell):
         raise ConfigError(
@@ -236,26 +240,26 @@ def _is_home_cell(text: str) -> bool:
     argument handling. After the resolution, an ID has 7 bits for the base cell and 3 bits for each
     digit, and is padded with ones. A pentagon has no children in direction 1.
     """
-    found = re.fullmatch(r"88([0-9a-f]{8})fffff", text)
-    if found is None:
+    match = re.fullmatch(r"88([0-9a-f]{8})fffff", text)
+    if match is None:
         return False
-    base, digits = divmod(int(found[1], 16), 1 << 25)
-    way = f"{digits >> 1:08o}"
-    is_gone = base in _PENTAGONS and way.lstrip("0").startswith("1")
-    return digits & 1 == 1 and base < _BASE_CELLS and "7" not in way and not is_gone
+    base, digits = divmod(int(match[1], 16), 1 << 25)
+    directions = f"{digits >> 1:08o}"
+    is_missing_child = base in _PENTAGONS and directions.lstrip("0").startswith("1")
+    return digits & 1 == 1 and base < _BASE_CELLS and "7" not in directions and not is_missing_child
 
 
 def nearest(key: str) -> str:
     """Return a hint that suggests the known key closest to `key`, or else lists all keys."""
-    return _meant(key) or _("Known keys: {keys}.", keys=", ".join(KEYS))
+    return _suggest_key(key) or _("Known keys: {keys}.", keys=", ".join(KEYS))
 
 
-def _meant(key: str) -> str:
+def _suggest_key(key: str) -> str:
     """Return "Did you mean ...?" with the known key closest to `key`, or "" if none is close."""
     import difflib
 
-    close = difflib.get_close_matches(key, KEYS, n=1, cutoff=0.5)
-    return _("Did you mean {key!r}?", key=close[0]) if close else ""
+    matches = difflib.get_close_matches(key, KEYS, n=1, cutoff=0.5)
+    return _("Did you mean {key!r}?", key=matches[0]) if matches else ""
 
 
 def render(config: Config) -> str:
@@ -263,7 +267,11 @@ def render(config: Config) -> str:
     lines = ["# passby: this node's choices. `passby config check` reads it over.", ""]
     for key, meaning in KEYS.items():
         value = getattr(config, key)
-        lines += [f"# {meaning}", f"# {key} =" if value is None else f"{key} = {_toml(value)}", ""]
+        lines += [
+            f"# {meaning}",
+            f"# {key} =" if value is None else f"{key} = {_toml_value(value)}",
+            "",
+        ]
     return "\n".join(lines)
 
 
@@ -277,7 +285,7 @@ def first_config(fields: dict[str, object]) -> Config:
 
 def render_fields(fields: dict[str, object]) -> str:
     """Return TOML with only the given keys, without validating them or adding defaults."""
-    return "".join(f"{key} = {_toml(value)}\n" for key, value in fields.items())
+    return "".join(f"{key} = {_toml_value(value)}\n" for key, value in fields.items())
 
 
 def with_value(text: str, key: str, typed: str) -> str:
@@ -296,11 +304,11 @@ def with_value(text: str, key: str, typed: str) -> str:
         # Surrogates stand for undecodable bytes, which TOML cannot represent.
         raise UsageError(
             _("`{key}` cannot be {typed!r}.", key=key, typed=typed),
-            _("It is {allowed}.", allowed=_allowed(key)),
+            _("It is {allowed}.", allowed=_allowed_values(key)),
         )
     config = parse(text, strict=False)
     # Banks print an IBAN in groups, some of them with non-breaking spaces.
-    value = _typed(key, " ".join(typed.upper().split()) if key == "pay_to" else typed)
+    value = _parse_value(key, " ".join(typed.upper().split()) if key == "pay_to" else typed)
     if key in ("bootstrap", "relay") and isinstance(value, list):
         for address in value:
             if "/p2p/" not in address and not address.startswith("passby://"):
@@ -309,38 +317,38 @@ def with_value(text: str, key: str, typed: str) -> str:
                     "It must end in /p2p/12D3Koo...; `passby id` on that machine shows it.",
                 )
     try:
-        changed = _convert({**_plain(config), key: value}, "config.toml")
+        expected = _convert({**_as_dict(config), key: value}, "config.toml")
     except ConfigError:
         raise UsageError(
             _("`{key}` cannot be {typed!r}.", key=key, typed=typed),
-            _("It is {allowed}.", allowed=_allowed(key)),
+            _("It is {allowed}.", allowed=_allowed_values(key)),
         ) from None
-    line = f"# {key} =" if value is None else f"{key} = {_toml(value)}"
+    line = f"# {key} =" if value is None else f"{key} = {_toml_value(value)}"
     pattern = re.compile(rf"^[ \t]*(?:#[ \t]*)?{key}[ \t]*=.*$", re.MULTILINE)
     edited, count = pattern.subn(lambda _: line, text, count=1)
     if not count:
         edited = text.rstrip("\n") + f"\n\n{line}\n"
     try:
-        if parse(edited, strict=False) == changed:
+        if parse(edited, strict=False) == expected:
             return edited
     except ConfigError:
         pass  # the old value spanned several lines, so regenerate the file
-    return render(changed)
+    return render(expected)
 
 
-def _plain(config: Config) -> dict[str, Any]:
+def _as_dict(config: Config) -> dict[str, Any]:
     plain: dict[str, Any] = msgspec.to_builtins(config)
     return plain
 
 
-def _typed(key: str, typed: str) -> str | int | bool | list[str] | None:
+def _parse_value(key: str, typed: str) -> str | int | bool | list[str] | None:
     """Convert user input to the type of the setting `key`, or return it unchanged on failure."""
-    default = Config.__struct_defaults__
-    fields = dict(zip(Config.__struct_fields__[-len(default) :], default, strict=True))
+    defaults = Config.__struct_defaults__
+    fields = dict(zip(Config.__struct_fields__[-len(defaults) :], defaults, strict=True))
     match fields.get(key, ""):
         case bool():
-            words = {"true": True, "yes": True, "on": True, "false": False, "no": False}
-            return {**words, "off": False}.get(typed.lower(), typed)
+            booleans = {"true": True, "yes": True, "on": True, "false": False, "no": False}
+            return {**booleans, "off": False}.get(typed.lower(), typed)
         case int():
             return int(typed) if re.fullmatch(r"[0-9]{1,9}", typed) else typed
         case tuple() if typed.lower() == "none":
@@ -368,14 +376,14 @@ def typed_value(value: object) -> str:
             return str(value)
 
 
-def _toml(value: object) -> str:
+def _toml_value(value: object) -> str:
     match value:
         case bool():
             return "true" if value else "false"
         case int():
             return str(value)
         case list() | tuple():
-            return "[" + ", ".join(_toml(part) for part in value) + "]"
+            return "[" + ", ".join(_toml_value(part) for part in value) + "]"
         case _:
             # A JSON string is also a valid TOML string, except that TOML needs DEL escaped.
             return msgspec.json.encode(str(value)).decode().replace("\x7f", "\\u007f")

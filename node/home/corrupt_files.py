@@ -21,10 +21,10 @@ from passby.protocol.errors import ConfigError, DamagedError, RefusedError
 from passby.protocol.i18n import gettext as _
 
 T = TypeVar("T")
-_ASIDE: Final = ".damaged"
-_BACK: Final = ".back"
-_KEPT: Final = ".kept"
-_run_here: Final[set[Path]] = set()
+_DAMAGED_SUFFIX: Final = ".damaged"
+_RESTORE_SUFFIX: Final = ".back"
+_KEPT_SUFFIX: Final = ".kept"
+_running_homes: Final[set[Path]] = set()
 
 
 class FileAside(NamedTuple):
@@ -38,16 +38,16 @@ class FileAside(NamedTuple):
 @contextmanager
 def runs_on(home: Path) -> Iterator[None]:
     """Mark this process as the node running on `home`, which allows it to set files aside."""
-    _run_here.add(home)
+    _running_homes.add(home)
     try:
         yield
     finally:
-        _run_here.discard(home)
+        _running_homes.discard(home)
 
 
 def is_run_here(path: Path) -> bool:
     """Return whether this process runs the node whose data directory contains `path`."""
-    return any(path.is_relative_to(home) for home in _run_here)
+    return any(path.is_relative_to(home) for home in _running_homes)
 
 
 def read_or_begin(path: Path, read: Callable[[], T]) -> T:
@@ -67,7 +67,7 @@ def read_or_begin(path: Path, read: Callable[[], T]) -> T:
     except (ConfigError, DamagedError) as error:
         if not is_run_here(path):
             raise
-        _set_aside_for(path, error.message)
+        _set_aside_and_log(path, error.message)
     return read()
 
 
@@ -77,10 +77,10 @@ def make_way(path: Path, *, is_folder: bool = False) -> None:
     A symlink to the right type of object is accepted.
     """
     if os.path.lexists(path) and not (path.is_dir() if is_folder else path.is_file()):
-        _set_aside_for(path, "it is something else")
+        _set_aside_and_log(path, "it is something else")
 
 
-def _set_aside_for(path: Path, why: str) -> None:
+def _set_aside_and_log(path: Path, why: str) -> None:
     import logging
 
     log = logging.getLogger(__name__)
@@ -89,47 +89,51 @@ def _set_aside_for(path: Path, why: str) -> None:
 
 def set_aside(path: Path) -> Path:
     """Rename a damaged file, database or directory to NAME.damaged-N, and return the new path."""
-    return rename_numbered(path, path.with_name(path.name + _ASIDE))
+    return rename_numbered(path, path.with_name(path.name + _DAMAGED_SUFFIX))
 
 
 def rename_numbered(path: Path, to: Path) -> Path:
     """Rename `path` to `to` plus "-N" with the first unused N, and return the new path."""
     number = 1
-    while os.path.lexists(free := to.with_name(f"{to.name}-{number}")):
+    while os.path.lexists(target := to.with_name(f"{to.name}-{number}")):
         number += 1
-    _move(path, free)
-    return free
+    _move(path, target)
+    return target
 
 
 def _move(path: Path, to: Path) -> None:
-    for end in ("-wal", "-shm", ""):  # move SQLite's auxiliary files first
-        part = path.with_name(path.name + end)
-        if os.path.lexists(part):
-            part.rename(to.with_name(to.name + end))
+    for suffix in ("-wal", "-shm", ""):  # move SQLite's auxiliary files first
+        source = path.with_name(path.name + suffix)
+        if os.path.lexists(source):
+            source.rename(to.with_name(to.name + suffix))
 
 
 def files_aside(path: Path) -> list[Path]:
     """Return the damaged versions of `path` that were set aside, oldest first."""
-    return [one.path for one in _marked(path.parent, _ASIDE) if path.parent / one.name == path]
+    return [
+        damaged.path
+        for damaged in _files_with_suffix(path.parent, _DAMAGED_SUFFIX)
+        if path.parent / damaged.name == path
+    ]
 
 
 def all_aside(home: Path) -> list[FileAside]:
     """Return the damaged files that the user has neither restored nor dismissed, oldest first."""
-    return _marked(home, _ASIDE)
+    return _files_with_suffix(home, _DAMAGED_SUFFIX)
 
 
 _FOLDERS: Final = ("", "keys/", "guests/", "guests/.invited/")
 """Directories searched for files that were set aside. Each guest's node reports its own files."""
 
 
-def _marked(home: Path, mark: str) -> list[FileAside]:
-    found = []
-    for path in (one for folder in _FOLDERS for one in home.glob(f"{folder}*{mark}-*")):
-        name, _, number = str(path.relative_to(home)).rpartition(f"{mark}-")
+def _files_with_suffix(home: Path, marker: str) -> list[FileAside]:
+    files = []
+    for path in (match for folder in _FOLDERS for match in home.glob(f"{folder}*{marker}-*")):
+        name, _, number = str(path.relative_to(home)).rpartition(f"{marker}-")
         if number.isdecimal():
             at_ms = path.lstat().st_ctime_ns // 1_000_000  # a rename updates only ctime
-            found.append((at_ms, int(number), FileAside(path, name, at_ms)))
-    return [one for *_, one in sorted(found)]
+            files.append((at_ms, int(number), FileAside(path, name, at_ms)))
+    return [file for *_, file in sorted(files)]
 
 
 def check_decided(path: Path) -> None:
@@ -156,19 +160,23 @@ def decide(home: Path, name: str, *, comes_back: bool) -> None:
         name: the file's current name, relative to `home`.
         comes_back: True to restore the file, or False to keep it but stop reporting it.
     """
-    one = next((one for one in all_aside(home) if one.path == home / name), None)
-    if one is None:
+    damaged = next(
+        (candidate for candidate in all_aside(home) if candidate.path == home / name), None
+    )
+    if damaged is None:
         raise RefusedError(
             _("Nothing called {name} was set aside.", name=name),
             _("`passby doctor` names what was."),
         )
-    rename_numbered(one.path, home / f"{one.name}{_BACK if comes_back else _KEPT}")
+    rename_numbered(
+        damaged.path, home / f"{damaged.name}{_RESTORE_SUFFIX if comes_back else _KEPT_SUFFIX}"
+    )
 
 
 def bring_back(home: Path) -> None:
     """Restore the files that `decide` has scheduled. Call this before the node reads any file."""
-    for one in _marked(home, _BACK):
-        there = home / one.name
-        if os.path.lexists(there):
-            rename_numbered(there, home / f"{one.name}{_KEPT}")
-        _move(one.path, there)
+    for scheduled in _files_with_suffix(home, _RESTORE_SUFFIX):
+        target = home / scheduled.name
+        if os.path.lexists(target):
+            rename_numbered(target, home / f"{scheduled.name}{_KEPT_SUFFIX}")
+        _move(scheduled.path, target)

@@ -50,24 +50,24 @@ class DaemonRuns:
         """
         now_ms = self._clock()
         try:
-            held = self._file.read()
+            recorded = self._file.read()
         except ConfigError as error:
             # The node must still start. It loses only the record of earlier runs.
             log.warning("%s", error.message)
-            held = []
-        before = [
+            recorded = []
+        earlier = [
             run
             if run.ended_ms
             else msgspec.structs.replace(run, ended_ms=now_ms, fault=WITHOUT_A_WORD)
-            for run in held
+            for run in recorded
         ]
-        self._file.write([*before, DaemonRun(pid, now_ms)][-RUNS_KEPT:])
+        self._file.write([*earlier, DaemonRun(pid, now_ms)][-RUNS_KEPT:])
 
     def end(self, fault: str = "") -> None:
         """Record the end of the current run. `fault` is the error, or "" for a requested shutdown."""
-        *before, last = self._file.read() or [DaemonRun(0, self._clock())]
-        ended = msgspec.structs.replace(last, ended_ms=self._clock(), fault=fault)
-        self._file.write([*before, ended])
+        *earlier, current = self._file.read() or [DaemonRun(0, self._clock())]
+        ended = msgspec.structs.replace(current, ended_ms=self._clock(), fault=fault)
+        self._file.write([*earlier, ended])
 
     def failed(self) -> list[DaemonRun]:
         """Return the runs that ended in a failure during the last 24 hours, newest last."""

@@ -114,26 +114,26 @@ retry.
 
 def default_path() -> Path:
     """Return the default data directory: `PASSBY_HOME`, or else the platform's usual location."""
-    return told_by_environment() or _usual_path()
+    return told_by_environment() or _platform_default_path()
 
 
 def told_by_environment() -> Path | None:
     """Return the path in `PASSBY_HOME`, or None if it is unset or the platform's default."""
-    told = os.environ.get("PASSBY_HOME")
-    path = Path(told).expanduser().absolute() if told else None
-    return None if path == _usual_path() else path
+    value = os.environ.get("PASSBY_HOME")
+    path = Path(value).expanduser().absolute() if value else None
+    return None if path == _platform_default_path() else path
 
 
-def _usual_path() -> Path:
+def _platform_default_path() -> Path:
     # Matches platformdirs, whose import would take a tenth of a short command's run time.
-    data = Path(os.environ.get("XDG_DATA_HOME", ""))
-    if not data.is_absolute():
-        usual = "~/Library/Application Support" if sys.platform == "darwin" else "~/.local/share"
-        data = Path(usual).expanduser()
-    return data / "passby"
+    data_home = Path(os.environ.get("XDG_DATA_HOME", ""))
+    if not data_home.is_absolute():
+        fallback = "~/Library/Application Support" if sys.platform == "darwin" else "~/.local/share"
+        data_home = Path(fallback).expanduser()
+    return data_home / "passby"
 
 
-class _InHome:
+class _HomePath:
     """Descriptor for the path of a file or directory inside a `Home`.
 
     Args:
@@ -160,66 +160,66 @@ class Home:
     checks nothing.
     """
 
-    config_path = _InHome("config.toml", is_asked=True)
-    worked_path = _InHome("worked.toml")
-    database_path = _InHome("passby.db", is_asked=True)
-    upgrade_path = _InHome("upgrade", is_folder=True)
-    before_path = _InHome("before", is_folder=True)
-    since_path = _InHome("since")
-    words_path = _InHome("words.db")
-    books_path = _InHome("books.npz")
-    policy_path = _InHome("policy.txt", is_asked=True)
-    head_guard_path = _InHome("head.guard")
-    witness_key_path = _InHome("keys/witness.key")
-    witness_guard_path = _InHome("witness.guard")
-    stock_path = _InHome("stock.json")
-    wishes_path = _InHome("wishes.json")
-    names_path = _InHome("names.json")
-    garage_path = _InHome("garage.json")
-    facts_path = _InHome("facts.json")
-    places_path = _InHome("places.json")
-    rides_path = _InHome("rides.json")
-    followed_path = _InHome("followed.json")
-    blocked_path = _InHome("blocked.json")
-    standing_path = _InHome("standing.json")
-    known_path = _InHome("known.json")
-    neighbours_path = _InHome("neighbours.json")
-    queue_path = _InHome("queue.json")
-    fulfilled_path = _InHome("fulfilled.json")
-    ratings_path = _InHome("ratings.json")
-    offers_path = _InHome("offers.json")
-    taken_down_path = _InHome("taken-down.json")
-    things_path = _InHome("things.db")
-    makers_path = _InHome("makers.db")
-    series_path = _InHome("series.db")
-    sources_path = _InHome("sources.json")
-    drafts_path = _InHome("drafts.json")
-    learned_path = _InHome("learned", is_folder=True)
-    searched_path = _InHome("searched.json")
-    pooled_path = _InHome("pooled.json")
-    repeats_path = _InHome("repeats.json")
-    reminders_path = _InHome("reminders.json")
-    codes_path = _InHome("codes.json")
-    lowest_path = _InHome("lowest.json")
-    taken_path = _InHome("taken.json")
-    rules_path = _InHome("rules.toml", is_asked=True)
-    talk_path = _InHome("talk.json")
-    news_path = _InHome("news.json")
-    mail_path = _InHome("mail", is_folder=True)
-    served_path = _InHome("served.json")
-    street_path = _InHome("street.json")
-    passes_path = _InHome("passes.json")
-    phones_path = _InHome("phones.json")
-    shared_path = _InHome("shared.json")
-    copied_path = _InHome("copied.json")
-    unwritten_path = _InHome("unwritten")
-    backups_path = _InHome("backups", is_folder=True)
-    pictures_path = _InHome("pictures", is_folder=True)
-    kept_path = _InHome("kept.json")
-    log_path = _InHome("log")
-    runs_path = _InHome("runs.json")
-    lock_path = _InHome("daemon.lock")
-    unanswered_path = _InHome("unanswered")
+    config_path = _HomePath("config.toml", is_asked=True)
+    worked_path = _HomePath("worked.toml")
+    database_path = _HomePath("passby.db", is_asked=True)
+    upgrade_path = _HomePath("upgrade", is_folder=True)
+    before_path = _HomePath("before", is_folder=True)
+    since_path = _HomePath("since")
+    words_path = _HomePath("words.db")
+    books_path = _HomePath("books.npz")
+    policy_path = _HomePath("policy.txt", is_asked=True)
+    head_guard_path = _HomePath("head.guard")
+    witness_key_path = _HomePath("keys/witness.key")
+    witness_guard_path = _HomePath("witness.guard")
+    stock_path = _HomePath("stock.json")
+    wishes_path = _HomePath("wishes.json")
+    names_path = _HomePath("names.json")
+    garage_path = _HomePath("garage.json")
+    facts_path = _HomePath("facts.json")
+    places_path = _HomePath("places.json")
+    rides_path = _HomePath("rides.json")
+    followed_path = _HomePath("followed.json")
+    blocked_path = _HomePath("blocked.json")
+    standing_path = _HomePath("standing.json")
+    known_path = _HomePath("known.json")
+    neighbours_path = _HomePath("neighbours.json")
+    queue_path = _HomePath("queue.json")
+    fulfilled_path = _HomePath("fulfilled.json")
+    ratings_path = _HomePath("ratings.json")
+    offers_path = _HomePath("offers.json")
+    taken_down_path = _HomePath("taken-down.json")
+    things_path = _HomePath("things.db")
+    makers_path = _HomePath("makers.db")
+    series_path = _HomePath("series.db")
+    sources_path = _HomePath("sources.json")
+    drafts_path = _HomePath("drafts.json")
+    learned_path = _HomePath("learned", is_folder=True)
+    searched_path = _HomePath("searched.json")
+    pooled_path = _HomePath("pooled.json")
+    repeats_path = _HomePath("repeats.json")
+    reminders_path = _HomePath("reminders.json")
+    codes_path = _HomePath("codes.json")
+    lowest_path = _HomePath("lowest.json")
+    taken_path = _HomePath("taken.json")
+    rules_path = _HomePath("rules.toml", is_asked=True)
+    talk_path = _HomePath("talk.json")
+    news_path = _HomePath("news.json")
+    mail_path = _HomePath("mail", is_folder=True)
+    served_path = _HomePath("served.json")
+    street_path = _HomePath("street.json")
+    passes_path = _HomePath("passes.json")
+    phones_path = _HomePath("phones.json")
+    shared_path = _HomePath("shared.json")
+    copied_path = _HomePath("copied.json")
+    unwritten_path = _HomePath("unwritten")
+    backups_path = _HomePath("backups", is_folder=True)
+    pictures_path = _HomePath("pictures", is_folder=True)
+    kept_path = _HomePath("kept.json")
+    log_path = _HomePath("log")
+    runs_path = _HomePath("runs.json")
+    lock_path = _HomePath("daemon.lock")
+    unanswered_path = _HomePath("unanswered")
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -253,13 +253,13 @@ class Home:
         The path in /tmp depends only on the data directory and the user, not on environment
         variables. A daemon started by the system and a command in a terminal therefore agree on it.
         """
-        here = self.path / "passby.sock"
-        if len(os.fsencode(here)) <= SOCKET_PATH_MAX:
-            return here
+        local_path = self.path / "passby.sock"
+        if len(os.fsencode(local_path)) <= SOCKET_PATH_MAX:
+            return local_path
         import hashlib
 
-        mark = hashlib.sha256(os.fsencode(self.path.resolve())).hexdigest()[:16]
-        return Path(f"/tmp/passby-{os.geteuid()}-{mark}/passby.sock")  # noqa: S108 - 0700, checked
+        path_hash = hashlib.sha256(os.fsencode(self.path.resolve())).hexdigest()[:16]
+        return Path(f"/tmp/passby-{os.geteuid()}-{path_hash}/passby.sock")  # noqa: S108 - 0700, checked
 
     def prepare_socket(self) -> Path:
         """Create the socket's directory, remove any stale socket, and return `socket_path`.
@@ -347,12 +347,12 @@ class Home:
     @property
     def certificate(self) -> bytes:
         """The root key's certificate for this device, in its wire encoding."""
-        return self._certificate_file()[SALT_BYTES:]
+        return self._read_certificate_file()[SALT_BYTES:]
 
     @property
     def certificate_salt(self) -> bytes:
         """The 16-byte salt that hides the certificate in the genesis entry's commitment."""
-        return self._certificate_file()[:SALT_BYTES]
+        return self._read_certificate_file()[:SALT_BYTES]
 
     @property
     def awaited_root(self) -> bytes | None:
@@ -366,7 +366,7 @@ class Home:
         """Whether this is a trip device, whose chain must not reveal its owner."""
         return is_there(self.path / "trip")
 
-    def _certificate_file(self) -> bytes:
+    def _read_certificate_file(self) -> bytes:
         from passby.protocol.keys import Certificate
 
         if self.awaited_root is not None:
@@ -404,9 +404,9 @@ class Home:
             return self.chosen()
         except ConfigError as error:
             with suppress(ConfigError):
-                worked = load(self.worked_path)
+                last_working = load(self.worked_path)
                 pass_over(error.message, _("The settings that worked last count."))
-                return worked
+                return last_working
             raise
 
     def chosen(self) -> Config:
@@ -416,8 +416,8 @@ class Home:
         text = read_settings(self.config_path)
         if not text.endswith("\n") and self.worked_path.is_file():
             # A truncated file can still be valid, yet omit a restriction on where the node listens.
-            before = self.worked_path.read_text("utf-8", "replace")
-            if before != text and before.startswith(text):
+            last_working = self.worked_path.read_text("utf-8", "replace")
+            if last_working != text and last_working.startswith(text):
                 raise ConfigError(
                     _("{path} is cut short.", path=self.config_path),
                     _("The whole file is {path}: copy it back.", path=self.worked_path),
@@ -441,9 +441,9 @@ class Home:
 
     def make_way(self) -> None:
         """Set aside objects of the wrong type at the node's paths, such as a directory for a file."""
-        for part in vars(Home).values():
-            if isinstance(part, _InHome) and not part.is_asked:
-                make_way(part.__get__(self, Home), is_folder=part.is_folder)
+        for descriptor in vars(Home).values():
+            if isinstance(descriptor, _HomePath) and not descriptor.is_asked:
+                make_way(descriptor.__get__(self, Home), is_folder=descriptor.is_folder)
 
     # --- the daemon lock -------------------------------------------------------------
     @contextmanager
@@ -454,40 +454,40 @@ class Home:
             LocalError: another daemon holds the lock. The message includes its process ID.
         """
         make_way(self.lock_path)
-        handle = os.open(self.lock_path, os.O_RDWR | os.O_CREAT, 0o600)
+        fd = os.open(self.lock_path, os.O_RDWR | os.O_CREAT, 0o600)
         try:
             for remaining in reversed(range(LOCK_TRIES)):
                 try:
-                    fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
                     break
                 except BlockingIOError:
                     if not remaining:
-                        raise _second_daemon(self.path, _pid_in(handle)) from None
+                        raise _already_running_error(self.path, _read_pid(fd)) from None
                     time.sleep(LOCK_PAUSE_S)
-            os.ftruncate(handle, 0)
+            os.ftruncate(fd, 0)
             with suppress(OSError):  # on a full disk, the lock still works without the PID
-                os.pwrite(handle, f"{os.getpid()}\n".encode(), 0)
+                os.pwrite(fd, f"{os.getpid()}\n".encode(), 0)
             yield
-            os.ftruncate(handle, 0)
+            os.ftruncate(fd, 0)
         finally:
-            os.close(handle)
+            os.close(fd)
 
     def daemon_pid(self) -> int | None:
         """Return the PID of the running daemon, 0 if its PID is unknown, or None if none runs."""
         try:
-            handle = os.open(self.lock_path, os.O_RDONLY)
+            fd = os.open(self.lock_path, os.O_RDONLY)
         except OSError:  # no lock file, so no daemon
             return None
         try:
-            fcntl.flock(handle, fcntl.LOCK_SH | fcntl.LOCK_NB)
+            fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)
         except BlockingIOError:
-            return _pid_in(handle)
+            return _read_pid(fd)
         finally:
-            os.close(handle)
+            os.close(fd)
         return None
 
 
-def _second_daemon(path: Path, pid: int) -> LocalError:
+def _already_running_error(path: Path, pid: int) -> LocalError:
     return LocalError(
         _("A node already runs on {path}", path=path)
         + (_(", process {pid}.", pid=pid) if pid else "."),
@@ -495,8 +495,8 @@ def _second_daemon(path: Path, pid: int) -> LocalError:
     )
 
 
-def _pid_in(handle: int) -> int:
-    text = os.pread(handle, 20, 0).strip()
+def _read_pid(fd: int) -> int:
+    text = os.pread(fd, 20, 0).strip()
     return int(text) if text.isdigit() else 0
 
 

@@ -16,8 +16,8 @@ from typing import Final
 
 from passby.node.home.data_directory import default_path
 
-_IS_OPENED: Final = "PASSBY_HOME_IS_OPENED"
-_OPEN: Final = """
+_REMOUNTED_ENV: Final = "PASSBY_HOME_IS_OPENED"
+_REMOUNT_SCRIPT: Final = """
 exec 9<"$1"
 mount -t tmpfs -o mode=755,size=64k passby "$2"
 mkdir "$1"
@@ -36,22 +36,31 @@ def act_as_owner(args: list[str]) -> None:
     """
     if sys.platform != "linux" or os.geteuid() != 0 or "--system" in args:
         return
-    told = [one.partition("=")[2] for one in args if one.startswith("--home=")]
+    home_args = [arg.partition("=")[2] for arg in args if arg.startswith("--home=")]
     if "--home" in args:
-        told = args[args.index("--home") + 1 :][:1]
-    path = Path(told[0]).expanduser() if told else default_path()
+        home_args = args[args.index("--home") + 1 :][:1]
+    path = Path(home_args[0]).expanduser() if home_args else default_path()
     try:
         home = path.resolve(strict=True)
         owner = home.stat()
         if owner.st_uid == 0 or not (home / "config.toml").is_file():
             return
-        is_closed = not home.parent.stat().st_mode & 0o001
+        is_parent_closed = not home.parent.stat().st_mode & 0o001
     except OSError:
         return
-    if is_closed and _IS_OPENED not in os.environ:
-        again = [sys.executable, "-P", "-m", "passby.node.cli", *args]
-        words = ["unshare", "--mount", "sh", "-ec", _OPEN, "sh", str(home), str(home.parent)]
-        os.execvpe("unshare", [*words, *again], os.environ | {_IS_OPENED: "1"})  # noqa: S606, S607
+    if is_parent_closed and _REMOUNTED_ENV not in os.environ:
+        command = [sys.executable, "-P", "-m", "passby.node.cli", *args]
+        unshare_args = [
+            "unshare",
+            "--mount",
+            "sh",
+            "-ec",
+            _REMOUNT_SCRIPT,
+            "sh",
+            str(home),
+            str(home.parent),
+        ]
+        os.execvpe("unshare", [*unshare_args, *command], os.environ | {_REMOUNTED_ENV: "1"})  # noqa: S606, S607
     os.setgroups([])
     os.setgid(owner.st_gid)
     os.setuid(owner.st_uid)

@@ -43,7 +43,7 @@ class FollowedAuthors:
         return self._file.read()[:FOLLOWED_MAX]
 
     def authors(self) -> tuple[bytes, ...]:
-        return tuple(one.key for one in self.all())
+        return tuple(followed.key for followed in self.all())
 
     def add(self, author: bytes, now_ms: int) -> bool:
         """Follow an author, or return False if they are already followed. Durable on return.
@@ -51,10 +51,10 @@ class FollowedAuthors:
         Raises:
             RefusedError: the user already follows `FOLLOWED_MAX` authors.
         """
-        held = self.all()
+        current = self.all()
         if author in self.authors():
             return False
-        if len(held) >= FOLLOWED_MAX:
+        if len(current) >= FOLLOWED_MAX:
             raise RefusedError(
                 _(
                     "You follow {followed_max} people already, which is the most.",
@@ -62,18 +62,18 @@ class FollowedAuthors:
                 ),
                 "Stop following one: passby unfollow AUTHOR",
             )
-        self._write((*held, Followed(author.hex(), now_ms)))
+        self._write((*current, Followed(author.hex(), now_ms)))
         return True
 
     def remove(self, author: bytes) -> bool:
         """Stop following an author. Returns False if they were not followed."""
-        left = tuple(one for one in self.all() if one.key != author)
-        if len(left) == len(self.all()):
+        remaining = tuple(followed for followed in self.all() if followed.key != author)
+        if len(remaining) == len(self.all()):
             return False
-        self._write(left)
+        self._write(remaining)
         return True
 
     def _write(self, followed: tuple[Followed, ...]) -> None:
         self._file.write(followed)
-        for tell in self.on_changed:
-            tell()
+        for callback in self.on_changed:
+            callback()
