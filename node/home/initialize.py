@@ -1,4 +1,8 @@
-"""Making a home: its folder, the keys of a new device, and the certificate of the person's root."""
+"""Creates a data directory, with the keys and the certificate of a new device.
+
+The module also stores a recovery phrase that is not written down yet, and handles the certificates
+and key rotation of trip devices.
+"""
 
 from __future__ import annotations
 
@@ -43,22 +47,22 @@ def create_home(
     trip: bool = False,
     later: bool = False,
 ) -> tuple[Home, str]:
-    """Make a home with new keys; return it and the person's 24 backup words.
+    """Create a new identity and its data directory. Returns the `Home` and the recovery phrase.
 
-    The person's root key is those words and nothing else: unless `later` is said, they are not
-    stored anywhere.
+    The recovery phrase is the only form of the user's root key, and is not stored unless `later` is
+    true.
 
     Args:
-        path: a folder that does not exist, is empty, or holds an `init` that was cut short.
-        config: what goes into config.toml.
-        now_ms: the date of the certificate, Unix milliseconds.
-        entropy: the 32 bytes behind the words; drawn when absent.
-        trip: the chain must not show whose it is.
-        later: the home keeps the words until the person has written them down.
+        path: a directory that does not exist, is empty, or holds an interrupted `init`.
+        config: the settings to write to config.toml.
+        now_ms: the time of the certificate, in Unix milliseconds.
+        entropy: the 32 bytes from which the recovery phrase is derived. Random by default.
+        trip: create a trip device, whose chain does not reveal its owner.
+        later: store the recovery phrase until the user has written it down.
 
     Raises:
-        RefusedError: there is a home already, or a folder with other things in it.
-        ConfigError: the folder belongs to another user.
+        RefusedError: `path` is already a data directory, or contains other files.
+        ConfigError: `path` belongs to another user.
     """
     words = root_words(entropy or secrets.token_bytes(SEED_BYTES))
     root, kept = root_from_words(words), words if later else ""
@@ -75,16 +79,17 @@ def create_home_for(
     unwritten: str = "",
     seed: bytes | None = None,
 ) -> Home:
-    """Make a home with new keys for a person who has a root already.
+    """Create a data directory with new device keys for a user who already has a root key.
 
     Args:
-        path: as for `create_home`.
-        config: what goes into config.toml.
-        root: the root key; or only its public key, if the certificate will be brought later.
-        now_ms: the date of the certificate, Unix milliseconds.
-        trip: the chain must not show whose it is.
-        unwritten: words that the home is to keep, see `node/home/initialize.py`.
-        seed: of the device's key, if the root has certified it already; drawn when absent.
+        path: a directory that does not exist, is empty, or holds an interrupted `init`.
+        config: the settings to write to config.toml.
+        root: the root key, or only its public key if the certificate will be added later with
+            `accept_certificate`.
+        now_ms: the time of the certificate, in Unix milliseconds.
+        trip: create a trip device, whose chain does not reveal its owner.
+        unwritten: a recovery phrase to store until it is written down (see `UnwrittenWords`).
+        seed: the seed of a device key that the root key has already certified. Random by default.
     """
     home = Home(path.expanduser().absolute())
     path = home.path
@@ -107,8 +112,8 @@ def create_home_for(
         else:
             write_private(path / "person", root.hex().encode() + b"\n")
         begin(path / GUARD_NAME)
-        # This comes last. A crash before it is safe: without config.toml there is no home, nothing
-        # was signed with these keys, and the next `init` begins anew.
+        # Write config.toml last. A crash before this point is safe: the directory does not count as
+        # initialised, nothing was signed with these keys, and the next `init` starts again.
         home.write_config(render(config))
     except OSError as error:
         hint = "Choose another folder with --home, or make room for it."
@@ -117,10 +122,11 @@ def create_home_for(
 
 
 def accept_certificate(home: Home, certificate: Certificate) -> None:
-    """Store the certificate that the device of a home waits for.
+    """Store the certificate for a device that was created with only the public root key.
 
     Raises:
-        RefusedError: the device has one, or this one is for another device or from another person.
+        RefusedError: the device already has a certificate, or this one is for another device or
+            from another root key.
     """
     awaited = home.awaited_root
     if awaited is None:
@@ -140,7 +146,7 @@ def accept_certificate(home: Home, certificate: Certificate) -> None:
 
 
 def refuse_taken(path: Path) -> None:
-    """Raise RefusedError if there is a home already."""
+    """Raise `RefusedError` if `path` is already an initialised data directory."""
     if is_there(path / "config.toml"):
         raise RefusedError(
             _("There is a passby home in {path} already.", path=path),
@@ -149,13 +155,13 @@ def refuse_taken(path: Path) -> None:
 
 
 def _write_certificate(home: Home, certificate: Certificate) -> None:
-    # The salt of a trip device must be found again when the device is lost.
+    # A trip device's salt is deterministic, so that it can be recomputed if the device is lost.
     salt = trip_salt(certificate) if home.is_trip else secrets.token_bytes(SALT_BYTES)
     write_private(home.path / "certificate", salt + certificate.raw)
 
 
 def _claim(path: Path) -> None:
-    """Make `path` a private, empty folder, or raise."""
+    """Create or take over `path` as a private directory. Refuses one with unrelated files."""
     refuse_taken(path)
     if not path.exists():
         path.mkdir(mode=0o700, parents=True)
@@ -178,46 +184,49 @@ def _claim(path: Path) -> None:
     check_private(path)
 
 
-# The certificate of a trip device: only the person with the 24 words can find out whose it is.
+# The certificate of a trip device. Only the holder of the recovery phrase can link it to its owner.
 #
-# The first entry of a trip device's chain has a hash of its certificate, which nobody is shown.
-# If the device is lost, its certificate and salt are lost with it. So both are made such that they
-# can be computed again from the 24 words and the chain, which neighbours hold:
+# The genesis entry of a trip device contains a salted hash of its certificate, and the certificate
+# is not published. If the device is lost, the certificate and salt are lost too. Both are therefore
+# deterministic, so that they can be recomputed from the recovery phrase and the chain, which peers
+# store:
 #
-#     certificate   issued for midnight (UTC) of its day: Ed25519 signs the same thing the same way
+#     certificate   issued for midnight (UTC) of its day; Ed25519 signatures are deterministic
 #     salt          the first 16 bytes of SHA-256("passby trip" ‖ certificate)
 #
-# Without the words nobody can make the certificate, so the hash reveals nothing.
+# Nobody can produce the certificate without the recovery phrase, so the hash reveals nothing.
 
 TRIP_DAYS_MAX: Final = 3660
-"""Days before a trip device's first entry on which it may have been certified. To find the
-certificate again its root tries each day: ten years take a quarter of a second of signing."""
+"""Number of days before a trip device's genesis entry that are searched for its certificate.
+
+Recovering the certificate means signing one for each day. Ten years take a quarter of a second.
+"""
 
 _DAY_MS: Final = 24 * 3600 * 1000
 
 
 def trip_certificate(root: SigningKey, device: bytes, now_ms: int) -> Certificate:
-    """Sign a certificate for a trip device, which `opening_of` finds again."""
+    """Issue a trip device's certificate, dated midnight UTC so that `opening_of` can recreate it."""
     return Certificate.issue(root, device, now_ms - now_ms % _DAY_MS)
 
 
 def trip_salt(certificate: Certificate) -> bytes:
-    """Return the salt of a trip device's commitment."""
+    """Derive the salt of a trip device's genesis commitment from its certificate."""
     return hashlib.sha256(b"passby trip" + certificate.raw).digest()[:SALT_BYTES]
 
 
 def opening_of(root: SigningKey, genesis: Entry, known: Iterable[Certificate]) -> Opening | None:
-    """Return the certificate and salt of a trip device, None if it does not belong to this root.
+    """Recover a trip device's certificate and salt, or return None if `root` does not own it.
 
     Args:
-        root: the person's.
-        genesis: the device's first entry.
-        known: certificates to try first; then one for each day before the entry is tried.
+        root: the user's root key.
+        genesis: the first entry of the device's chain.
+        known: certificates to try first, before trying one for each day up to the genesis entry.
     """
     for certificate in known:
         if (opening := Opening(trip_salt(certificate), certificate)).opens(genesis):
             return opening
-    # Begin a day later: the device's clock may have been behind that of the certifying machine.
+    # Start one day later, in case the device's clock was behind that of the certifying machine.
     newest_ms = genesis.body.at_ms + _DAY_MS
     for days in range(TRIP_DAYS_MAX):
         if (at_ms := newest_ms - days * _DAY_MS) < 0:
@@ -228,17 +237,16 @@ def opening_of(root: SigningKey, genesis: Entry, known: Iterable[Certificate]) -
     return None
 
 
-# The 24 words of somebody who writes them down later, kept in the home until then.
-#
-# They are the person's root key: whoever reads this file can act as the person, for good. So it
-# exists only where its owner has asked for that, no backup holds it, and it goes as soon as two of
-# the words show that they are on paper.
+# The recovery phrase is the user's root key, so anyone who reads a file that contains it can
+# impersonate the user permanently. The file therefore exists only at the user's request and is
+# never included in a backup. It is deleted as soon as the user proves, by entering two of the
+# words, that the phrase is written down.
 
 WORDS: Final = 24
 
 
 class UnwrittenWords:
-    """The words in `path`, if the home has them."""
+    """A recovery phrase that is stored in the file `path` until the user has written it down."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -247,7 +255,7 @@ class UnwrittenWords:
 
     @property
     def are_kept(self) -> bool:
-        """Whether the home still has them."""
+        """Whether the recovery phrase is still stored in the data directory."""
         return self._path.exists()
 
     def read(self) -> tuple[str, ...]:
@@ -269,13 +277,17 @@ class UnwrittenWords:
         return words
 
     def asked(self) -> tuple[int, int]:
-        """Return by which two of them, counted from 1, it is seen that they were written down."""
+        """Return the 1-based positions of the two words that confirm the user's written copy."""
         first, apart = hashlib.sha256(" ".join(self.read()).encode()).digest()[:2]
         numbers = first % WORDS, (first + 1 + apart % (WORDS - 1)) % WORDS
         return min(numbers) + 1, max(numbers) + 1
 
     def confirm(self, typed: Sequence[str]) -> None:
-        """Forget the words: `typed` are the two that were asked for, as the paper has them."""
+        """Delete the stored recovery phrase if `typed` are the two words selected by `asked`.
+
+        Raises:
+            UsageError: the words do not match.
+        """
         words = self.read()
         if [one.strip().lower() for one in typed] != [words[at - 1] for at in self.asked()]:
             raise UsageError(
@@ -288,14 +300,15 @@ class UnwrittenWords:
             raise unwritable(self._path, error) from error
 
 
-# A new start for a trip device: new keys and an empty ledger; the old home is moved aside.
+# Renewing a trip device gives it new keys and an empty ledger, and moves the old data directory
+# aside.
 #
-# Files that no neighbour can see are copied: settings, wishes, own things, names and places, rules,
-# and who is blocked. Chains, messages, known peers and followed authors are not: a node that asks
-# for the same authors, or meets the same peers again, would be recognised.
+# Data that peers cannot observe is copied: settings, saved searches, inventory, product names,
+# places, rules and the block list. Chains, messages, known peers and followed authors are not,
+# because a node that requests the same authors or connects to the same peers would be recognised.
 #
-# The new home is complete beside the old one before either is renamed. If a crash comes between the
-# two renames, the next `renew` finishes the job.
+# The new directory is completed next to the old one before either is renamed. After a crash between
+# the two renames, `finish` completes the renewal.
 
 _COPIED: Final = (
     "wishes.json", "names.json", "garage.json", "places.json", "rules.toml", "policy.txt",
@@ -304,19 +317,20 @@ _COPIED: Final = (
 
 
 def renew(home: Home, now_ms: int, root: SigningKey | None = None) -> Path:
-    """Give a trip device a new home with new keys; return where the old home is now.
+    """Give a trip device a new data directory and keys. Returns the old directory's new path.
 
-    The caller must not hold its lock, and should have looked at `bindings`.
+    The caller must not hold the directory's lock, and should first check `bindings` for open trades
+    and listings.
 
     Args:
-        home: of a trip device.
-        now_ms: the date of the certificate, Unix milliseconds.
-        root: the person's, so that its words can seal the device if it is lost; None for a root
-            that nobody keeps.
+        home: the data directory of a trip device.
+        now_ms: the time of the certificate, in Unix milliseconds.
+        root: the user's root key, so that the recovery phrase can revoke the device if it is lost.
+            None uses a throwaway root key.
 
     Raises:
-        RefusedError: not the home of a trip device.
-        LocalError: a daemon runs on it, or the folder beside it cannot be written.
+        RefusedError: `home` is not a trip device.
+        LocalError: a daemon is running on `home`, or its parent directory cannot be written.
     """
     if not home.is_trip:
         raise RefusedError(
@@ -327,7 +341,7 @@ def renew(home: Home, now_ms: int, root: SigningKey | None = None) -> Path:
     former = path.with_name(f"{path.name}.was-{home.ledger_key().public.hex()[:8]}")
     with home.lock():
         try:
-            if fresh.exists():  # left by a renewal that was cut short, and never used
+            if fresh.exists():  # an unused leftover of an interrupted renewal
                 shutil.rmtree(fresh)
             config = home.config()
             create_home_for(
@@ -336,7 +350,7 @@ def renew(home: Home, now_ms: int, root: SigningKey | None = None) -> Path:
             for name in _COPIED:
                 if (path / name).exists():
                     write_private(fresh / name, (path / name).read_bytes())
-            # A thing that is shown with its history would be recognised.
+            # Skip items whose history is known to peers, because they would identify the user.
             if things := copied_things(home.things_path, is_untold=True):
                 write_things(Home(fresh).things_path, things)
             path.rename(former)
@@ -348,7 +362,7 @@ def renew(home: Home, now_ms: int, root: SigningKey | None = None) -> Path:
 
 
 def finish(path: Path) -> None:
-    """Put the new home in its place if a crash came between the two renames."""
+    """Complete a `renew` that crashed between its two renames. Otherwise, do nothing."""
     if not path.exists() and (_fresh(path) / "config.toml").exists():
         _fresh(path).rename(path)
 
@@ -358,7 +372,7 @@ def _fresh(path: Path) -> Path:
 
 
 def bindings(home: Home, now_ms: int) -> tuple[int, int]:
-    """Return the number of open trades of this device, and of its open offers and requests."""
+    """Return this device's number of open trades and its number of open listings."""
     if not home.database_path.exists():
         return 0, 0
     reader = SqliteReader.open(home.database_path)

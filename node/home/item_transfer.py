@@ -1,4 +1,7 @@
-"""Own things on their way into another home: by a backup, or to a new trip device."""
+"""Exports and imports database contents for a backup or a renewed trip device.
+
+This covers the inventory, a maker's serial numbers and sensor definitions.
+"""
 
 from __future__ import annotations
 
@@ -15,11 +18,11 @@ from passby.protocol.errors import Code, RemoteError
 
 
 def copied_things(path: Path, *, is_untold: bool = False) -> bytes:
-    """Return the lives in a file, which a node may use meanwhile; nothing if there is no file.
+    """Export the item histories in a database, or b"" if it is missing. Safe while a node runs.
 
     Args:
-        path: the file of a `LifeStore`.
-        is_untold: only those of which no other node knows.
+        path: the database of a `LifeStore`.
+        is_untold: export only items that no other node knows about.
     """
     if not path.exists():
         return b""
@@ -32,26 +35,29 @@ def copied_things(path: Path, *, is_untold: bool = False) -> bytes:
 
 
 def write_things(path: Path, data: bytes) -> None:
-    """Write copied lives into a file of their own.
+    """Import item histories exported by `copied_things` into the database at `path`.
 
     Raises:
-        RemoteError: no such copy; nothing is written then.
+        RemoteError: `data` is malformed. Nothing is written in that case.
     """
     lives = list(read_copied(data))
     with closing(LifeStore(path)) as store:
         store.write(lives)
 
 
-# What a maker cannot make again, on its way into another home: its lists of serial numbers.
-
 _COPIED: Final = ("minted", "muted")
-"""Lists of serial numbers, and whom the person wants to hear no more. All else comes again from
-neighbours, or ends with the device."""
+"""The parts of the makers database that are exported: serial number lists and muted senders.
+
+Everything else is either synced again from peers or specific to the device.
+"""
 _Rows = list[tuple[str, bytes, bytes]]
 
 
 def copied_makers(path: Path) -> bytes:
-    """Return these values of a file, which a node may use meanwhile; nothing if there are none."""
+    """Export a maker's serial numbers and muted senders, or b"" if there are none.
+
+    Safe while a node is using the database.
+    """
     if not path.exists():
         return b""
     with closing(ValueStore(path, is_read=True)) as store:
@@ -60,10 +66,10 @@ def copied_makers(path: Path) -> bytes:
 
 
 def write_makers(path: Path, data: bytes) -> None:
-    """Write copied values into a file of their own.
+    """Import data exported by `copied_makers` into the database at `path`.
 
     Raises:
-        RemoteError: no such copy; nothing is written then.
+        RemoteError: `data` is malformed. Nothing is written in that case.
     """
     try:
         rows = msgspec.msgpack.decode(data, type=_Rows)
@@ -73,11 +79,11 @@ def write_makers(path: Path, data: bytes) -> None:
         store.write({(name, key): value for name, key, value in rows if name in _COPIED})
 
 
-# What a person has said of their sensors, on its way into another home; readings stay behind.
-
-
 def copied_sensors(path: Path) -> bytes:
-    """Return what is said of each sensor, while a node may write the file; nothing if of none."""
+    """Export the sensor definitions without their readings, or b"" if there are none.
+
+    Safe while a node is using the database.
+    """
     if not path.exists():
         return b""
     with closing(SeriesStore(path, is_read=True)) as store:
@@ -86,10 +92,10 @@ def copied_sensors(path: Path) -> bytes:
 
 
 def write_sensors(path: Path, data: bytes) -> None:
-    """Write what was said of sensors into a file of their own.
+    """Import sensor definitions exported by `copied_sensors` into the database at `path`.
 
     Raises:
-        RemoteError: no such copy; nothing is written then.
+        RemoteError: `data` is malformed. Nothing is written in that case.
     """
     try:
         said = msgspec.msgpack.decode(data, type=dict[str, bytes])

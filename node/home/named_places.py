@@ -1,6 +1,7 @@
-"""Places as the person here names them: "home", "school", "mum", and whatever a map knows.
+"""Resolves typed place names: the user's own, such as "home" or "school", and those on the map.
 
-Own names stay in the home and its backups. Neighbours only ever see the cell of a place.
+The user's place names stay in the data directory and its backups. Peers only ever see the H3 cell
+of a place.
 """
 
 from __future__ import annotations
@@ -32,9 +33,9 @@ if TYPE_CHECKING:
     from passby.node.home.data_directory import Home
 
 LANDMARKS_MAX: Final = 500
-"""Own names for places: a carrier's customers. Each typed place is compared with all."""
+"""Maximum number of named places, enough for a carrier's customers. Each lookup scans all."""
 LANDMARK_NAME_MAX: Final = 60
-"""Letters of one of them, which has to fit into a line with its town."""
+"""Maximum length in characters of a place's name, which must fit on one line with its town."""
 
 _ARTICLE: Final = re.compile(
     r"(?:to )?(?:the|my|our|der|die|das|dem|den|zum|zur|mein|meine|de|het|mijn|la|le|les|el|al|mi)"
@@ -56,9 +57,12 @@ zus, broer; ecole, travail, bureau, magasin, marche, eglise, hopital, medecin, a
 maman; escuela, trabajo, oficina, tienda, mercado, iglesia, playa, aeropuerto
 """
 _MIDDLES: Final = frozenset(re.split(r"[,;]\s+", _MIDDLE_WORDS.strip()))
-"""What stands in the middle of a town, and is meant without naming the town."""
+"""Words such as "station" or "centre" that, without a town, mean the nearby town's centre."""
 _EVERYBODYS: Final = frozenset(re.split(r"[,;]\s+", _OWN_WORDS.strip()))
-"""Places of which everybody has another one; some far town has each of these names."""
+"""Words such as "school" that mean a different place for each user.
+
+These are not looked up on the map, where each would match some distant town.
+"""
 _HOME: Final = "home"
 _HOMES: Final = frozenset(
     {
@@ -73,11 +77,11 @@ _HOMES: Final = frozenset(
         "zu hause",
     }
 )
-"""What people say for it, folded."""
+"""Phrases that mean the user's home location, normalised with `fold`."""
 
 
 class Landmark(msgspec.Struct, frozen=True):
-    """An own name for a place, in degrees."""
+    """A place that the user has named, with its coordinates in degrees."""
 
     name: Annotated[str, Meta(min_length=1, max_length=LANDMARK_NAME_MAX)]
     latitude: Annotated[float, Meta(ge=-90, le=90)]
@@ -85,11 +89,11 @@ class Landmark(msgspec.Struct, frozen=True):
 
 
 class UnnamedPlaceError(UsageError):
-    """A place of which everybody has an own one, and nobody has said yet where it is.
+    """The user typed a personal place, such as "school", without having saved its location.
 
     Args:
-        name: under which it would be kept.
-        typed: what the person wrote.
+        name: the name under which the place would be saved.
+        typed: the text that the user typed.
     """
 
     def __init__(self, name: str, typed: str) -> None:
@@ -101,13 +105,13 @@ class UnnamedPlaceError(UsageError):
 
 
 class TypedPlace(NamedTuple):
-    """What was understood of a typed place.
+    """The result of resolving a place that the user typed.
 
     Attributes:
-        name: for people; of degrees and cells, the town that is nearest.
-        at: latitude and longitude in degrees, as exactly as they are known.
-        cell: the cell that may be published, in H3's text form.
-        note: what to tell people of how it was understood; mostly empty.
+        name: the display name. For coordinates or a cell, this is the nearest town.
+        at: the latitude and longitude in degrees, as precisely as they are known.
+        cell: the H3 cell that may be published, in text form.
+        note: a remark for the user about how the input was interpreted, usually empty.
     """
 
     name: str
@@ -117,12 +121,15 @@ class TypedPlace(NamedTuple):
 
 
 class OwnPlaces:
-    """Reads places for one home. Every call reads the file, which other programs change too.
+    """Resolves place names for one node, and manages the user's named places.
+
+    Each lookup reads the file again, because other processes may change it. Only `cell_of` caches
+    its results.
 
     Args:
-        path: the private file of landmarks; None for none.
-        home: the home's own cell; None while there is no home.
-        around: where names are looked for first while there is no home, degrees.
+        path: the private file of named places, or None if there is none.
+        home: the H3 cell of the user's location, or None before the node is set up.
+        around: the coordinates in degrees near which to search first if `home` is None.
     """
 
     def __init__(self, path: Path | None, home: int | None, around: Point | None = None) -> None:
@@ -136,19 +143,19 @@ class OwnPlaces:
         return cls(home.places_path, parse_cell(home.config().cell))
 
     def landmarks(self) -> tuple[Landmark, ...]:
-        """Return the own places, "home" first."""
+        """Return the user's named places, starting with "home" if its location is known."""
         kept = self._file().read()
         return kept if self._home is None else (Landmark(_HOME, *centre_of(self._home)), *kept)
 
     def held(self) -> list[TypedPlace]:
-        """Return the own places as they are read; see `landmarks`."""
+        """Return the same places as `landmarks`, converted to `TypedPlace` with their H3 cells."""
         return [_typed(Place(*msgspec.structs.astuple(one))) for one in self.landmarks()]
 
     def add(self, name: str, place: str) -> Landmark:
-        """Keep a name for a place, instead of the one that it named before.
+        """Look up `place` and save it under `name`, replacing any place of the same name.
 
         Raises:
-            RefusedError: there are LANDMARKS_MAX already.
+            RefusedError: the user already has `LANDMARKS_MAX` named places.
         """
         called = " ".join(name.split())
         if not fold(called) or len(called) > LANDMARK_NAME_MAX:
@@ -182,10 +189,10 @@ class OwnPlaces:
         return gone
 
     def find(self, text: str) -> TypedPlace:
-        """Return the place in `text`: an own name, a town, a postcode, degrees or a cell.
+        """Resolve `text`, which may be a named place, a town, a postcode, coordinates or a cell.
 
         Raises:
-            UsageError: there is none, or several are as likely; then the hint names two.
+            UsageError: no place matches, or several match equally well. The hint then names two.
         """
         if (exact := _exact(text)) is not None:
             return exact
@@ -197,7 +204,7 @@ class OwnPlaces:
         return _typed(find_place(text, self._around))
 
     def cell_of(self, text: str) -> int:
-        """Return the cell of a typed place that may be published; a file names one many times."""
+        """Return the publishable H3 cell of a place. Cached, because imported files repeat places."""
         if text not in self._cells:
             if len(self._cells) >= LANDMARKS_MAX:
                 self._cells.clear()
@@ -205,10 +212,10 @@ class OwnPlaces:
         return self._cells[text]
 
     def search(self, text: str, most: int = PLACES_FOUND_MAX) -> list[TypedPlace]:
-        """Return the places that `text` may mean, the likeliest first; for lists to choose from.
+        """Return up to `most` places that match `text`, best match first, for a selection list.
 
         Raises:
-            UsageError: a postcode that may be of several countries.
+            UsageError: `text` is a postcode that exists in several countries.
         """
         if (exact := _exact(text)) is not None:
             return [exact]
@@ -217,7 +224,7 @@ class OwnPlaces:
         return [*own, *(_typed(one) for one in search_places(text, self._around, most))][:most]
 
     def _own(self, text: str) -> TypedPlace | None:
-        """Return what only somebody here calls so, or None."""
+        """Resolve one of the user's named places or a local term such as "station", or return None."""
         names = {fold(text), _ARTICLE.sub("", fold(text), count=1)}
         if names & _HOMES:
             names.add(_HOME)
@@ -242,9 +249,9 @@ class OwnPlaces:
 
 
 def around_zone(zone: str) -> Point | None:
-    """Return the town that a time zone is named after, as "Europe/Amsterdam"; None if none is.
+    """Return the coordinates of the city in a time zone name like "Europe/Amsterdam", or None.
 
-    It says in which country names are looked for while there is no home.
+    This determines in which country places are searched before the user has set a location.
     """
     region, _, town = zone.rpartition("/")
     found = search_places(town.replace("_", " "), None, 1) if region else []
@@ -252,15 +259,15 @@ def around_zone(zone: str) -> Point | None:
 
 
 def home_cell(cell: str) -> str:
-    """Return the cell by which a home is known, from a typed one that may be finer."""
+    """Coarsen an H3 cell, in text form, to the resolution at which a location is published."""
     return cell_text(parent_at(parse_cell(cell), PUBLISHED_RESOLUTION))
 
 
 def _exact(text: str) -> TypedPlace | None:
-    """Return the place that degrees or a cell say, None for any other text.
+    """Parse coordinates or an H3 cell ID. Returns None for any other text.
 
     Raises:
-        UsageError: degrees that are nowhere on Earth.
+        UsageError: the coordinates are out of range.
     """
     plain = text.strip()
     parts = plain.replace(",", " ").split()

@@ -1,13 +1,13 @@
-"""A home that is in use makes way for one from a backup; nothing of it is thrown away.
+"""Restores a backup into a data directory that is in use, keeping all of the old contents.
 
-    HOME/restoring/half/     the new home while it is made; whatever is left of it means nothing
-                   new/      it is whole: the node's next start takes it
-                   old/      what the home held
-                   coming/   all has left the home, and the new one moves in
-         replaced-DATE/      `old` at the end: a home that `--home` opens
+    HOME/restoring/half/     the new directory while it is being built; leftovers are discarded
+                   new/      the complete new directory, which the next start installs
+                   old/      the previous contents of HOME
+                   coming/   the new directory once HOME is emptied and the new files move in
+         replaced-DATE/      the final name of `old`, a data directory that `--home` can open
 
-The folder itself stays where it is, since it may be mounted, and holds the lock. A crash at any
-point is safe: each start goes on where the last one stopped, before it reads anything else.
+HOME itself is never moved, because it may be a mount point and it holds the lock. A crash at any
+point is safe: each start resumes the procedure before it reads anything else.
 """
 
 from __future__ import annotations
@@ -33,21 +33,25 @@ _OF_THE_MACHINE: Final = (
     *("certificate", "certificate_key", "guests_link", "guests_open", "metrics"),
     *("notify_command", "stock_folder"),
 )
-"""Settings that stay as they are: the browser that has asked for all this must find its pages, and
-no page may have the machine open a port, read a folder or run a program."""
+"""Machine-specific settings, which are not replaced by those in the backup.
+
+The browser that requested the restore must still reach the web UI. In addition, a web page must not
+be able to make the machine open a port, read a directory or run a program.
+"""
 
 
 def prepare(home: Home, backup: Backup, root: SigningKey, now_ms: int, unwritten: str) -> Home:
-    """Make the home that takes the place of `home` at its next start; return it.
+    """Restore `backup` to a staging directory that replaces `home` at the next start.
 
-    The arguments are those of `Backup.restore`, and so are the errors.
+    Returns the staged data directory. The other arguments and the errors are those of
+    `Backup.restore`.
     """
     here = home.config()
     kept = {key: getattr(here, key) for key in _OF_THE_MACHINE}
     backup = replace(backup, config=msgspec.structs.replace(backup.config, **kept))
     is_same_person = Certificate.parse(home.certificate).root == backup.root
     if is_same_person:
-        # What the person has signed here since the backup still counts, and what was sealed for it.
+        # Keep the entries signed here since the backup, and the keys that decrypt our messages.
         now = Backup.of(home, (), now_ms)
         boxes = tuple(dict.fromkeys((*now.boxes, *backup.boxes)))[:FORMER_BOXES_MAX]
         backup = replace(backup, chains=(*now.chains, *backup.chains), boxes=boxes)
@@ -56,10 +60,10 @@ def prepare(home: Home, backup: Backup, root: SigningKey, now_ms: int, unwritten
         shutil.rmtree(work, ignore_errors=True)
         work.mkdir(mode=0o700)
         half, _ = backup.restore(work / "half", root, now_ms, unwritten)
-        if is_same_person:  # no backup has photos, and their offers go up again
+        if is_same_person:  # backups omit photos, which the relisted offers will need
             half.pictures_path.mkdir(mode=0o700, exist_ok=True)
             for photo in home.pictures_path.glob("*.own"):
-                with suppress(FileNotFoundError):  # its time was over just now
+                with suppress(FileNotFoundError):  # the photo has just expired
                     shutil.copy2(photo, half.pictures_path)
         return Home(half.path.rename(work / "new"))
     except OSError as error:
@@ -67,7 +71,10 @@ def prepare(home: Home, backup: Backup, root: SigningKey, now_ms: int, unwritten
 
 
 def take_prepared(home: Home) -> None:
-    """Put a home that `prepare` has made in the place of this one, which is locked and at rest."""
+    """Install the data directory staged by `prepare`, if any, in place of `home`.
+
+    The caller must hold the lock, and the node must not be running yet.
+    """
     work = home.path / _WORK
     new, old, coming = (work / name for name in ("new", "old", "coming"))
     try:
@@ -97,12 +104,13 @@ def _move_out(home: Home, old: Home, new: Home) -> None:
         folder.mkdir(mode=0o700, exist_ok=True)
     stays = {keys, old.path.parent, home.lock_path, home.log_path, home.runs_path}
     with suppress(FileNotFoundError):
-        # Words that go on here are forgotten once they are on paper: no second file may have them.
+        # If the new directory stores the same recovery phrase, do not archive a second copy. It
+        # would survive when the user confirms the phrase and the first is deleted.
         if home.unwritten_path.read_bytes() == new.unwritten_path.read_bytes():
             stays.add(home.unwritten_path)
     for path in (*home.path.iterdir(), *keys.iterdir()):
         there = old.path / path.relative_to(home.path)
-        if path in (home.config_path, *home.key_paths):  # without them no node could start
+        if path in (home.config_path, *home.key_paths):  # no node can start without these
             shutil.copy2(path, there)
         elif path not in stays and not path.name.startswith(_ASIDE):
             path.rename(there)

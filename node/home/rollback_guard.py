@@ -1,32 +1,34 @@
-"""The head guard: how a node notices that its ledger was put back from a backup.
+"""The rollback guard, which detects that a ledger was restored from an old copy.
 
-A node that goes on from an old copy of its ledger signs a second entry with a number it has used
-before, and that freezes its chain for good. So after each own entry is stored, and before anybody
-is told of it, the new head is written into a small file beside the ledger, which backups leave out:
+A node that continues from an old copy of its ledger would sign a second entry with a sequence
+number that it has already used. Such a fork freezes its chain permanently. After each own entry is
+stored, and before it is sent to any peer, the new head is therefore written to a small file next to
+the ledger. Backups omit this file. Its format is:
 
-    two slots of 192 bytes, used in turn; each is text ending in a newline, padded with
-    spaces: passby-head 1 SEQ ID MACHINE INODE SHA-256 of what stands before it
-    behind them a mark of the running system and of the disk on which the file lies
+    two slots of 192 bytes, used in turn; each is text that is padded with spaces and ends
+    in a newline: passby-head 1 SEQ ID MACHINE INODE, then a truncated SHA-256 of that text
+    after the slots, a mark that identifies the current boot and the disk that holds the file
 
-What can happen:
+The guard handles these cases:
 
-    a crash between ledger and guard      safe: the guard names an earlier entry of the same chain
-    a write that was cut short            safe: one slot is spoiled, the other is as it was synced
-    power fails before the guard is       as the first: an entry waits for one sync, the ledger's.
-      synced, as a rule within a second     Should the ledger be lost, too, only neighbours know
-    the ledger ends before the guard      an old ledger: nothing is appended until the neighbours
-                                          have given back the very entry that the guard names
-    the guard is gone, or a copy          maybe a copied home: nothing is appended until its
-                                          person says, with the 24 words, that it is the only one
-    the very guard under another name     a container that was made anew, if the same system runs
-      of the machine                      and the file lies on the same disk: it goes on. Else a
-                                          disk that was moved or cloned, or a system installed anew:
-                                          nothing is appended until neighbours know nothing newer
-    own entries come that were signed     a copy is in use elsewhere: nothing is appended any more,
-      after this node has started         there as here, until the person says which one stays
+    a crash between ledger and guard      Safe: the guard names an earlier entry of the same chain.
+    a torn write                          Safe: one slot is corrupt, the other is as last synced.
+    a power failure before the guard      As in the first case. An entry waits only for the ledger's
+      is synced (usually within 1 s)      fsync. If the ledger is lost too, only peers can tell.
+    the ledger ends before the guard      An old ledger. Appends are refused until peers have
+                                          returned the exact entry that the guard names.
+    the guard is missing or a copy        Possibly a copied directory. Appends are refused until the
+                                          user unlocks this copy with the recovery phrase.
+    the original guard, but another       With the same boot and disk, this is a recreated container
+      machine ID                          and the node continues. Otherwise the disk was moved or
+                                          cloned, or the system reinstalled. Appends are refused
+                                          until peers confirm that they have no newer entry.
+    own entries arrive that were signed   A copy is running elsewhere. Both copies refuse appends
+      after this node started             until the user chooses one of them.
 
-The guard is made together with the keys, by `begin`, and never later. So keys without a guard came
-from a backup, even if there is no ledger yet.
+`begin` creates the guard together with the keys, and a missing guard is never recreated
+automatically. Keys without a guard must therefore come from a backup, even if there is no ledger
+yet.
 """
 
 from __future__ import annotations
@@ -54,19 +56,22 @@ NAME: Final = "head.guard"
 _SLOT_BYTES: Final = 192
 _NONE: Final = "-"
 _CLOCKS_DIFFER_MS: Final = 120_000
-"""How far a copy's clock may be ahead before what it signs is taken for newer than it is."""
+"""Tolerated clock skew in milliseconds when deciding whether an entry was signed after startup."""
 
 
 class RestoredError(RefusedError):
-    """This ledger is not the one that was last written here, so nothing may be appended."""
+    """Appending is refused because this ledger is not the one that was last written here."""
 
 
 class CopiedError(RestoredError):
-    """This home may be a copy of one that is in use; nothing says that entries are missing."""
+    """Appending is refused because the data directory may be a copy of one that is still in use.
+
+    There is no evidence that entries are missing.
+    """
 
 
 class MovedError(CopiedError):
-    """This is the home that was last written, on a machine with another name."""
+    """Appending is refused because the original data directory is now on a different machine."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +99,7 @@ class _Slot:
 
 
 def _slots(raw: bytes) -> list[tuple[_Slot, int]]:
-    """Return the slots that can be read, each with its position."""
+    """Return the valid slots in the content of a guard file, each with its position (0 or 1)."""
     return [
         (slot, position)
         for position in (0, 1)
@@ -103,7 +108,7 @@ def _slots(raw: bytes) -> list[tuple[_Slot, int]]:
 
 
 def written_to(path: Path) -> int:
-    """Return the number of the newest own entry that a guard names, 0 if it names none."""
+    """Return the highest sequence number in a guard file, or 0 if it is missing or unreadable."""
     try:
         return max((slot.seq for slot, _ in _slots(path.read_bytes())), default=0)
     except OSError:
@@ -111,13 +116,13 @@ def written_to(path: Path) -> int:
 
 
 def check_guard(path: Path) -> None:
-    """Raise DamagedError if a guard is there that names nothing."""
+    """Raise `DamagedError` if the guard file exists but has no valid slot."""
     if path.exists() and not _slots(path.read_bytes()):
         raise DamagedError(_("{path} is damaged.", path=path))
 
 
 def machine_id() -> str:
-    """Return a hash of this machine's id, or of the host's name if it has none."""
+    """Return a hash of the system's machine ID, or of the host name if there is no machine ID."""
     for path in ("/etc/machine-id", "/var/lib/dbus/machine-id"):
         try:
             text = Path(path).read_text("ascii").strip()
@@ -131,7 +136,7 @@ def machine_id() -> str:
 
 
 def running_system() -> str:
-    """Return what Linux calls its present run, "" elsewhere; containers see that of their host."""
+    """Return the Linux boot ID, or "" on other systems. A container sees its host's boot ID."""
     try:
         return Path("/proc/sys/kernel/random/boot_id").read_text("ascii").strip()
     except (OSError, UnicodeDecodeError):
@@ -139,11 +144,11 @@ def running_system() -> str:
 
 
 def begin(path: Path, machine: str | None = None) -> None:
-    """Make the guard of a new chain; called when its key is made.
+    """Create the guard file for a new, empty chain. Call this when the device key is generated.
 
     Args:
-        path: the guard's file.
-        machine: `machine_id()` by default.
+        path: the guard file.
+        machine: the machine's identifier. Defaults to `machine_id()`.
     """
     guard = RollbackGuard(path, machine if machine is not None else machine_id())
     guard.renew(None)
@@ -151,13 +156,15 @@ def begin(path: Path, machine: str | None = None) -> None:
 
 
 class RollbackGuard:
-    """The guard of one ledger, used by the thread that writes it.
+    """Records the head of our own chain in a file, and checks the ledger against that record.
+
+    Only the thread that writes the ledger uses the guard.
 
     Args:
-        path: the guard's file.
-        machine: `machine_id()`; something else only in tests.
-        system: `running_system()`, likewise.
-        syncs: whether `write` waits for the disk; if not, its caller calls `sync` soon.
+        path: the guard file.
+        machine: the result of `machine_id()`. Only tests pass another value.
+        system: the boot ID. Defaults to `running_system()`, and only tests pass another value.
+        syncs: whether `write` calls `sync` itself. If not, the caller must call `sync` soon.
     """
 
     def __init__(
@@ -169,20 +176,20 @@ class RollbackGuard:
         self._machine = machine
         self._system = running_system() if system is None else system
         self._began_s = _running_s()
-        """Since when only this process may sign."""
+        """The system uptime in seconds from which only this process may sign entries."""
         self._file: int | None = None
         self._inode = 0
         self._newest = 0
 
     def check(self, head: Head | None, id_at: Callable[[int], bytes | None]) -> None:
-        """Compare the own chain with the guard.
+        """Check that our own chain in the ledger is consistent with the guard file.
 
         Args:
-            head: the own chain's head in the ledger.
-            id_at: gives the id of the own entry with a number.
+            head: the head of our chain in the ledger, or None if the chain is empty.
+            id_at: returns the ID of our entry with a given sequence number, or None.
 
         Raises:
-            RefusedError: this ledger is not the one that was last written here; it says why.
+            RefusedError: the ledger was rolled back, copied or moved. The message gives the reason.
         """
         try:
             raw = self._path.read_bytes()
@@ -215,18 +222,20 @@ class RollbackGuard:
         self._write_mark(mark)
 
     def came(self, head: Head) -> None:
-        """Look at an own head that neighbours have brought.
+        """Check a head of our own chain that arrived from a peer, to detect a running copy.
 
         Raises:
-            RefusedError: it was signed after this node started, and not here.
+            RefusedError: the entry was signed elsewhere after this node started. The guard file is
+                deleted in that case.
         """
-        # A machine without a battery starts with an old time, and learns the right one later.
+        # Derive the start time from the uptime, because a machine without a clock battery boots
+        # with an old time and corrects it later.
         since_ms = _now_ms() - round((_running_s() - self._began_s) * 1000)
         if head.at_ms <= since_ms + _CLOCKS_DIFFER_MS:
             return
         self.close()
         try:
-            # Without it no later start goes on either.
+            # Without the guard file, appends are also refused after a restart.
             self._path.unlink(missing_ok=True)
         except OSError as error:
             raise _failed(self._path, error) from error
@@ -236,7 +245,7 @@ class RollbackGuard:
         )
 
     def renew(self, head: Head | None) -> None:
-        """Make the guard anew; only when it is certain that `head` is the newest entry there is."""
+        """Recreate the guard file. Call this only if `head` is certainly the chain's newest entry."""
         try:
             self.close()
             self._path.unlink(missing_ok=True)
@@ -255,7 +264,10 @@ class RollbackGuard:
             raise _failed(self._path, error) from error
 
     def write(self, head: Head | None) -> None:
-        """Note the new head; no crash of this process loses it when this returns."""
+        """Record a new head. On return, the record survives a crash of this process.
+
+        It survives a power failure only after `sync`.
+        """
         try:
             file = self._open()
             slot = _Slot(
@@ -273,11 +285,11 @@ class RollbackGuard:
             self.sync()
 
     def sync(self) -> None:
-        """Return when what was written is on disk. After a failure, each `write` waits for that."""
+        """Flush the guard file to disk. After a failure, every later `write` syncs immediately."""
         if self.is_synced or self._file is None:
             return
         try:
-            # The file's size never changes after `renew`, so only its data has to be synced.
+            # The file's size never changes after `renew`, so syncing its data is enough.
             getattr(os, "fdatasync", os.fsync)(self._file)
         except OSError as error:
             self._syncs = True
@@ -285,7 +297,10 @@ class RollbackGuard:
         self.is_synced = True
 
     def _mark(self) -> bytes:
-        """Return what tells this file, as long as the system runs, from any copy of it."""
+        """Return a hash that distinguishes this file from any copy until the next reboot.
+
+        Returns b"" if the boot ID is unknown.
+        """
         if not self._system:
             return b""
         disk = os.fstat(self._open()).st_dev
@@ -293,12 +308,12 @@ class RollbackGuard:
         return hashlib.sha256(text.encode()).hexdigest().encode() + b"\n"
 
     def _write_mark(self, mark: bytes) -> None:
-        # If it is lost, a neighbour has to be asked: no reason to wait for the disk.
+        # No fsync needed: if the mark is lost, the node only has to confirm its head with a peer.
         os.pwrite(self._open(), mark, 2 * _SLOT_BYTES)
 
     def close(self) -> None:
         if self._file is not None:
-            with suppress(LocalError):  # it is a step behind then, as after a crash
+            with suppress(LocalError):  # the guard then lags behind, as after a crash
                 self.sync()
             os.close(self._file)
             self._file, self.is_synced = None, True
@@ -315,7 +330,7 @@ def _now_ms() -> int:
 
 
 def _running_s() -> float:
-    """Return for how long the machine has been on, its sleep included; nobody sets that."""
+    """Return the system uptime in seconds, including suspend. Unaffected by clock changes."""
     return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
 
 
@@ -352,16 +367,19 @@ def _failed(path: Path, error: OSError) -> LocalError:
 
 
 def own_loss(home: Home, reader: SqliteReader) -> Finding | None:
-    """Return what is missing at the end of the own chain, which the chain alone cannot show."""
+    """Return an audit finding if our own chain ends before the head in the guard, else None.
+
+    The chain alone cannot show that its last entries are missing.
+    """
     from passby.ledger.audit_chain import Finding, Severity
 
     written = written_to(home.path / NAME)
     try:
         own = home.ledger_key().public
-        # Read after the guard: a running node may write in between, and nothing is lost then.
+        # Read the head after the guard, so that an append in between does not look like a loss.
         head = reader.head(own)
     except DamagedError:
-        # Other checks report damage: of the keys in `doctor`, of the ledger in `audit`.
+        # Damage is reported elsewhere: by `doctor` for the keys, and by `audit` for the ledger.
         return None
     seq = head.seq if head is not None else 0
     if seq >= written:

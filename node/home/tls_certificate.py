@@ -1,7 +1,8 @@
-"""The certificate of the pages, in files that a tool such as certbot renews.
+"""The web UI's TLS certificate, loaded from files that a tool such as certbot renews.
 
-They are looked at with every connection, so a renewed one counts at once. While a new one does not
-fit, as when only one of the two files is written yet, the one before goes on.
+The files are checked for changes on every connection, so a renewed certificate takes effect
+immediately. While the new files are invalid, for example because only one of the two has been
+written, the previous certificate stays in use.
 """
 
 from __future__ import annotations
@@ -21,16 +22,19 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 _RENEWED_BEFORE: Final = timedelta(days=10)
-"""Tools renew a certificate of 90 days a month before its end, and one of 45 days two weeks."""
+"""Remaining validity below which `passby doctor` reports that renewal has failed.
+
+Tools renew a 90-day certificate a month before it expires, and a 45-day one two weeks before.
+"""
 
 
 class FittingCertificate(NamedTuple):
-    """A certificate with its key.
+    """A TLS certificate that was loaded successfully together with its private key.
 
     Attributes:
-        names: what it is for: host names, also such as "*.example.org", and IP addresses.
-        ends: until when it is good.
-        tls: serves it.
+        names: the host names, including wildcards such as "*.example.org", and IP addresses.
+        ends: the expiry time.
+        tls: a server context that presents the certificate.
     """
 
     names: tuple[str, ...]
@@ -39,11 +43,11 @@ class FittingCertificate(NamedTuple):
 
 
 class PageCertificate:
-    """The certificate that the settings name.
+    """The web UI's TLS certificate, reloaded whenever its files change.
 
     Args:
-        chain: the certificate and those that lead from it to a known authority, PEM.
-        key: its private key, PEM, without a passphrase.
+        chain: the PEM file with the certificate and its intermediate certificates.
+        key: the PEM file with the private key, which must have no passphrase.
     """
 
     def __init__(self, chain: Path, key: Path) -> None:
@@ -54,7 +58,7 @@ class PageCertificate:
 
     @classmethod
     def of(cls, config: Config) -> PageCertificate | None:
-        """Return the certificate of a node; None if its settings name none."""
+        """Return the certificate that the settings specify, or None if none is configured."""
         if config.certificate is None:
             return None
         chain = Path(config.certificate).expanduser()
@@ -62,10 +66,10 @@ class PageCertificate:
         return cls(chain, key)
 
     def now(self) -> FittingCertificate:
-        """Return the newest certificate that fits its key.
+        """Return the newest certificate that loaded successfully, reloading changed files first.
 
         Raises:
-            ConfigError: there was none yet; with the reason.
+            ConfigError: no valid certificate has been loaded yet. The message gives the reason.
         """
         looked = [_changed(file) for file in self._files]
         if looked != self._looked:
@@ -81,7 +85,7 @@ class PageCertificate:
         return self._found
 
     def wrong(self) -> ConfigError | None:
-        """Return what is wrong with the files as they are now, also while an older one serves."""
+        """Return the error in the current files, or None. An older certificate may still be in use."""
         try:
             self.now()
         except ConfigError as error:
@@ -89,7 +93,10 @@ class PageCertificate:
         return self._wrong
 
     def hosts(self, port: int) -> frozenset[str]:
-        """Return how a browser may name this machine at a port; a "*" stands for one word."""
+        """Return the `Host` header values that the certificate covers on `port`.
+
+        A "*" stands for one DNS label. The result is empty if no certificate could be loaded.
+        """
         try:
             names = self.now().names
         except ConfigError:
@@ -97,7 +104,7 @@ class PageCertificate:
         return frozenset(at_port(name, port) for name in names)
 
     def address(self, port: int) -> str | None:
-        """Return the host by which phones call a port; None if the certificate names none."""
+        """Return the certificate's first non-wildcard name, joined with `port`, or None."""
         try:
             names = self.now().names
         except ConfigError:
@@ -105,7 +112,7 @@ class PageCertificate:
         return next((at_port(name, port) for name in names if "*" not in name), None)
 
     def tls(self) -> ssl.SSLContext:
-        """Return what serves the pages: each connection gets the certificate of that moment."""
+        """Return a server TLS context that selects the current certificate for each connection."""
         served = _empty_context()
 
         def choose(connection: ssl.SSLObject, _name: str | None, _: ssl.SSLContext) -> int | None:
@@ -120,7 +127,7 @@ class PageCertificate:
 
 
 def guests_origin(config: Config) -> str | None:
-    """Return how the addresses of guests' pages begin; None if there is no way by HTTPS."""
+    """Return the HTTPS base URL of the guests' web UI, or None if there is none."""
     certificate = PageCertificate.of(config)
     if config.guests_link is not None or certificate is None or config.guests == "off":
         return config.guests_link
@@ -129,7 +136,7 @@ def guests_origin(config: Config) -> str | None:
 
 
 def check_certificate(certificate: PageCertificate, now: datetime) -> tuple[bool, str, str]:
-    """Return whether a certificate is in order, what it is, and what would mend it."""
+    """Check a certificate for `passby doctor`, and return `(ok, detail, repair hint)`."""
     wrong = certificate.wrong()
     if wrong is not None:
         return False, wrong.message, wrong.hint
@@ -148,7 +155,7 @@ def check_certificate(certificate: PageCertificate, now: datetime) -> tuple[bool
 
 
 def at_port(name: str, port: int) -> str:
-    """Return a host as a browser names it: it leaves the port of HTTPS out."""
+    """Format a host and port as in an HTTPS URL, omitting the default port 443."""
     host = f"[{name}]" if ":" in name else name
     return host if port == 443 else f"{host}:{port}"
 
@@ -169,7 +176,7 @@ def _empty_context() -> ssl.SSLContext:
 
 
 def _read(chain: Path, key: Path) -> FittingCertificate:
-    # Most nodes have no certificate.
+    # Imported lazily because most nodes have no certificate.
     from cryptography import x509
 
     for file in (chain, key):
@@ -183,7 +190,7 @@ def _read(chain: Path, key: Path) -> FittingCertificate:
     context = _empty_context()
     try:
         leaf = x509.load_pem_x509_certificates(chain.read_bytes())[0]
-        # Without a password it would ask for one at the terminal.
+        # Without a password argument, OpenSSL would prompt for one on the terminal.
         context.load_cert_chain(chain, key, password="")
         named = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except (ValueError, OSError, x509.ExtensionNotFound) as error:
