@@ -65,8 +65,10 @@ def create_home(
         ConfigError: `path` belongs to another user.
     """
     words = root_words(entropy or secrets.token_bytes(SEED_BYTES))
-    root, kept = root_from_words(words), words if later else ""
-    return create_home_for(path, config, root, now_ms=now_ms, trip=trip, unwritten=kept), words
+    root, stored_phrase = root_from_words(words), words if later else ""
+    return create_home_for(
+        path, config, root, now_ms=now_ms, trip=trip, unwritten=stored_phrase
+    ), words
 
 
 def create_home_for(
@@ -95,7 +97,7 @@ def create_home_for(
     path = home.path
     seed = seed or secrets.token_bytes(SEED_BYTES)
     try:
-        _claim(path)
+        _prepare_directory(path)
         for name in ("certificate", "person", "trip", home.unwritten_path.name):
             (path / name).unlink(missing_ok=True)
         if trip:
@@ -128,13 +130,13 @@ def accept_certificate(home: Home, certificate: Certificate) -> None:
         RefusedError: the device already has a certificate, or this one is for another device or
             from another root key.
     """
-    awaited = home.awaited_root
-    if awaited is None:
+    expected_root = home.awaited_root
+    if expected_root is None:
         raise RefusedError(
             "This device has its certificate already.", "`passby device list` shows it."
         )
     device = home.ledger_key().public
-    if certificate.device != device or certificate.root != awaited:
+    if certificate.device != device or certificate.root != expected_root:
         raise RefusedError(
             "This certificate is for another device, or from another person.",
             _("Make it on your other device: passby device add {device}", device=device.hex()),
@@ -160,7 +162,7 @@ def _write_certificate(home: Home, certificate: Certificate) -> None:
     write_private(home.path / "certificate", salt + certificate.raw)
 
 
-def _claim(path: Path) -> None:
+def _prepare_directory(path: Path) -> None:
     """Create or take over `path` as a private directory. Refuses one with unrelated files."""
     refuse_taken(path)
     if not path.exists():
@@ -168,14 +170,22 @@ def _claim(path: Path) -> None:
         return
     if not path.is_dir():
         raise RefusedError(_("{path} is a file.", path=path), "Choose a folder with --home.")
-    ours = {"keys", "certificate", "person", "trip", "unwritten", "head.guard", ".config.toml.new"}
-    others = sorted(entry.name for entry in path.iterdir() if entry.name not in ours)
-    if others:
+    own_names = {
+        "keys",
+        "certificate",
+        "person",
+        "trip",
+        "unwritten",
+        "head.guard",
+        ".config.toml.new",
+    }
+    unrelated = sorted(entry.name for entry in path.iterdir() if entry.name not in own_names)
+    if unrelated:
         raise RefusedError(
             _(
                 "{path} holds other things ({others}) and is no passby home.",
                 path=path,
-                others=others[0],
+                others=unrelated[0],
             ),
             "Choose an empty or a new folder with --home.",
         )
@@ -251,7 +261,7 @@ class UnwrittenWords:
     def __init__(self, path: Path) -> None:
         self._path = path
         if is_run_here(path):
-            read_or_begin(path, self._words)
+            read_or_begin(path, self._read_words)
 
     @property
     def are_kept(self) -> bool:
@@ -264,9 +274,9 @@ class UnwrittenWords:
                 _("Your 24 words are not here any more."), _("They are on your paper alone.")
             )
         check_private(self._path)
-        return self._words()
+        return self._read_words()
 
-    def _words(self) -> tuple[str, ...]:
+    def _read_words(self) -> tuple[str, ...]:
         if not self.are_kept:
             return ()
         words = tuple(self._path.read_text(encoding="ascii", errors="replace").split())
@@ -278,9 +288,9 @@ class UnwrittenWords:
 
     def asked(self) -> tuple[int, int]:
         """Return the 1-based positions of the two words that confirm the user's written copy."""
-        first, apart = hashlib.sha256(" ".join(self.read()).encode()).digest()[:2]
-        numbers = first % WORDS, (first + 1 + apart % (WORDS - 1)) % WORDS
-        return min(numbers) + 1, max(numbers) + 1
+        first, gap = hashlib.sha256(" ".join(self.read()).encode()).digest()[:2]
+        positions = first % WORDS, (first + 1 + gap % (WORDS - 1)) % WORDS
+        return min(positions) + 1, max(positions) + 1
 
     def confirm(self, typed: Sequence[str]) -> None:
         """Delete the stored recovery phrase if `typed` are the two words selected by `asked`.
@@ -289,7 +299,9 @@ class UnwrittenWords:
             UsageError: the words do not match.
         """
         words = self.read()
-        if [one.strip().lower() for one in typed] != [words[at - 1] for at in self.asked()]:
+        if [word.strip().lower() for word in typed] != [
+            words[position - 1] for position in self.asked()
+        ]:
             raise UsageError(
                 _("Your paper says something else."), _("Look at the words again, and compare.")
             )
@@ -310,7 +322,7 @@ class UnwrittenWords:
 # The new directory is completed next to the old one before either is renamed. After a crash between
 # the two renames, `finish` completes the renewal.
 
-_COPIED: Final = (
+_FILES_COPIED_ON_RENEWAL: Final = (
     "wishes.json", "names.json", "garage.json", "places.json", "rules.toml", "policy.txt",
     "blocked.json",
 )  # fmt: skip
@@ -337,37 +349,41 @@ def renew(home: Home, now_ms: int, root: SigningKey | None = None) -> Path:
             "This is not a trip device: its chain shows whose it is, whatever keys it has.",
             "Make a home for the trip: passby init --trip, in another folder (--home).",
         )
-    path, fresh = home.path, _fresh(home.path)
-    former = path.with_name(f"{path.name}.was-{home.ledger_key().public.hex()[:8]}")
+    path, staging = home.path, _staging_path(home.path)
+    old_path = path.with_name(f"{path.name}.was-{home.ledger_key().public.hex()[:8]}")
     with home.lock():
         try:
-            if fresh.exists():  # an unused leftover of an interrupted renewal
-                shutil.rmtree(fresh)
+            if staging.exists():  # an unused leftover of an interrupted renewal
+                shutil.rmtree(staging)
             config = home.config()
             create_home_for(
-                fresh, config, root or SigningKey(secrets.token_bytes(32)), now_ms=now_ms, trip=True
+                staging,
+                config,
+                root or SigningKey(secrets.token_bytes(32)),
+                now_ms=now_ms,
+                trip=True,
             )
-            for name in _COPIED:
+            for name in _FILES_COPIED_ON_RENEWAL:
                 if (path / name).exists():
-                    write_private(fresh / name, (path / name).read_bytes())
+                    write_private(staging / name, (path / name).read_bytes())
             # Skip items whose history is known to peers, because they would identify the user.
-            if things := copied_things(home.things_path, is_untold=True):
-                write_things(Home(fresh).things_path, things)
-            path.rename(former)
-            fresh.rename(path)
+            if items := copied_things(home.things_path, is_untold=True):
+                write_things(Home(staging).things_path, items)
+            path.rename(old_path)
+            staging.rename(path)
             sync_folder(path.parent)
         except OSError as error:
             raise unwritable(path.parent, error, "Use a home in a folder of your own.") from error
-    return former
+    return old_path
 
 
 def finish(path: Path) -> None:
     """Complete a `renew` that crashed between its two renames. Otherwise, do nothing."""
-    if not path.exists() and (_fresh(path) / "config.toml").exists():
-        _fresh(path).rename(path)
+    if not path.exists() and (_staging_path(path) / "config.toml").exists():
+        _staging_path(path).rename(path)
 
 
-def _fresh(path: Path) -> Path:
+def _staging_path(path: Path) -> Path:
     return path.with_name(f"{path.name}.next")
 
 
@@ -378,8 +394,8 @@ def bindings(home: Home, now_ms: int) -> tuple[int, int]:
     reader = SqliteReader.open(home.database_path)
     try:
         me = home.ledger_key().public
-        named = set(_own_trades(reader, me))
-        trades = sum(_is_open(reader, trade, now_ms) for trade in named)
+        trade_ids = set(_own_trades(reader, me))
+        trades = sum(_is_open(reader, trade, now_ms) for trade in trade_ids)
         lots = sum(
             lot.record.entry.author == me and lot.stock.remaining > 0
             for lot in reader.open_lots(now_ms)

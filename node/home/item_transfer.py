@@ -28,9 +28,9 @@ def copied_things(path: Path, *, is_untold: bool = False) -> bytes:
         return b""
     with closing(LifeStore(path, is_read=True)) as store:
         return copy_lives(
-            (kept, store.whole(kept.number))
-            for kept in store.every()
-            if not is_untold or not (kept.published or kept.life.came_by)
+            (item, store.whole(item.number))
+            for item in store.every()
+            if not is_untold or not (item.published or item.life.came_by)
         )
 
 
@@ -40,12 +40,12 @@ def write_things(path: Path, data: bytes) -> None:
     Raises:
         RemoteError: `data` is malformed. Nothing is written in that case.
     """
-    lives = list(read_copied(data))
+    histories = list(read_copied(data))
     with closing(LifeStore(path)) as store:
-        store.write(lives)
+        store.write(histories)
 
 
-_COPIED: Final = ("minted", "muted")
+_EXPORTED_MAKER_DATA: Final = ("minted", "muted")
 """The parts of the makers database that are exported: serial number lists and muted senders.
 
 Everything else is either synced again from peers or specific to the device.
@@ -61,7 +61,9 @@ def copied_makers(path: Path) -> bytes:
     if not path.exists():
         return b""
     with closing(ValueStore(path, is_read=True)) as store:
-        rows = [(name, key, value) for name in _COPIED for key, value in store.under(name)]
+        rows = [
+            (name, key, value) for name in _EXPORTED_MAKER_DATA for key, value in store.under(name)
+        ]
     return msgspec.msgpack.encode(rows) if rows else b""
 
 
@@ -76,7 +78,9 @@ def write_makers(path: Path, data: bytes) -> None:
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise RemoteError(Code.MALFORMED, f"no copy of serial numbers: {error}") from None
     with closing(ValueStore(path)) as store:
-        store.write({(name, key): value for name, key, value in rows if name in _COPIED})
+        store.write(
+            {(name, key): value for name, key, value in rows if name in _EXPORTED_MAKER_DATA}
+        )
 
 
 def copied_sensors(path: Path) -> bytes:
@@ -87,8 +91,8 @@ def copied_sensors(path: Path) -> bytes:
     if not path.exists():
         return b""
     with closing(SeriesStore(path, is_read=True)) as store:
-        said = {name: one for name, (_, one) in store.sensors().items()}
-    return msgspec.msgpack.encode(said) if said else b""
+        definitions = {name: definition for name, (_, definition) in store.sensors().items()}
+    return msgspec.msgpack.encode(definitions) if definitions else b""
 
 
 def write_sensors(path: Path, data: bytes) -> None:
@@ -98,9 +102,9 @@ def write_sensors(path: Path, data: bytes) -> None:
         RemoteError: `data` is malformed. Nothing is written in that case.
     """
     try:
-        said = msgspec.msgpack.decode(data, type=dict[str, bytes])
+        definitions = msgspec.msgpack.decode(data, type=dict[str, bytes])
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise RemoteError(Code.MALFORMED, f"no copy of sensors: {error}") from None
     with closing(SeriesStore(path)) as store:
-        for name, one in said.items():
-            store.say(name, one)
+        for name, definition in definitions.items():
+            store.say(name, definition)

@@ -41,12 +41,12 @@ _ARTICLE: Final = re.compile(
     r"(?:to )?(?:the|my|our|der|die|das|dem|den|zum|zur|mein|meine|de|het|mijn|la|le|les|el|al|mi)"
     r"(?: la)? (?=.)"
 )
-_MIDDLE_WORDS: Final = """
+_TOWN_CENTRE_WORDS: Final = """
 station, train station, railway station, centre, center, city, city centre, city center, town,
 town centre, town center, downtown; bahnhof, hauptbahnhof, hbf, zentrum, innenstadt, stadt;
 centraal, centraal station, centrum, stad; gare, centre ville; estacion, centro
 """
-_OWN_WORDS: Final = """
+_PERSONAL_PLACE_WORDS: Final = """
 school, work, office, job, gym, shop, store, supermarket, market, church, mosque, hospital, doctor,
 airport, library, pool, harbour, beach, forest, park, nursery, kindergarten, university, mum, mom,
 mother, dad, father, parents, grandma, grandpa, granny, sister, brother;
@@ -56,15 +56,15 @@ werk, kantoor, winkel, kerk, ziekenhuis, dokter, luchthaven, vliegveld, bos, moe
 zus, broer; ecole, travail, bureau, magasin, marche, eglise, hopital, medecin, aeroport, plage,
 maman; escuela, trabajo, oficina, tienda, mercado, iglesia, playa, aeropuerto
 """
-_MIDDLES: Final = frozenset(re.split(r"[,;]\s+", _MIDDLE_WORDS.strip()))
+_TOWN_CENTRES: Final = frozenset(re.split(r"[,;]\s+", _TOWN_CENTRE_WORDS.strip()))
 """Words such as "station" or "centre" that, without a town, mean the nearby town's centre."""
-_EVERYBODYS: Final = frozenset(re.split(r"[,;]\s+", _OWN_WORDS.strip()))
+_PERSONAL_PLACES: Final = frozenset(re.split(r"[,;]\s+", _PERSONAL_PLACE_WORDS.strip()))
 """Words such as "school" that mean a different place for each user.
 
 These are not looked up on the map, where each would match some distant town.
 """
 _HOME: Final = "home"
-_HOMES: Final = frozenset(
+_HOME_PHRASES: Final = frozenset(
     {
         _HOME,
         "at home",
@@ -144,12 +144,15 @@ class OwnPlaces:
 
     def landmarks(self) -> tuple[Landmark, ...]:
         """Return the user's named places, starting with "home" if its location is known."""
-        kept = self._file().read()
-        return kept if self._home is None else (Landmark(_HOME, *centre_of(self._home)), *kept)
+        saved = self._file().read()
+        return saved if self._home is None else (Landmark(_HOME, *centre_of(self._home)), *saved)
 
     def held(self) -> list[TypedPlace]:
         """Return the same places as `landmarks`, converted to `TypedPlace` with their H3 cells."""
-        return [_typed(Place(*msgspec.structs.astuple(one))) for one in self.landmarks()]
+        return [
+            _to_typed_place(Place(*msgspec.structs.astuple(landmark)))
+            for landmark in self.landmarks()
+        ]
 
     def add(self, name: str, place: str) -> Landmark:
         """Look up `place` and save it under `name`, replacing any place of the same name.
@@ -157,36 +160,38 @@ class OwnPlaces:
         Raises:
             RefusedError: the user already has `LANDMARKS_MAX` named places.
         """
-        called = " ".join(name.split())
-        if not fold(called) or len(called) > LANDMARK_NAME_MAX:
+        cleaned = " ".join(name.split())
+        if not fold(cleaned) or len(cleaned) > LANDMARK_NAME_MAX:
             raise UsageError(
                 _("{name} is no name for a place.", name=repr(name)),
                 _("Use up to {most} letters, as in: school", most=LANDMARK_NAME_MAX),
             )
-        if fold(called) == _HOME:
+        if fold(cleaned) == _HOME:
             raise UsageError(
                 _("Home is where your node is."), "Move it: `passby config set cell PLACE`"
             )
-        others = [one for one in self._file().read() if fold(one.name) != fold(called)]
+        others = [
+            landmark for landmark in self._file().read() if fold(landmark.name) != fold(cleaned)
+        ]
         if len(others) >= LANDMARKS_MAX:
             raise RefusedError(
                 _("{most} places are kept already.", most=LANDMARKS_MAX),
                 "Remove one: `passby place remove NAME`",
             )
-        added = Landmark(called, *self.find(place).at)
+        added = Landmark(cleaned, *self.find(place).at)
         self._file().write((*others, added))
         return added
 
     def remove(self, name: str) -> Landmark:
-        kept = self._file().read()
-        gone = next((one for one in kept if fold(one.name) == fold(name)), None)
-        if gone is None:
+        saved = self._file().read()
+        removed = next((landmark for landmark in saved if fold(landmark.name) == fold(name)), None)
+        if removed is None:
             raise RefusedError(
                 _("You have named no place {name}.", name=repr(name)),
                 "These are your places: `passby place list`",
             )
-        self._file().write(tuple(one for one in kept if one is not gone))
-        return gone
+        self._file().write(tuple(landmark for landmark in saved if landmark is not removed))
+        return removed
 
     def find(self, text: str) -> TypedPlace:
         """Resolve `text`, which may be a named place, a town, a postcode, coordinates or a cell.
@@ -194,14 +199,14 @@ class OwnPlaces:
         Raises:
             UsageError: no place matches, or several match equally well. The hint then names two.
         """
-        if (exact := _exact(text)) is not None:
+        if (exact := _parse_exact(text)) is not None:
             return exact
-        if (own := self._own(text)) is not None:
-            return own
+        if (local := self._find_local(text)) is not None:
+            return local
         name = _ARTICLE.sub("", fold(text), count=1)
-        if name in _EVERYBODYS:
+        if name in _PERSONAL_PLACES:
             raise UnnamedPlaceError(name, " ".join(text.split()))
-        return _typed(find_place(text, self._around))
+        return _to_typed_place(find_place(text, self._around))
 
     def cell_of(self, text: str) -> int:
         """Return the publishable H3 cell of a place. Cached, because imported files repeat places."""
@@ -217,21 +222,28 @@ class OwnPlaces:
         Raises:
             UsageError: `text` is a postcode that exists in several countries.
         """
-        if (exact := _exact(text)) is not None:
+        if (exact := _parse_exact(text)) is not None:
             return [exact]
-        begun = fold(text)
-        own = [one for one in self.held() if begun and fold(one.name).startswith(begun)]
-        return [*own, *(_typed(one) for one in search_places(text, self._around, most))][:most]
+        prefix = fold(text)
+        named = [
+            landmark
+            for landmark in self.held()
+            if prefix and fold(landmark.name).startswith(prefix)
+        ]
+        return [
+            *named,
+            *(_to_typed_place(place) for place in search_places(text, self._around, most)),
+        ][:most]
 
-    def _own(self, text: str) -> TypedPlace | None:
+    def _find_local(self, text: str) -> TypedPlace | None:
         """Resolve one of the user's named places or a local term such as "station", or return None."""
         names = {fold(text), _ARTICLE.sub("", fold(text), count=1)}
-        if names & _HOMES:
+        if names & _HOME_PHRASES:
             names.add(_HOME)
-        for one in self.held():
-            if fold(one.name) in names:
-                return one
-        town = town_around(self._around) if self._around and names & _MIDDLES else None
+        for place in self.held():
+            if fold(place.name) in names:
+                return place
+        town = town_around(self._around) if self._around and names & _TOWN_CENTRES else None
         if town is None:
             return None
         name = " ".join(text.split())
@@ -240,9 +252,9 @@ class OwnPlaces:
             " {name} PLACE`",
             place=name,
             town=town.name,
-            name=min(names & _MIDDLES, key=len),
+            name=min(names & _TOWN_CENTRES, key=len),
         )
-        return _typed(town._replace(name=f"{name}, {town.name}", note=note))
+        return _to_typed_place(town._replace(name=f"{name}, {town.name}", note=note))
 
     def _file(self) -> PrivateFile[tuple[Landmark, ...]]:
         return PrivateFile(self._path, tuple[Landmark, ...], ())
@@ -254,8 +266,8 @@ def around_zone(zone: str) -> Point | None:
     This determines in which country places are searched before the user has set a location.
     """
     region, _, town = zone.rpartition("/")
-    found = search_places(town.replace("_", " "), None, 1) if region else []
-    return found[0].at if found else None
+    matches = search_places(town.replace("_", " "), None, 1) if region else []
+    return matches[0].at if matches else None
 
 
 def home_cell(cell: str) -> str:
@@ -263,28 +275,28 @@ def home_cell(cell: str) -> str:
     return cell_text(parent_at(parse_cell(cell), PUBLISHED_RESOLUTION))
 
 
-def _exact(text: str) -> TypedPlace | None:
+def _parse_exact(text: str) -> TypedPlace | None:
     """Parse coordinates or an H3 cell ID. Returns None for any other text.
 
     Raises:
         UsageError: the coordinates are out of range.
     """
-    plain = text.strip()
-    parts = plain.replace(",", " ").split()
+    stripped = text.strip()
+    parts = stripped.replace(",", " ").split()
     try:
         degrees = [float(part) for part in parts]
     except ValueError:
         degrees = []
     if len(degrees) == 2:
-        cell, at = parse_place(plain), (degrees[0], degrees[1])
-    elif re.fullmatch("(?:0x)?8[0-9a-fA-F]{14}", plain):
-        cell = parse_cell(plain)
-        at = centre_of(cell)
+        cell, point = parse_place(stripped), (degrees[0], degrees[1])
+    elif re.fullmatch("(?:0x)?8[0-9a-fA-F]{14}", stripped):
+        cell = parse_cell(stripped)
+        point = centre_of(cell)
     else:
         return None
-    near = nearest_place(at)
-    return TypedPlace(near.name if near else plain, at, cell_text(cell))
+    nearest = nearest_place(point)
+    return TypedPlace(nearest.name if nearest else stripped, point, cell_text(cell))
 
 
-def _typed(place: Place) -> TypedPlace:
+def _to_typed_place(place: Place) -> TypedPlace:
     return TypedPlace(place.name, place.at, cell_text(cell_at(*place.at)), place.note)

@@ -26,9 +26,9 @@ from passby.node.home.corrupt_files import rename_numbered
 from passby.node.home.data_directory import Home
 from passby.protocol.keys import Certificate, SigningKey
 
-_WORK: Final = "restoring"
-_ASIDE: Final = "replaced-"
-_OF_THE_MACHINE: Final = (
+_WORK_DIR: Final = "restoring"
+_REPLACED_PREFIX: Final = "replaced-"
+_MACHINE_SETTINGS: Final = (
     *("listen", "mdns", "ports", "notify", "page", "page_home", "page_link", "guests"),
     *("certificate", "certificate_key", "guests_link", "guests_open", "metrics"),
     *("notify_command", "stock_folder"),
@@ -46,28 +46,28 @@ def prepare(home: Home, backup: Backup, root: SigningKey, now_ms: int, unwritten
     Returns the staged data directory. The other arguments and the errors are those of
     `Backup.restore`.
     """
-    here = home.config()
-    kept = {key: getattr(here, key) for key in _OF_THE_MACHINE}
-    backup = replace(backup, config=msgspec.structs.replace(backup.config, **kept))
+    current_config = home.config()
+    machine_settings = {key: getattr(current_config, key) for key in _MACHINE_SETTINGS}
+    backup = replace(backup, config=msgspec.structs.replace(backup.config, **machine_settings))
     is_same_person = Certificate.parse(home.certificate).root == backup.root
     if is_same_person:
         # Keep the entries signed here since the backup, and the keys that decrypt our messages.
-        now = Backup.of(home, (), now_ms)
-        boxes = tuple(dict.fromkeys((*now.boxes, *backup.boxes)))[:FORMER_BOXES_MAX]
-        backup = replace(backup, chains=(*now.chains, *backup.chains), boxes=boxes)
-    work = home.path / _WORK
+        current = Backup.of(home, (), now_ms)
+        boxes = tuple(dict.fromkeys((*current.boxes, *backup.boxes)))[:FORMER_BOXES_MAX]
+        backup = replace(backup, chains=(*current.chains, *backup.chains), boxes=boxes)
+    work_dir = home.path / _WORK_DIR
     try:
-        shutil.rmtree(work, ignore_errors=True)
-        work.mkdir(mode=0o700)
-        half, _ = backup.restore(work / "half", root, now_ms, unwritten)
+        shutil.rmtree(work_dir, ignore_errors=True)
+        work_dir.mkdir(mode=0o700)
+        staged, _ = backup.restore(work_dir / "half", root, now_ms, unwritten)
         if is_same_person:  # backups omit photos, which the relisted offers will need
-            half.pictures_path.mkdir(mode=0o700, exist_ok=True)
+            staged.pictures_path.mkdir(mode=0o700, exist_ok=True)
             for photo in home.pictures_path.glob("*.own"):
                 with suppress(FileNotFoundError):  # the photo has just expired
-                    shutil.copy2(photo, half.pictures_path)
-        return Home(half.path.rename(work / "new"))
+                    shutil.copy2(photo, staged.pictures_path)
+        return Home(staged.path.rename(work_dir / "new"))
     except OSError as error:
-        raise unwritable(work, error) from error
+        raise unwritable(work_dir, error) from error
 
 
 def take_prepared(home: Home) -> None:
@@ -75,25 +75,25 @@ def take_prepared(home: Home) -> None:
 
     The caller must hold the lock, and the node must not be running yet.
     """
-    work = home.path / _WORK
-    new, old, coming = (work / name for name in ("new", "old", "coming"))
+    work_dir = home.path / _WORK_DIR
+    new, old, incoming = (work_dir / name for name in ("new", "old", "coming"))
     try:
         if new.is_dir():
             _move_out(home, Home(old), Home(new))
-            new.rename(coming)
-            sync_folder(work)
-        if coming.is_dir():
-            for path in sorted(coming.rglob("*")):
-                there = home.path / path.relative_to(coming)
+            new.rename(incoming)
+            sync_folder(work_dir)
+        if incoming.is_dir():
+            for path in sorted(incoming.rglob("*")):
+                target = home.path / path.relative_to(incoming)
                 if path.is_dir():
-                    there.mkdir(mode=0o700, exist_ok=True)
+                    target.mkdir(mode=0o700, exist_ok=True)
                 else:
-                    path.replace(there)
+                    path.replace(target)
             if old.is_dir():
-                rename_numbered(old, home.path / time.strftime(f"{_ASIDE}%Y-%m-%d"))
+                rename_numbered(old, home.path / time.strftime(f"{_REPLACED_PREFIX}%Y-%m-%d"))
             sync_folder(home.path / "keys")
             sync_folder(home.path)
-        shutil.rmtree(work, ignore_errors=True)
+        shutil.rmtree(work_dir, ignore_errors=True)
     except OSError as error:
         raise unwritable(home.path, error) from error
 
@@ -102,15 +102,15 @@ def _move_out(home: Home, old: Home, new: Home) -> None:
     keys = home.path / "keys"
     for folder in (old.path, old.path / "keys"):
         folder.mkdir(mode=0o700, exist_ok=True)
-    stays = {keys, old.path.parent, home.lock_path, home.log_path, home.runs_path}
+    unmoved = {keys, old.path.parent, home.lock_path, home.log_path, home.runs_path}
     with suppress(FileNotFoundError):
         # If the new directory stores the same recovery phrase, do not archive a second copy. It
         # would survive when the user confirms the phrase and the first is deleted.
         if home.unwritten_path.read_bytes() == new.unwritten_path.read_bytes():
-            stays.add(home.unwritten_path)
+            unmoved.add(home.unwritten_path)
     for path in (*home.path.iterdir(), *keys.iterdir()):
-        there = old.path / path.relative_to(home.path)
+        target = old.path / path.relative_to(home.path)
         if path in (home.config_path, *home.key_paths):  # no node can start without these
-            shutil.copy2(path, there)
-        elif path not in stays and not path.name.startswith(_ASIDE):
-            path.rename(there)
+            shutil.copy2(path, target)
+        elif path not in unmoved and not path.name.startswith(_REPLACED_PREFIX):
+            path.rename(target)

@@ -54,8 +54,8 @@ if TYPE_CHECKING:
 
 NAME: Final = "head.guard"
 _SLOT_BYTES: Final = 192
-_NONE: Final = "-"
-_CLOCKS_DIFFER_MS: Final = 120_000
+_NO_ENTRY_ID: Final = "-"
+_CLOCK_SKEW_MS: Final = 120_000
 """Tolerated clock skew in milliseconds when deciding whether an entry was signed after startup."""
 
 
@@ -94,11 +94,11 @@ class _Slot:
             slot = cls(int(seq), id_hex, machine, int(inode))
         except ValueError:
             return None
-        same = hashlib.sha256(text.encode()).hexdigest()[:16] == digest
-        return slot if same and (name, version) == ("passby-head", "1") else None
+        is_intact = hashlib.sha256(text.encode()).hexdigest()[:16] == digest
+        return slot if is_intact and (name, version) == ("passby-head", "1") else None
 
 
-def _slots(raw: bytes) -> list[tuple[_Slot, int]]:
+def _parse_slots(raw: bytes) -> list[tuple[_Slot, int]]:
     """Return the valid slots in the content of a guard file, each with its position (0 or 1)."""
     return [
         (slot, position)
@@ -110,14 +110,14 @@ def _slots(raw: bytes) -> list[tuple[_Slot, int]]:
 def written_to(path: Path) -> int:
     """Return the highest sequence number in a guard file, or 0 if it is missing or unreadable."""
     try:
-        return max((slot.seq for slot, _ in _slots(path.read_bytes())), default=0)
+        return max((slot.seq for slot, _ in _parse_slots(path.read_bytes())), default=0)
     except OSError:
         return 0
 
 
 def check_guard(path: Path) -> None:
     """Raise `DamagedError` if the guard file exists but has no valid slot."""
-    if path.exists() and not _slots(path.read_bytes()):
+    if path.exists() and not _parse_slots(path.read_bytes()):
         raise DamagedError(_("{path} is damaged.", path=path))
 
 
@@ -174,12 +174,12 @@ class RollbackGuard:
         self.is_synced = True
         self._path = path
         self._machine = machine
-        self._system = running_system() if system is None else system
-        self._began_s = _running_s()
+        self._boot_id = running_system() if system is None else system
+        self._started_uptime_s = _uptime_s()
         """The system uptime in seconds from which only this process may sign entries."""
         self._file: int | None = None
         self._inode = 0
-        self._newest = 0
+        self._newest_position = 0
 
     def check(self, head: Head | None, id_at: Callable[[int], bytes | None]) -> None:
         """Check that our own chain in the ledger is consistent with the guard file.
@@ -194,30 +194,34 @@ class RollbackGuard:
         try:
             raw = self._path.read_bytes()
         except FileNotFoundError:
-            raise _copied(f"the file {self._path} is gone, as after a restore") from None
+            raise _copied_error(f"the file {self._path} is gone, as after a restore") from None
         except OSError as error:
-            raise _failed(self._path, error) from error
-        slots = _slots(raw)
+            raise _io_error(self._path, error) from error
+        slots = _parse_slots(raw)
         if not slots:
-            raise _copied(f"the file {self._path} is not readable")
-        guard, self._newest = max(slots, key=lambda found: found[0].seq)
+            raise _copied_error(f"the file {self._path} is not readable")
+        newest_slot, self._newest_position = max(slots, key=lambda entry_id: entry_id[0].seq)
         self._open()
         seq = head.seq if head is not None else 0
-        if guard.seq > seq:
-            raise _refused(f"its own chain ends at entry {seq}, though {guard.seq} were written")
-        found = id_at(guard.seq) if guard.seq else None
-        if guard.seq and (found is None or found.hex() != guard.id_hex):
-            raise _refused(f"its own entry {guard.seq} is another than the one written")
-        if guard.inode != self._inode:
-            raise _copied(f"the file {self._path} is a copy")
-        mark = self._mark()
+        if newest_slot.seq > seq:
+            raise _restored_error(
+                f"its own chain ends at entry {seq}, though {newest_slot.seq} were written"
+            )
+        pair = id_at(newest_slot.seq) if newest_slot.seq else None
+        if newest_slot.seq and (pair is None or pair.hex() != newest_slot.id_hex):
+            raise _restored_error(
+                f"its own entry {newest_slot.seq} is another than the one written"
+            )
+        if newest_slot.inode != self._inode:
+            raise _copied_error(f"the file {self._path} is a copy")
+        mark = self._boot_mark()
         if mark and raw[2 * _SLOT_BYTES :] == mark:
             return
-        if guard.machine != self._machine:
+        if newest_slot.machine != self._machine:
             raise MovedError(
-                _NOT_LAST.format("it was last written on another machine"),
+                _ROLLBACK_MESSAGE.format("it was last written on another machine"),
                 "Connect with a neighbour: if none knows a newer entry, this device goes on by"
-                f" itself. {_BY_WORDS}",
+                f" itself. {_UNLOCK_HINT}",
             )
         self._write_mark(mark)
 
@@ -230,18 +234,18 @@ class RollbackGuard:
         """
         # Derive the start time from the uptime, because a machine without a clock battery boots
         # with an old time and corrects it later.
-        since_ms = _now_ms() - round((_running_s() - self._began_s) * 1000)
-        if head.at_ms <= since_ms + _CLOCKS_DIFFER_MS:
+        started_ms = _now_ms() - round((_uptime_s() - self._started_uptime_s) * 1000)
+        if head.at_ms <= started_ms + _CLOCK_SKEW_MS:
             return
         self.close()
         try:
             # Without the guard file, appends are also refused after a restart.
             self._path.unlink(missing_ok=True)
         except OSError as error:
-            raise _failed(self._path, error) from error
+            raise _io_error(self._path, error) from error
         raise CopiedError(
             "A copy of this home is in use: it has just said something in your name.",
-            f"Two copies that write would end this device for good. Stop one of them. {_BY_WORDS}",
+            f"Two copies that write would end this device for good. Stop one of them. {_UNLOCK_HINT}",
         )
 
     def renew(self, head: Head | None) -> None:
@@ -253,15 +257,15 @@ class RollbackGuard:
             for _ in range(2):
                 self.write(head)
                 self.sync()
-            self._write_mark(self._mark())
-            self._began_s = _running_s()
-            folder = os.open(self._path.parent, os.O_RDONLY | os.O_DIRECTORY)
+            self._write_mark(self._boot_mark())
+            self._started_uptime_s = _uptime_s()
+            directory_fd = os.open(self._path.parent, os.O_RDONLY | os.O_DIRECTORY)
             try:
-                os.fsync(folder)
+                os.fsync(directory_fd)
             finally:
-                os.close(folder)
+                os.close(directory_fd)
         except OSError as error:
-            raise _failed(self._path, error) from error
+            raise _io_error(self._path, error) from error
 
     def write(self, head: Head | None) -> None:
         """Record a new head. On return, the record survives a crash of this process.
@@ -272,15 +276,15 @@ class RollbackGuard:
             file = self._open()
             slot = _Slot(
                 seq=head.seq if head is not None else 0,
-                id_hex=head.id.hex() if head is not None else _NONE,
+                id_hex=head.id.hex() if head is not None else _NO_ENTRY_ID,
                 machine=self._machine,
                 inode=self._inode,
             )
             if self.is_synced:
-                self._newest, self.is_synced = 1 - self._newest, False
-            os.pwrite(file, slot.render(), self._newest * _SLOT_BYTES)
+                self._newest_position, self.is_synced = 1 - self._newest_position, False
+            os.pwrite(file, slot.render(), self._newest_position * _SLOT_BYTES)
         except OSError as error:
-            raise _failed(self._path, error) from error
+            raise _io_error(self._path, error) from error
         if self._syncs:
             self.sync()
 
@@ -293,18 +297,18 @@ class RollbackGuard:
             getattr(os, "fdatasync", os.fsync)(self._file)
         except OSError as error:
             self._syncs = True
-            raise _failed(self._path, error) from error
+            raise _io_error(self._path, error) from error
         self.is_synced = True
 
-    def _mark(self) -> bytes:
+    def _boot_mark(self) -> bytes:
         """Return a hash that distinguishes this file from any copy until the next reboot.
 
         Returns b"" if the boot ID is unknown.
         """
-        if not self._system:
+        if not self._boot_id:
             return b""
         disk = os.fstat(self._open()).st_dev
-        text = f"{self._system} {disk} {self._inode}"
+        text = f"{self._boot_id} {disk} {self._inode}"
         return hashlib.sha256(text.encode()).hexdigest().encode() + b"\n"
 
     def _write_mark(self, mark: bytes) -> None:
@@ -329,35 +333,35 @@ def _now_ms() -> int:
     return time.time_ns() // 1_000_000
 
 
-def _running_s() -> float:
+def _uptime_s() -> float:
     """Return the system uptime in seconds, including suspend. Unaffected by clock changes."""
     return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
 
 
-_NOT_LAST: Final = "This ledger is not the one last written here: {}."
-_BY_WORDS: Final = (
+_ROLLBACK_MESSAGE: Final = "This ledger is not the one last written here: {}."
+_UNLOCK_HINT: Final = (
     "If no other copy of this home is in use, or ever will be, `passby device unlock` goes on with"
     " your 24 words."
 )
 
 
-def _copied(why: str) -> CopiedError:
+def _copied_error(why: str) -> CopiedError:
     return CopiedError(
-        _NOT_LAST.format(why),
-        f"Two copies that write would end this device for good. {_BY_WORDS}",
+        _ROLLBACK_MESSAGE.format(why),
+        f"Two copies that write would end this device for good. {_UNLOCK_HINT}",
     )
 
 
-def _refused(why: str) -> RestoredError:
+def _restored_error(why: str) -> RestoredError:
     return RestoredError(
-        _NOT_LAST.format(why),
+        _ROLLBACK_MESSAGE.format(why),
         "Going on could sign a second entry with a number already used, which freezes the chain"
         " for good. Let the node ask its neighbours for its own newest entry, or begin a new"
         " device with `passby init` in another home.",
     )
 
 
-def _failed(path: Path, error: OSError) -> LocalError:
+def _io_error(path: Path, error: OSError) -> LocalError:
     return LocalError(
         _("The head guard {path} cannot be used: {why}.", path=path, why=error.strerror),
         "Make room on the disk, and check that the file belongs to you. Your last entry is saved,"
@@ -373,18 +377,20 @@ def own_loss(home: Home, reader: SqliteReader) -> Finding | None:
     """
     from passby.ledger.audit_chain import Finding, Severity
 
-    written = written_to(home.path / NAME)
+    guard_seq = written_to(home.path / NAME)
     try:
-        own = home.ledger_key().public
+        own_key = home.ledger_key().public
         # Read the head after the guard, so that an append in between does not look like a loss.
-        head = reader.head(own)
+        head = reader.head(own_key)
     except DamagedError:
         # Damage is reported elsewhere: by `doctor` for the keys, and by `audit` for the ledger.
         return None
     seq = head.seq if head is not None else 0
-    if seq >= written:
+    if seq >= guard_seq:
         return None
     text = _(
-        "the own chain ends at entry {seq}, though {written} were written", seq=seq, written=written
+        "the own chain ends at entry {seq}, though {written} were written",
+        seq=seq,
+        written=guard_seq,
     )
-    return Finding(Severity.INCOMPLETE, text, own)
+    return Finding(Severity.INCOMPLETE, text, own_key)

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from passby.node.home.config import Config
 
 log = logging.getLogger(__name__)
-_RENEWED_BEFORE: Final = timedelta(days=10)
+_RENEWAL_MARGIN: Final = timedelta(days=10)
 """Remaining validity below which `passby doctor` reports that renewal has failed.
 
 Tools renew a 90-day certificate a month before it expires, and a 45-day one two weeks before.
@@ -52,9 +52,9 @@ class PageCertificate:
 
     def __init__(self, chain: Path, key: Path) -> None:
         self._files = (chain, key)
-        self._looked: Sequence[object] = ()
-        self._found: FittingCertificate | None = None
-        self._wrong: ConfigError | None = None
+        self._file_stamps: Sequence[object] = ()
+        self._loaded: FittingCertificate | None = None
+        self._error: ConfigError | None = None
 
     @classmethod
     def of(cls, config: Config) -> PageCertificate | None:
@@ -71,18 +71,18 @@ class PageCertificate:
         Raises:
             ConfigError: no valid certificate has been loaded yet. The message gives the reason.
         """
-        looked = [_changed(file) for file in self._files]
-        if looked != self._looked:
-            self._looked = looked
+        file_stamps = [_file_stamp(file) for file in self._files]
+        if file_stamps != self._file_stamps:
+            self._file_stamps = file_stamps
             try:
-                self._found, self._wrong = _read(*self._files), None
+                self._loaded, self._error = _load(*self._files), None
             except ConfigError as error:
                 log.warning("%s %s", error.message, error.hint)
-                self._wrong = error
-        if self._found is None:
-            assert self._wrong is not None
-            raise self._wrong
-        return self._found
+                self._error = error
+        if self._loaded is None:
+            assert self._error is not None
+            raise self._error
+        return self._loaded
 
     def wrong(self) -> ConfigError | None:
         """Return the error in the current files, or None. An older certificate may still be in use."""
@@ -90,7 +90,7 @@ class PageCertificate:
             self.now()
         except ConfigError as error:
             return error
-        return self._wrong
+        return self._error
 
     def hosts(self, port: int) -> frozenset[str]:
         """Return the `Host` header values that the certificate covers on `port`.
@@ -113,17 +113,19 @@ class PageCertificate:
 
     def tls(self) -> ssl.SSLContext:
         """Return a server TLS context that selects the current certificate for each connection."""
-        served = _empty_context()
+        context = _new_server_context()
 
-        def choose(connection: ssl.SSLObject, _name: str | None, _: ssl.SSLContext) -> int | None:
+        def select_certificate(
+            connection: ssl.SSLObject, _name: str | None, _: ssl.SSLContext
+        ) -> int | None:
             try:
                 connection.context = self.now().tls
             except ConfigError:
                 return ssl.ALERT_DESCRIPTION_INTERNAL_ERROR
             return None
 
-        served.sni_callback = choose
-        return served
+        context.sni_callback = select_certificate
+        return context
 
 
 def guests_origin(config: Config) -> str | None:
@@ -137,21 +139,21 @@ def guests_origin(config: Config) -> str | None:
 
 def check_certificate(certificate: PageCertificate, now: datetime) -> tuple[bool, str, str]:
     """Check a certificate for `passby doctor`, and return `(ok, detail, repair hint)`."""
-    wrong = certificate.wrong()
-    if wrong is not None:
-        return False, wrong.message, wrong.hint
-    found = certificate.now()
-    named, day = ", ".join(found.names), f"{found.ends:%Y-%m-%d}"
-    if all("*" in name for name in found.names):
-        why = _("{names}: phones need one name to call", names=named)
-        return False, why, _("Get a certificate that names your machine.")
-    if found.ends <= now:
-        why = _("for {names}, and ended on {day}: browsers refuse it", names=named, day=day)
-    elif found.ends - now < _RENEWED_BEFORE:
-        why = _("for {names}, and ends on {day}", names=named, day=day)
+    error = certificate.wrong()
+    if error is not None:
+        return False, error.message, error.hint
+    loaded = certificate.now()
+    name_list, day = ", ".join(loaded.names), f"{loaded.ends:%Y-%m-%d}"
+    if all("*" in name for name in loaded.names):
+        detail = _("{names}: phones need one name to call", names=name_list)
+        return False, detail, _("Get a certificate that names your machine.")
+    if loaded.ends <= now:
+        detail = _("for {names}, and ended on {day}: browsers refuse it", names=name_list, day=day)
+    elif loaded.ends - now < _RENEWAL_MARGIN:
+        detail = _("for {names}, and ends on {day}", names=name_list, day=day)
     else:
-        return True, _("for {names}, until {day}", names=named, day=day), ""
-    return False, why, _("Renew it; see why the tool that does so has not: `certbot renew`")
+        return True, _("for {names}, until {day}", names=name_list, day=day), ""
+    return False, detail, _("Renew it; see why the tool that does so has not: `certbot renew`")
 
 
 def at_port(name: str, port: int) -> str:
@@ -160,22 +162,22 @@ def at_port(name: str, port: int) -> str:
     return host if port == 443 else f"{host}:{port}"
 
 
-def _changed(file: Path) -> object:
+def _file_stamp(file: Path) -> object:
     try:
-        found = file.stat()
+        status = file.stat()
     except OSError:
         return None
-    return found.st_ino, found.st_mtime_ns, found.st_size
+    return status.st_ino, status.st_mtime_ns, status.st_size
 
 
-def _empty_context() -> ssl.SSLContext:
+def _new_server_context() -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.set_alpn_protocols(["http/1.1"])
     return context
 
 
-def _read(chain: Path, key: Path) -> FittingCertificate:
+def _load(chain: Path, key: Path) -> FittingCertificate:
     # Imported lazily because most nodes have no certificate.
     from cryptography import x509
 
@@ -187,19 +189,19 @@ def _read(chain: Path, key: Path) -> FittingCertificate:
                 _("{path} cannot be read: {error}.", path=file, error=error.strerror),
                 _("The node needs the right to read it, also after it is renewed."),
             ) from None
-    context = _empty_context()
+    context = _new_server_context()
     try:
         leaf = x509.load_pem_x509_certificates(chain.read_bytes())[0]
         # Without a password argument, OpenSSL would prompt for one on the terminal.
         context.load_cert_chain(chain, key, password="")
-        named = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        alt_names = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except (ValueError, OSError, x509.ExtensionNotFound) as error:
         raise ConfigError(
             _("{path} and its key do not fit: {error}.", path=chain, error=error),
             _("Name the whole chain in `certificate`, and its key in `certificate_key`."),
         ) from None
     names = (
-        *named.get_values_for_type(x509.DNSName),
-        *map(str, named.get_values_for_type(x509.IPAddress)),
+        *alt_names.get_values_for_type(x509.DNSName),
+        *map(str, alt_names.get_values_for_type(x509.IPAddress)),
     )
     return FittingCertificate(names, leaf.not_valid_after_utc.astimezone(UTC), context)
