@@ -1,4 +1,8 @@
-"""Money, times and ways as a page says them: "€ 3", "tomorrow at 17:30", "3 minutes' walk"."""
+"""Localised formatting of money, amounts, times and distances for the web app.
+
+Examples: "€ 3", "tomorrow at 17:30", "3 minutes' walk". Parameters that end in `_ms` are Unix times
+in milliseconds, and are displayed in the time zone `zone`.
+"""
 
 from __future__ import annotations
 
@@ -21,22 +25,25 @@ _TABLES: Final = tables(__file__)
 
 _SIGNS: Final = {"EUR": "€", "USD": "$", "GBP": "£", "JPY": "¥"}
 _COMMA: Final = frozenset({"de", "nl", "fr", "es"})
-"""Languages that write 3,50."""
+"""The languages that use a decimal comma, as in 3,50."""
 _WEEKDAYS: Final = tuple(lines_of(_TABLES["weekdays"]).values())
 _MONTHS: Final = tuple(lines_of(_TABLES["months"]).values())
 _WALKED_M_PER_MIN: Final = 80
 _WALKED_MIN: Final = 30
-"""Whoever needs longer does not walk; kilometres say more then."""
+"""Longest walk, in minutes, that is shown as a walking time. Longer distances are shown in km."""
 _WEEK_DAYS: Final = 7
 _YEAR_UNSAID_DAYS: Final = 90
-"""In December nobody asks which 4 January is meant."""
+"""Dates within this many days of today are shown without a year.
+
+In December, "4 January" is unambiguous.
+"""
 _SHORT_DAY: Final = 2
-"""Letters by which a day of the week is known."""
+"""Number of letters in an abbreviated weekday name."""
 _CONDITIONS: Final = lines_of(_TABLES["conditions"])
 
 
 def money(minor: int, currency: str) -> str:
-    """Return money with its sign: "€ 3", "€ 3.50"; in German "3,50 €"."""
+    """Format minor units with a currency symbol: "€ 3", "€ 3.50", or in German "3,50 €"."""
     decimals = _decimals(currency)
     whole, part = divmod(minor, 10**decimals)
     number = f"{whole:,}".replace(",", "\N{NARROW NO-BREAK SPACE}")
@@ -49,7 +56,10 @@ def money(minor: int, currency: str) -> str:
 
 
 def plain_money(minor: int, currency: str, point: str = "") -> str:
-    """Return money as a bank's form takes it: "1800.50"; `point` is the reader's unless given."""
+    """Format minor units as a plain number for a bank transfer form: "1800.50".
+
+    `point` is the decimal separator, and defaults to that of the current language.
+    """
     decimals = _decimals(currency)
     whole, part = divmod(minor, 10**decimals)
     point = point or ("," if current_language().split("-")[0] in _COMMA else ".")
@@ -59,12 +69,12 @@ def plain_money(minor: int, currency: str, point: str = "") -> str:
 def _decimals(currency: str) -> int:
     try:
         return decimals_of(currency)
-    except UsageError:  # a neighbour's currency may be any three letters
+    except UsageError:  # a peer may use any three letters as a currency
         return 2
 
 
 def sum_of(debts: Iterable[Mapping[str, Any]]) -> str:
-    """Return what debts of the local API come to, each currency apart; "" for none."""
+    """Format the total of some API debt records, with one sum per currency, or "" if none."""
     sums = Counter[str]()
     for one in debts:
         sums[one["currency"]] += one["minor"]
@@ -72,7 +82,10 @@ def sum_of(debts: Iterable[Mapping[str, Any]]) -> str:
 
 
 def owing(debts: Sequence[Mapping[str, Any]]) -> str:
-    """Return who owes whom how much, of one or more debts that go the same way."""
+    """Return a sentence that states who owes whom how much, or who has reported paying.
+
+    `debts` must not be empty, and must all be owed in the same direction.
+    """
     names = dict.fromkeys(one["author_name"] or _("a neighbour") for one in debts)
     who, owed = _(" and ").join(names), sum_of(debts)
     is_paid = all(one["said_paid_ms"] for one in debts)
@@ -86,7 +99,7 @@ def owing(debts: Sequence[Mapping[str, Any]]) -> str:
 
 
 def amount(value: int, unit: str) -> str:
-    """Return an amount: "200 ml"; "4" for pieces."""
+    """Format a quantity with its unit, such as "200 ml". Pieces have no unit: "4"."""
     if unit == Unit.PIECE.value:
         return f"{value:,}"
     try:
@@ -96,7 +109,7 @@ def amount(value: int, unit: str) -> str:
 
 
 def number(value: float, digits: int = 1) -> str:
-    """Return a number with so many digits after the point at most: "21.5", in German "21,5"."""
+    """Format a number with at most `digits` decimal places: "21.5", or in German "21,5"."""
     text = f"{value:,.{digits}f}"
     text = text.rstrip("0").rstrip(".") if "." in text else text
     if current_language().split("-")[0] in _COMMA:
@@ -105,7 +118,10 @@ def number(value: float, digits: int = 1) -> str:
 
 
 def price_tag(lot: dict[str, Any], now_ms: int) -> str:
-    """Return what stands on the price tag of an offer: "free", "€ 4", "€ 2 a piece", "€ 4 ↓"."""
+    """Return the current price label of an offer: "free", "€ 4", "€ 2 each" or "€ 4 ↓".
+
+    The arrow means that the price will fall. Returns "" if the listing accepts any price.
+    """
     terms, unit = lot["price"], lot["unit"]
     curve = price_from(terms)
     minor = curve.minor_at(now_ms)
@@ -125,12 +141,12 @@ def price_tag(lot: dict[str, Any], now_ms: int) -> str:
 
 
 def clock(at: datetime) -> str:
-    """Return a time of day: "17:30"."""
+    """Format the time of day: "17:30"."""
     return f"{at:%H:%M}"
 
 
 def day(at: datetime, now: datetime) -> str:
-    """Return a day as people name it: "today", "Saturday", "22 October"."""
+    """Format a date relative to `now`: "today", "Saturday" or "22 October"."""
     days = (at.date() - now.date()).days
     if -1 <= days <= 1:
         return (_("yesterday"), _("today"), _("tomorrow"))[days + 1]
@@ -141,17 +157,17 @@ def day(at: datetime, now: datetime) -> str:
 
 
 def month(number: int) -> str:
-    """Return the name of a month, 1 to 12."""
+    """Return the localised name of a month, numbered from 1 to 12."""
     return _(_MONTHS[number - 1])
 
 
 def weekday(at: datetime) -> str:
-    """Return the day of the week: "Saturday"."""
+    """Return the localised name of the day of the week: "Saturday"."""
     return _(_WEEKDAYS[at.weekday()])
 
 
 def moment(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return a day and a time: "today at 17:30"; "later" for what no calendar has."""
+    """Format a day and time, such as "today at 17:30", or "later" if it is out of range."""
     at, now = _local(at_ms, zone), _local(now_ms, zone)
     if at is None or now is None:
         return _("later")
@@ -159,7 +175,7 @@ def moment(at_ms: int, now_ms: int, zone: tzinfo) -> str:
 
 
 def until(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return an end: "until 20:00" today, else "until Saturday"."""
+    """Format a deadline: "until 20:00" if it is today, otherwise like "until Saturday"."""
     at, now = _local(at_ms, zone), _local(now_ms, zone)
     if at is None or now is None:
         return ""
@@ -169,31 +185,34 @@ def until(at_ms: int, now_ms: int, zone: tzinfo) -> str:
 
 
 def last_day(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return the last day before an end: "yesterday", "3 May"."""
+    """Format the last day before a deadline: "yesterday" or "3 May"."""
     at, now = _local(at_ms, zone), _local(now_ms, zone)
     return "" if at is None or now is None else day(at - timedelta(minutes=1), now)
 
 
 def back(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return when something lent is to be back: as `until`, or since when it is late."""
+    """Format the return deadline of a loan: "until Saturday", or "late since ..." if past."""
     if at_ms >= now_ms:
         return until(at_ms, now_ms, zone)
     return _("late since {time}", time=ago(at_ms, now_ms, zone))
 
 
 def names_hour(at_ms: int, zone: tzinfo) -> bool:
-    """Tell whether somebody named the hour of an end: any other ends at no full minute."""
+    """Return whether a deadline appears to have an explicitly chosen time of day.
+
+    That is the case if it falls on a whole minute other than 00:00 or 23:59.
+    """
     at = _local(at_ms, zone)
     return at is not None and not at_ms % 60_000 and clock(at) not in {"00:00", "23:59"}
 
 
 def due(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return when people meet: "Sunday at 11:00" if somebody named the hour, else as `until`."""
+    """Format a handover deadline: "Sunday at 11:00" if a time was chosen, else like `until`."""
     return (moment if names_hour(at_ms, zone) else until)(at_ms, now_ms, zone)
 
 
 def ago(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return when something was said: "12:04" today, else the day."""
+    """Format a past time: as a clock time ("12:04") if it is today, otherwise as a day."""
     at, now = _local(at_ms, zone), _local(now_ms, zone)
     if at is None or now is None:
         return ""
@@ -201,7 +220,7 @@ def ago(at_ms: int, now_ms: int, zone: tzinfo) -> str:
 
 
 def short_moment(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return a time to come in as few letters as can be: "17:30" today, else "Sat 17:30"."""
+    """Format a future time compactly: "17:30" today, "Sa 17:30" this week, else "22.10."."""
     at, now = _local(at_ms, zone), _local(now_ms, zone)
     if at is None or now is None:
         return _("later")
@@ -214,14 +233,14 @@ def short_moment(at_ms: int, now_ms: int, zone: tzinfo) -> str:
 
 
 def offset_ms(at_ms: int, zone: tzinfo) -> int:
-    """Return how far the clock on the wall is ahead of UTC."""
+    """Return the UTC offset of `zone` at the time `at_ms`, in milliseconds."""
     at = _local(at_ms, zone)
     offset = at.utcoffset() if at is not None else None
     return 0 if offset is None else round(offset.total_seconds() * 1000)
 
 
 def length(seconds: int) -> str:
-    """Return a length of time: "2 days", "3 weeks"."""
+    """Format a duration in rounded minutes, hours, days or weeks: "2 days", "3 weeks"."""
     hours = round(seconds / 3600)
     days = round(hours / 24)
     if days >= 2 * _WEEK_DAYS and not days % _WEEK_DAYS:
@@ -234,12 +253,12 @@ def length(seconds: int) -> str:
 
 
 def condition(name: str | None) -> str:
-    """Return how good a thing still is; "" where that was not said."""
+    """Return the localised label for an item's condition, or "" if it is missing or unknown."""
     return _(_CONDITIONS[name]) if name in _CONDITIONS else ""
 
 
 def span(from_ms: int, until_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return a span of time: "today, 18:00 to 20:00"."""
+    """Format a time range: "today, 18:00 to 20:00"."""
     start, end, now = (_local(each, zone) for each in (from_ms, until_ms, now_ms))
     if start is None or end is None or now is None:
         return ""
@@ -251,7 +270,7 @@ def span(from_ms: int, until_ms: int, now_ms: int, zone: tzinfo) -> str:
 
 
 def walk(metres: int | None) -> str:
-    """Return how far away something is: "next door", "5 minutes' walk", "4 km"."""
+    """Format a distance: "around the corner", "5 minutes' walk" or "4 km". None gives ""."""
     if metres is None:
         return ""
     minutes = round(metres / _WALKED_M_PER_MIN)
@@ -263,7 +282,7 @@ def walk(metres: int | None) -> str:
 
 
 def _local(at_ms: int, zone: tzinfo) -> datetime | None:
-    """Return a moment on the clock on the wall; None beyond the year 9999."""
+    """Convert Unix milliseconds to local time, or return None if out of range (after 9999)."""
     try:
         return datetime.fromtimestamp(at_ms / 1000, zone)
     except (OverflowError, OSError, ValueError):

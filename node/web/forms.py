@@ -1,8 +1,9 @@
-"""What holds for the forms of every page.
+"""Post-processing of the forms in rendered pages, and detection of stale pages.
 
-Who may not send a form does not see it. What was refused stands in the form, with all that was
-typed there. Both are done to the finished page, so that no template can forget them. Its markup is
-ours alone: attributes stand in double quotes, and whatever people wrote is escaped.
+Forms that a session may not submit are removed. A rejected form is shown again with its error
+message and the submitted values. Both changes are applied to the finished HTML, so that no template
+can forget them. Regular expressions are sufficient because all the markup is our own: attributes
+use double quotes, and all user content is escaped.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _LINK: Final = re.compile(r'<a\b[^>]*? href="(/[^"]*)".*?</a>', re.DOTALL)
 _EMPTY: Final = re.compile(
     r"<(li|p|ul)\b[^>]*>\s*(?:<svg\b(?:(?!</svg>).)*</svg>\s*<span>\s*</span>\s*)?</\1>"
 )
-"""Also a line of which only the icon is left."""
+"""Matches an empty list, list item or paragraph, including one that contains only an icon."""
 _FOLDED_NOTHING: Final = re.compile(
     r"<details\b[^>]*>\s*<summary\b(?:(?!</summary>).)*</summary>(?:\s|</?div\b[^>]*>)*</details>",
     re.DOTALL,
@@ -43,11 +44,11 @@ _NOT_TYPED: Final = frozenset({"hidden", "file"})
 
 
 def without_forbidden(page: str, may: Callable[[str, str], bool]) -> str:
-    """Return a page without the forms, buttons and links that its visitor may not use.
+    """Remove the forms, buttons and links that the session may not use from a page.
 
     Args:
-        page: HTML.
-        may: tells whether the visitor may send a method of HTTP to a path.
+        page: the rendered HTML.
+        may: returns whether the session may use an HTTP method on a path.
     """
 
     def form(found: re.Match[str]) -> str:
@@ -70,19 +71,20 @@ def without_forbidden(page: str, may: Callable[[str, str], bool]) -> str:
 
 
 def typed_again(page: str, path: str, typed: Mapping[str, str], refusal: str) -> str:
-    """Return a page with a refusal in the form that was refused, and there all that was typed.
+    """Insert an error message into a rejected form, and restore the submitted values.
 
     Args:
-        page: HTML.
-        path: to which the form was sent. If none on the page goes there, the refusal stands first.
-        typed: the form's fields.
-        refusal: HTML.
+        page: the rendered HTML.
+        path: the path to which the form was submitted. If no form on the page targets it, the
+            message goes at the top of the page's content.
+        typed: the submitted form fields.
+        refusal: the error message, as HTML.
     """
     forms = [one for one in _FORM.finditer(page) if path in _goes_to(one[0])]
     if not forms:
         return page.replace(_MAIN, _MAIN + refusal, 1)
-    # Several may go to one path: the one that could have sent most of this. What it has itself, in
-    # a button or a hidden field, tells more than a field into which anything can be typed.
+    # Several forms may target the same path, so pick the one that best matches the submission. A
+    # matching fixed value, in a button or hidden field, counts for more than a free-text field.
     named = {name: f' name="{name}"' for name in typed}
     sent = max(
         forms,
@@ -98,7 +100,7 @@ def typed_again(page: str, path: str, typed: Mapping[str, str], refusal: str) ->
 
 
 def _of(tag: str, name: str) -> str | None:
-    """Return an attribute of the tag with which a text begins; None if it has none of this name."""
+    """Return an attribute of the HTML tag at the start of `tag`, or None if it is absent."""
     found = re.match(rf'<[^>]*? {name}(?:="([^"]*)"|(?=[ >]))', tag)
     return None if found is None else unescape(found[1] or "")
 
@@ -108,13 +110,13 @@ def _path(address: str) -> str:
 
 
 def _goes_to(form: str) -> set[str]:
-    """Return the paths to which the buttons of a form send it."""
+    """Return the paths to which the buttons of a form submit it."""
     own = _of(form, "action") or ""
     return {_path(_of(button, "formaction") or own) for button in _BUTTON.findall(form)}
 
 
 def _filled(fields: str, typed: Mapping[str, str]) -> str:
-    """Return the fields of a form as somebody had filled them."""
+    """Return a form's HTML with its inputs, text areas and selects set to the `typed` values."""
 
     def field(found: re.Match[str]) -> str:
         tag = found[0]
@@ -142,13 +144,13 @@ def _filled(fields: str, typed: Mapping[str, str]) -> str:
 
 
 def _with(tag: str, mark: str, *, is_on: bool) -> str:
-    """Return a tag with or without an attribute that has no value."""
+    """Add or remove a boolean attribute, such as `checked`, on an HTML tag."""
     plain = re.sub(rf" {mark}(?=[ >])", "", tag)
     return f"{plain[:-1]} {mark}>" if is_on else plain
 
 
 def _opened(before: str) -> str:
-    """Return what stands before a form, with all open that the form stands in."""
+    """Expand every `<details>` element that encloses a form, given the HTML before the form."""
     around: list[int] = []
     for one in re.finditer(r"<(/?)details\b", before):
         if one[1]:
@@ -162,25 +164,28 @@ def _opened(before: str) -> str:
 
 
 def _opened_if_typed(details: str, typed: Mapping[str, str]) -> str:
-    """Return a part of a form that can be folded; open, if somebody has written in it."""
+    """Expand a `<details>` element if the user filled in any of the fields inside it."""
     names = {_of(one, "name") for one in re.findall(r"<(?:input|textarea)\b[^>]*>", details)}
     is_written = any(typed.get(name or "") for name in names) and _of(details, "open") is None
     return details.replace("<details", "<details open", 1) if is_written else details
 
 
-# What a page has shown, as a hidden field of its forms: it comes back with the yes.
+# Stale page detection. A form carries the terms that its page displayed in a hidden field, `seen`.
 #
-# It is compared with what is true then, and used for nothing else: whoever changes it fools
-# himself.
+# The node compares the field with the current terms when the user agrees, and uses it for nothing
+# else. A user who tampers with it therefore only misleads themselves.
 
 COMPARED: Final = ("accept", "cancel", "later", "receive", "paid")
-"""The steps of a trade that are taken only if it is as it was seen."""
+"""The trade steps that are performed only if the terms still match those shown to the user."""
 _DIGITS_MAX: Final = 15
-"""No amount has more."""
+"""Maximum number of digits in a valid amount."""
 
 
 class ShownLot(msgspec.Struct, frozen=True):
-    """What the page of an offer has shown, by the names of the API; `at_ms`: when."""
+    """A snapshot of the terms that an offer's page displayed at the time `at_ms`.
+
+    The other fields have the same names as in the API's listing JSON.
+    """
 
     id: str
     name: str | None
@@ -199,30 +204,33 @@ class ShownLot(msgspec.Struct, frozen=True):
         return found
 
     def seen(self, typed: str) -> list[Json]:
-        """Return what was seen of the amount that was `typed`; of all of it, if that is none."""
+        """Return the API's `seen` terms for the quantity that the user `typed`.
+
+        If `typed` is not a number, the whole remaining quantity is used.
+        """
         is_number = typed.isascii() and typed.isdigit() and len(typed) <= _DIGITS_MAX
         return seen_in_lot(self.lot(), int(typed) if is_number else self.remaining, self.at_ms)
 
 
 def shown_lot(lot: Json, now_ms: int) -> str:
-    """Return the field for a form that asks for an offer of the API."""
+    """Serialise an offer's displayed terms for the hidden `seen` field of its proposal form."""
     return msgspec.json.encode(msgspec.convert({**lot, "at_ms": now_ms}, ShownLot)).decode()
 
 
 def lot_in(form: Mapping[str, str]) -> ShownLot | None:
-    """Return what was shown to whoever has sent a form; None where its page kept nothing."""
+    """Parse the offer snapshot in a submitted form's `seen` field, or return None if absent."""
     return _field(form, ShownLot) if form.get("seen") else None
 
 
 def shown_trade(trade: Json) -> dict[str, str]:
-    """Return the field for each form of a trade, by the step of the API that it takes."""
+    """Return the hidden `seen` value for each form on a trade's page, keyed by API step name."""
     if trade["other_device"]:
-        return {}  # it takes the step, and may be of a version that does not compare
+        return {}  # the other device performs the step, and may be too old to compare terms
     return {step: msgspec.json.encode(seen_in_trade(trade, step)).decode() for step in COMPARED}
 
 
 def trade_in(form: Mapping[str, str]) -> dict[str, Any]:
-    """Return what a step of the API takes along, of what was shown."""
+    """Return the `seen` argument for a trade step from a submitted form, or {} if absent."""
     return {"seen": _field(form, list[dict[str, Any]])} if form.get("seen") else {}
 
 

@@ -1,4 +1,4 @@
-"""What every page that this node serves has in common: its headers, files, forms and bounds."""
+"""Shared HTTP plumbing of the web app: templates, form parsing, static files and limits."""
 
 from __future__ import annotations
 
@@ -26,15 +26,17 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import PICTURES_MAX
 
 PHOTO_FORM_MAX: Final = 64 * 2**20
-"""A form with photos as a browser without script sends them: four of a good phone."""
-FORM_FIELDS_MAX: Final = 100
-"""Fields of a form; the longest of ours has 20."""
-RESTORE: Final = "/node/restore"
-"""Where a form brings a backup, which is larger than any other."""
+"""Maximum size in bytes of a form with photos.
 
-# Templates: what every one of them can say, and how it becomes a page.
-# All values are escaped, whoever wrote them. Sentences stand in the templates as in the code,
-# with `_()`; a value that is itself HTML, as a link, comes from a macro.
+Fits four full-size photos from a good phone, as sent by a browser without JavaScript.
+"""
+FORM_FIELDS_MAX: Final = 100
+"""Maximum number of fields in a submitted form. The app's longest form has 20."""
+RESTORE: Final = "/node/restore"
+"""The URL path of the backup upload form, which has a larger size limit than other forms."""
+
+# Templates. All values are escaped, whatever their source. Templates mark translatable text with
+# `_()`, as the code does. A value that is itself HTML, such as a link, comes from a macro.
 
 FOLDER: Final = Path(__file__).parent
 _RIGHT_TO_LEFT: Final = frozenset({"ar", "fa", "he", "qps", "ur"})
@@ -48,7 +50,7 @@ class _Templates(BaseLoader):
     ) -> tuple[str, str, Callable[[], bool]]:
         source, path, _is_current = self._now().get_source(environment, template)
         installation.require_unchanged(path)
-        return source, path, lambda: True  # never reload: the file may be of a newer version
+        return source, path, lambda: True  # never reload: the file may be from a newer version
 
     def list_templates(self) -> list[str]:
         return self._now().list_templates()
@@ -68,8 +70,8 @@ class _Templates(BaseLoader):
 
 @functools.cache
 def make_environment() -> Environment:
-    """Return the templates of this folder and of the features, each read once."""
-    # A page is served from this machine; the extra line breaks would be a tenth of it.
+    """Return the shared Jinja environment for the templates of the web app and the features."""
+    # Trim whitespace around block tags, which would otherwise make up a tenth of each page.
     found = Environment(
         loader=_Templates(),
         autoescape=True,
@@ -88,7 +90,10 @@ def make_environment() -> Environment:
 
 
 def said(template: str, /, **values: Any) -> Markup:
-    """Return a text for people with its values, of which only HTML from templates stays HTML."""
+    """Translate `template` and format it with `values`, escaping everything but `Markup`.
+
+    Templates call this function as `_()`.
+    """
     text = escape(_(template))
     return text.format(**values) if values else text
 
@@ -98,7 +103,7 @@ def _said_number(number: int, one: str, many: str, /, **values: object) -> str:
 
 
 def direction() -> str:
-    """Return how the language is written: "ltr" or "rtl"."""
+    """Return the writing direction of the current language: "ltr" or "rtl"."""
     return "rtl" if current_language().split("-")[0] in _RIGHT_TO_LEFT else "ltr"
 
 
@@ -106,12 +111,16 @@ FOR_EVER: Final = "private, max-age=31536000, immutable"
 
 
 class SentForm(NamedTuple):
-    """The fields of a form; and what is wrong with a photo in it, which costs nobody the rest."""
+    """A parsed form submission.
+
+    `refused` is the error from an uploaded photo, if any. It is returned rather than raised so that
+    the user does not lose the other fields.
+    """
 
     fields: dict[str, str]
     refused: LocalError | None = None
     copy: bytes = b""
-    """The file of the form that brings a backup back."""
+    """The backup file uploaded with the restore form, or empty bytes for other forms."""
 
 
 async def read_form(
@@ -119,14 +128,17 @@ async def read_form(
     hand_in: Callable[[bytes], Awaitable[str]] | None = None,
     read_code: Callable[[bytes], Awaitable[str]] | None = None,
 ) -> SentForm:
-    """Return what a form says.
+    """Parse a submitted form, enforcing size limits and processing uploaded photos.
 
     Args:
-        request: has the form.
-        hand_in: takes each file named "photo", and returns what an offer says of it. The field
-            "pictures" then names them all, with those that the form has had before, parted by
-            blanks. None for forms without photos.
-        read_code: reads the bar code in a file named "code-photo", which becomes the field "code".
+        request: the request that contains the form.
+        hand_in: stores each file named "photo" and returns its photo reference. The field
+            "pictures" then lists these references after any that the form already had, separated by
+            spaces. None for forms that do not accept photos.
+        read_code: decodes the barcode in a file named "code-photo", which becomes the field "code".
+
+    Raises:
+        UsageError: the form is too large, or has no valid `Content-Length`.
     """
     size = request.headers.get("content-length", "")
     kind = request.headers.get("content-type", "")
@@ -170,7 +182,11 @@ async def _with_copy(request: Request, size: str) -> SentForm:
 
 
 class _Files(StaticFiles):
-    """Files of which a browser asks for most once. The look and the script change with passby."""
+    """Serves static files with cache headers.
+
+    Files in subdirectories are cached indefinitely. The top-level style sheet and scripts are
+    revalidated, because they change when passby is upgraded.
+    """
 
     def lookup_path(self, path: str) -> tuple[str, os.stat_result | None]:
         """Find a static file of the web app or of a feature."""
@@ -181,7 +197,7 @@ class _Files(StaticFiles):
         return super().lookup_path(path)
 
     async def get_response(self, path: str, scope: Scope) -> Response:
-        """Return a file, and say for how long it can be kept."""
+        """Serve a static file with its `Cache-Control` header, applying any requested theme."""
         response = await super().get_response(path, scope)
         theme = scope["query_string"].decode("latin-1")
         if path == "style.css" and theme in _IS_DARK and isinstance(response, FileResponse):
@@ -192,31 +208,31 @@ class _Files(StaticFiles):
 
 
 _IS_DARK: Final = {"light": "not all", "dark": "all"}
-"""For each theme, the media query that stands for the question to the device."""
+"""For each forced theme, the media query that replaces `(prefers-color-scheme: dark)`."""
 
 
 def in_theme(style: str, theme: str) -> str:
-    """Return a style sheet that is "light" or "dark", however the device is set.
+    """Rewrite a style sheet to force the "light" or "dark" theme, whatever the device prefers.
 
-    So the colours stand in it once. Drawings follow the `color-scheme` of the page that shows them
-    (Media Queries 5, "prefers-color-scheme").
+    This lets the style sheet define each colour only once. SVG images follow the `color-scheme` of
+    the page that embeds them (Media Queries 5, "prefers-color-scheme").
     """
     asked = style.replace("(prefers-color-scheme: dark)", _IS_DARK[theme])
     return asked.replace("color-scheme: light dark", f"color-scheme: {theme}")
 
 
 STATIC: Final = _Files(directory=FOLDER / "static")
-"""What all pages share: their look, script, drawings and typeface; and the scripts of features."""
+"""The ASGI app for static files: style sheet, scripts, images, fonts and features' scripts."""
 
 
 class WithHeaders:
-    """Puts on every answer what it forbids the browser."""
+    """ASGI middleware that adds the security headers in `HEADERS` to every response."""
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Answer as the application does, with HEADERS."""
+        """Call the wrapped application, adding `HEADERS` to its response."""
 
         async def with_headers(message: Message) -> None:
             if message["type"] == "http.response.start":
@@ -229,25 +245,40 @@ class WithHeaders:
         await self._app(scope, receive, with_headers)
 
 
-# How much the pages take and show, each with its reason.
+# Limits on how much the web app accepts and displays.
 
 FORM_MAX: Final = 64 * 1024
-"""A form without a photo, bytes: an offer with the longest text has a few thousand."""
+"""Maximum size in bytes of a form without photos. The longest offer needs a few thousand."""
 PLACES_SHOWN: Final = 8
-"""Places of one name to choose from; whoever lives in a ninth adds what it is near to."""
+"""Maximum number of same-named places offered as choices.
+
+A user who lives in another one can add the name of a nearby place.
+"""
 SHOWN_NEAR: Final = 60
-"""Things on one page: a screen has some 1,500 elements at most. More come by searching."""
+"""Maximum number of listings on one page, which keeps it to about 1,500 HTML elements.
+
+Users find further listings by searching.
+"""
 SHOWN_NEW: Final = 4
-"""New things on the first page: one row."""
+"""Number of new listings shown on the home page, which fill one row."""
 SHOWN_SOON: Final = 4
-"""Things of the next days beside whose turn it is."""
+"""Maximum number of rows in each home page list of upcoming events or pending actions."""
 SHOWN_THREADS: Final = 60
-"""Conversations in one list; older ones come by searching."""
+"""Maximum number of conversations in the list. Users find older ones by searching."""
 SHOWN_OWN: Final = 200
-"""Own things on one page: a household has some twenty, a shop looks for them by name."""
+"""Maximum number of the user's own listings or items on one page.
+
+A household has about twenty, and a shop searches for its listings by name.
+"""
 SHOWN_ENDED: Final = 12
-"""Things that ended and can be offered again by one tap: who wants an older one says it anew."""
+"""Maximum number of ended listings shown for relisting with one tap. Older ones must be retyped."""
 SHARED_PER_MINUTE: Final = 300
-"""Pages of shared offers that are opened, pictures included, by all callers together."""
+"""Rate limit for public pages of shared offers, in requests per minute from all clients.
+
+Requests for photos count too. Invite pages use the same rate.
+"""
 SHARED_AT_ONCE: Final = 300
-"""And at once: a chat group of a hundred looks at it, and each phone asks for the picture, too."""
+"""Burst limit for requests to public pages of shared offers.
+
+Enough for a chat group of a hundred people to open a link, with each phone fetching the photo too.
+"""

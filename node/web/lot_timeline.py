@@ -1,4 +1,4 @@
-"""The life of an own thing: when it was put up, who got how much of it, and what is left."""
+"""Views of an offer's history: its stock recount, who received how much, and a timeline."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 from passby.protocol.units import Unit
 
-# What is left of a thing, counted again by the node when somebody asks: a few lines and a sum.
+# The recount: on request, the node recomputes an offer's stock from the signed entries.
 
 _LESS: Final = frozenset({"taken_off", "set_aside", "handed_over"})
 _MINUS: Final = "\N{MINUS SIGN}\N{NARROW NO-BREAK SPACE}"
 
 
 class TallyLine(NamedTuple):
-    """What happened, to how much of it, and when."""
+    """One line of a stock recount, as display text: the kind of change, its amount and its time."""
 
     what: str
     amount: str
@@ -27,13 +27,13 @@ class TallyLine(NamedTuple):
 
 
 class Tally(NamedTuple):
-    """A count.
+    """The result of recounting an offer's stock from its signed entries, as display text.
 
     Attributes:
-        lines: what came and went.
-        left: what they come to; "" if it could not be counted.
-        checked: by what it was checked.
-        wrong: what is wrong, and what that means; "" if all is well.
+        lines: the additions to and removals from the stock.
+        left: the remaining quantity, or "" if the recount failed.
+        checked: a sentence that says how many signatures were verified.
+        wrong: an explanation of any failure or discrepancy, or "" if there is none.
     """
 
     lines: tuple[TallyLine, ...]
@@ -43,7 +43,7 @@ class Tally(NamedTuple):
 
 
 async def tally_of(visit: RequestContext, lot: dict[str, Any]) -> Tally | None:
-    """Return the count of an offer, if the page is asked for it."""
+    """Recount an offer's stock if the query string has `count=again`. Otherwise return None."""
     if visit.query.get("count") != "again" or lot["side"] != "offer":
         return None
     counted = await visit.node.recounting.count(lot["entry"])
@@ -83,7 +83,7 @@ async def tally_of(visit: RequestContext, lot: dict[str, Any]) -> Tally | None:
 
 
 def _fault(fault: str, name: str) -> str:
-    """Return why it could not be counted."""
+    """Return the message that explains why a recount failed. `name` is the seller's name."""
     match fault:
         case "pruned":
             return _("Its oldest lines were cleared away here, so it cannot be counted again.")
@@ -99,19 +99,19 @@ def _fault(fault: str, name: str) -> str:
 
 
 _WIDTH: Final = 1000
-"""Of the bar that shows where all of it went, in its own units."""
+"""Width, in SVG units, of the stacked bar that shows who received an offer's stock."""
 _GAP: Final = 4
 _LEAST_WIDTH: Final = 60
-"""So that a small share can be seen."""
+"""Minimum width of a segment in the stacked bar, so that a small share is still visible."""
 _SHADES: Final = ("c3", "c4", "c2")
 _GONE: Final = frozenset({"IN_CUSTODY", "DELIVERED", "SETTLED", "DISPUTED"})
 _PROMISED: Final = frozenset({"RESERVED", "CONFIRMED"})
 _BOTTLE: Final = 71
-"""The height of what a full bottle holds, in its drawing."""
+"""Height, in SVG units, of the liquid in the drawing of a full bottle."""
 
 
 class Share(NamedTuple):
-    """A part of a thing in the bar: how much, where it is, and where it is drawn."""
+    """A segment of the bar that shows where an offer's stock went: amount, recipient, layout."""
 
     amount: str
     who: str
@@ -121,15 +121,15 @@ class Share(NamedTuple):
 
 
 class Stage(NamedTuple):
-    """A moment in the life of a thing.
+    """One event in the timeline of the user's own offer.
 
     Attributes:
-        title, when, detail: what happened.
-        amount: what was there then, as a number to stand on a bottle.
-        level: how high a bottle was filled, in the units of its drawing; 0 for what is not poured.
-        author: who got some of it; "" for nobody.
-        path: of the trade.
-        is_ahead: it is still to come.
+        title, when, detail: display text that describes the event.
+        amount: the quantity remaining after the event, as a label for the drawing.
+        level: the fill height of the bottle drawing in SVG units, or 0 if the goods are not liquid.
+        author: the key of the person who received goods, or "".
+        path: the URL path of the trade, or "".
+        is_ahead: whether the event is in the future.
     """
 
     title: str
@@ -148,7 +148,7 @@ class _GoneOut(NamedTuple):
 
 
 def _given(trades: Sequence[dict[str, Any]], lot: str, states: frozenset[str]) -> list[_GoneOut]:
-    """Return the parts of a lot that trades in one of these states took, the oldest first."""
+    """Return the user's trade legs for the listing `lot` in the given states, oldest first."""
     found = [
         _GoneOut(trade, leg)
         for trade in trades
@@ -159,13 +159,16 @@ def _given(trades: Sequence[dict[str, Any]], lot: str, states: frozenset[str]) -
 
 
 def asking(trades: Sequence[dict[str, Any]], lot: str) -> list[dict[str, Any]]:
-    """Return the open trades about an own lot."""
+    """Return the open trades for one of the user's listings, given its ID as `lot`."""
     open_states = frozenset({"PROPOSED", "IN_CUSTODY", "DELIVERED"}) | _PROMISED
     return [one.trade for one in _given(trades, lot, open_states)]
 
 
 def shares_of(lot: dict[str, Any], trades: Sequence[dict[str, Any]]) -> tuple[Share, ...]:
-    """Return where all of a thing went; nothing where all of it is still here."""
+    """Return the bar segments that show who received or reserved an offer's stock.
+
+    The result is empty for loans, and if all the stock is still available.
+    """
     parts: dict[tuple[str, str], int] = {}
     for trade, leg in _given(trades, lot["id"], _GONE | _PROMISED):
         if leg["lent_s"]:
@@ -197,7 +200,7 @@ def stages_of(
     now_ms: int,
     zone: tzinfo,
 ) -> Iterator[Stage]:
-    """Yield the life of an own offer: put up, handed on part by part, and when it ends."""
+    """Yield the timeline of the user's offer: publication, the latest handovers, and its end."""
     gone = _given(trades, lot["id"], _GONE)
     promised = sum(one.leg["amount"] for one in _given(trades, lot["id"], _PROMISED))
     is_lent = bool(lot["lent_s"])
@@ -236,4 +239,4 @@ def stages_of(
 
 
 _SHOWN: Final = 3
-"""The last hand-overs that stand on the shelf: with its beginning and end, a row on a wide page."""
+"""Maximum number of handovers in the timeline. With its start and end, they fill one wide row."""

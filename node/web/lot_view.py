@@ -1,4 +1,4 @@
-"""An offer or a request as pages show it: on a shelf, in a list, and in detail on its own page."""
+"""View models for listings: list cards, page details and the witness indicator."""
 
 from __future__ import annotations
 
@@ -24,9 +24,13 @@ from passby.protocol.price import price_from
 from passby.protocol.units import SYMBOL, Unit
 
 LAMP_WITHIN_S: Final = 0.5
-"""For so long a page waits for what neighbours say of somebody's book; then it looks again."""
+"""Seconds that a page waits for witnesses to confirm a seller's chain.
 
-# The lamp beside a thing and a trade: whether neighbours have seen the same book of its owner.
+After that, the page is rendered without the result and refreshes the witness indicator later.
+"""
+
+# The witness indicator (a lamp icon) beside a listing or trade shows whether neighbours have seen
+# the same version of the seller's chain.
 
 _THOUSAND: Final = {Unit.GRAM.value: "kg", Unit.MILLILITRE.value: "l"}
 LampState = Literal["lit", "dim", "asking", "false"]
@@ -34,7 +38,7 @@ _ASKING: Final[dict[str, Any]] = {"proven_false": False, "seen_by": [], "asked":
 
 
 class Onlooker(NamedTuple):
-    """A neighbour who has compared a book, and when."""
+    """A neighbour who has witnessed the seller's chain, with the time of the check as text."""
 
     author: str
     name: str
@@ -42,14 +46,15 @@ class Onlooker(NamedTuple):
 
 
 class WitnessIndicator(NamedTuple):
-    """How the lamp shines, and what it means.
+    """The state and texts of the lamp icon that shows whether a seller's chain is witnessed.
 
     Attributes:
-        state: "false" if the owner is proven to keep two books, "asking" while nobody has answered.
-        says: the one sentence beside it.
-        means: what that means for whoever wants the thing, for a tap.
-        by: who has compared the book.
-        path: of the owner's page.
+        state: "lit" if neighbours have the same chain, "dim" if none has confirmed it, "asking"
+            while the check is pending, or "false" if the seller is proven to have cheated.
+        says: the sentence shown beside the icon.
+        means: the paragraphs of explanation shown when the user taps the icon.
+        by: the neighbours who have witnessed the chain.
+        path: the URL path of the seller's profile.
     """
 
     state: LampState
@@ -60,15 +65,15 @@ class WitnessIndicator(NamedTuple):
 
 
 async def lamp_for(visit: RequestContext, entry: str, author: str, name: str) -> WitnessIndicator:
-    """Return the lamp for whoever has written an entry, or gives the goods in a trade.
+    """Return the witness indicator for the seller in an offer or a trade.
 
-    Neighbours are asked, and the page does not wait for them for long.
+    This queries neighbours, and waits at most `LAMP_WITHIN_S` for their responses.
 
     Args:
-        visit: the request.
-        entry: the id of an offer, or of a trade.
-        author: the key of its owner.
-        name: how the page calls them.
+        visit: the request context.
+        entry: the ID of an offer or a trade.
+        author: the seller's key.
+        name: the seller's display name.
     """
     found: dict[str, Any] | None = None
     with trio.move_on_after(LAMP_WITHIN_S):
@@ -96,7 +101,7 @@ def _lamp(
 
 
 def _says(state: LampState, number: int, name: str) -> str:
-    """Return the sentence beside the lamp."""
+    """Return the sentence beside the witness indicator, given the `number` of witnesses."""
     match state:
         case "false":
             return _("{who}’s book is proven false.", who=name)
@@ -107,12 +112,12 @@ def _says(state: LampState, number: int, name: str) -> str:
                 "{number} neighbours have seen the same book of {who}’s as you.",
                 who=name,
             )
-        case "asking" | "dim":  # no page shows such a lamp
+        case "asking" | "dim":  # the indicator is hidden in these states
             return ""
 
 
 def _means(state: LampState, name: str) -> tuple[str, ...]:
-    """Return what a tap tells, a paragraph each."""
+    """Return the paragraphs that explain the witness indicator when the user taps it."""
     if state == "false":
         return (
             _("Two of its lines contradict each other, and {who} has signed both.", who=name),
@@ -125,7 +130,7 @@ def _means(state: LampState, name: str) -> tuple[str, ...]:
 
 
 _BARS: Final = 6
-"""Prices to pick from: as many as a phone shows beside each other."""
+"""Maximum number of bars in the chart of a falling price: as many as fit across a phone."""
 _HOUR_MS: Final = 3_600_000
 _STEPS_MS: Final = tuple(
     round(hours * _HOUR_MS) for hours in (0.25, 0.5, 1, 2, 3, 6, 12, 24, 48, 96, 168, 336)
@@ -133,11 +138,14 @@ _STEPS_MS: Final = tuple(
 _BAR_HEIGHT: Final = 80
 _LEAST_HEIGHT: Final = 6
 _DRAWN_LEFT: Final = 12
-"""Pieces that are drawn one by one; of more, the number says enough."""
+"""Maximum quantity that is drawn as one symbol per piece. Larger ones are only shown as text."""
 
 
 class Bar(NamedTuple):
-    """What a thing costs at a time at which one could come; the first is now, with `at_ms` 0."""
+    """One bar in the chart of a falling price: the price at a possible pickup time.
+
+    The first bar is the current price, and has an `at_ms` of 0.
+    """
 
     at_ms: int
     price: str
@@ -146,14 +154,14 @@ class Bar(NamedTuple):
 
 
 class Fact(NamedTuple):
-    """Something to know about a thing, and the sign before it."""
+    """One line in the details of a listing: an icon name and its text."""
 
     icon: str
     text: str
 
 
 class House(NamedTuple):
-    """A person on the way of trust, and what joins them to the one before."""
+    """A person on a trust path, with a label (`joined`) for their link to the previous person."""
 
     author: str
     name: str
@@ -161,16 +169,17 @@ class House(NamedTuple):
 
 
 class Left(NamedTuple):
-    """How much there is: in words, and drawn piece by piece where it is few."""
+    """An offer's remaining stock as text and, if small, one availability flag per piece."""
 
     text: str
     drawn: tuple[bool, ...]
 
 
 class HowMuch(NamedTuple):
-    """The field for an amount: its bounds, its unit, and what stands in it at first.
+    """The settings of an offer's quantity input: minimum, maximum, step, unit and default.
 
-    The numbers are of the lot's own unit; with `in_thousands` people type kg for g, and l for ml.
+    The numbers are in the listing's own unit. If `in_thousands` is true, the user types kg instead
+    of g, or l instead of ml.
     """
 
     least: int
@@ -181,12 +190,12 @@ class HowMuch(NamedTuple):
     in_thousands: bool = False
 
     def shown(self, amount: int) -> str:
-        """Return one of the numbers as it stands in the field."""
+        """Format a quantity for the input field, converting to kg or l if `in_thousands` is set."""
         return f"{Decimal(amount) / 1000:f}" if self.in_thousands else str(amount)
 
 
 def bars_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> tuple[Bar, ...]:
-    """Return the prices to pick from, of an offer that gets cheaper; else none."""
+    """Return the chart bars for an offer whose price will fall, or () for any other offer."""
     price = price_from(lot["price"])
     ends_ms = min(price.knots[-1][0], lot["until_ms"]) if price.knots else 0
     if ends_ms <= now_ms or price.minor_at(ends_ms) >= price.minor_at(now_ms):
@@ -212,14 +221,15 @@ def bars_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> tuple[Bar, ...]:
 
 
 def total_at(lot: dict[str, Any], amount: int, at_ms: int) -> int:
-    """Return what so much of an offer costs at a time, in minor units."""
+    """Return the total price of `amount` of an offer at the time `at_ms`, in minor units."""
     return price_from(lot["price"]).total_minor(amount, at_ms)
 
 
 def can_stay(lot: dict[str, Any], *, is_paused: bool) -> bool:
-    """Tell whether an own lot can be up for longer.
+    """Return whether one of the user's listings can be extended.
 
-    Not when it is good no longer, or all of it is promised. A pause leaves nothing to be had.
+    It cannot if it already runs until its best-before date, or if no stock is available. A paused
+    offer reports no available stock, but can still be extended.
     """
     is_left = is_paused or lot["side"] == "request" or lot["remaining"] > 0
     is_good = not lot["best_before_ms"] or lot["until_ms"] < lot["best_before_ms"]
@@ -227,7 +237,7 @@ def can_stay(lot: dict[str, Any], *, is_paused: bool) -> bool:
 
 
 def left_of(lot: dict[str, Any]) -> Left | None:
-    """Return how much of an offer can be had; None for a single thing."""
+    """Return the remaining stock of an offer for display, or None if it is a single item."""
     left, listed, is_counted = lot["remaining"], lot["listed"] or 0, lot["unit"] == Unit.PIECE.value
     if is_counted and max(left, listed) == 1:
         return None
@@ -244,7 +254,7 @@ def _is_few(lot: dict[str, Any]) -> bool:
 
 
 def how_much(lot: dict[str, Any]) -> HowMuch | None:
-    """Return what can be asked for of an offer; None where there is nothing to choose."""
+    """Return the settings for an offer's quantity input, or None if there is no choice."""
     most = min(lot["remaining"], lot["per_person"] or lot["remaining"])
     least, step = min(lot["minimum"] or 1, most), lot["step"] or 1
     if most <= least:
@@ -252,14 +262,14 @@ def how_much(lot: dict[str, Any]) -> HowMuch | None:
     is_counted = lot["unit"] in {Unit.PIECE.value, Unit.SEAT.value}
     priced = lot["price"]["per_amount"]
     usual = max(least, min(priced, most)) if is_counted or priced > 1 else most
-    if most >= 2000 and lot["unit"] in _THOUSAND:  # less is asked for in g or ml
+    if most >= 2000 and lot["unit"] in _THOUSAND:  # smaller amounts are entered in g or ml
         return HowMuch(least, most, step, _THOUSAND[lot["unit"]], usual, in_thousands=True)
     unit = "" if is_counted else SYMBOL.get(Unit(lot["unit"]), "")
     return HowMuch(least, most, step, unit, usual)
 
 
 def facts_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[Fact]:
-    """Yield what there is to know about an offer or a request, the weightiest first."""
+    """Yield the detail lines of a listing, such as condition and pickup time, by importance."""
     if lot["fits_yours"]:
         yield Fact("check", _("Fits your {things}", things=", ".join(lot["fits_yours"])))
     if lot["lent_s"]:
@@ -293,7 +303,7 @@ def facts_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[Fact]:
 
 
 def where_of(lot: dict[str, Any]) -> str:
-    """Return where about it is: "Near Amsterdam, 5 minutes' walk"."""
+    """Return a listing's approximate location as text: "In Amsterdam, 5 minutes' walk"."""
     if way := lot["way"]:
         ends = (way["from"] or _("here"), way["to"] or _("there"))
         return _("From {start} to {end}", start=ends[0], end=ends[1])
@@ -302,9 +312,9 @@ def where_of(lot: dict[str, Any]) -> str:
 
 
 def trust_of(known: dict[str, Any], me: str) -> tuple[House, ...]:
-    """Return the houses from here to whom `known` describes, as /v1/reputation does.
+    """Return the trust path from the user to the person in `known`, a `/v1/reputation` result.
 
-    Only who comes last may be joined by nothing: then nobody between here and there knows them.
+    The last person's `joined` label is empty if there is no trust path to them.
     """
     you = House(me, _("You"), "")
     target = House(known["author"], known["name"] or _("a neighbour"), "")
@@ -320,7 +330,7 @@ def trust_of(known: dict[str, Any], me: str) -> tuple[House, ...]:
 
 
 async def with_stars(visit: RequestContext, lots: Sequence[dict[str, Any]]) -> list[ThingView]:
-    """Return lots as lists show them, each with the stars of whoever has it."""
+    """Return list views of `lots`, each with its author's star rating."""
     authors = {lot["author"] for lot in lots}
     known = await in_pieces(visit.node.people.stars(one) for one in authors)
     stars = {
@@ -335,7 +345,7 @@ async def with_stars(visit: RequestContext, lots: Sequence[dict[str, Any]]) -> l
 
 
 def judged(known: dict[str, Any]) -> str:
-    """Return what others say of a person, in a sentence."""
+    """Summarise a person's reputation in one sentence, given a `/v1/reputation` result."""
     name = known["name"] or _("a neighbour")
     if known["frozen"]:
         return _("{name} is proven to have cheated.", name=name)
@@ -360,9 +370,7 @@ def judged(known: dict[str, Any]) -> str:
     return _("Nobody whom you trust knows {name} yet. Meet outside, and pay then.", name=name)
 
 
-# An offer or a request as pages show it: on a shelf, in a list, on its own page.
-
-# What a page shows of an offer: its photo, or a drawing if there is one of such a thing.
+# The image of a listing: its photo, or else a drawing of that type of product if there is one.
 
 _TABLES: Final = tables(__file__)
 
@@ -370,11 +378,11 @@ _SHOWS: Final = tuple(
     (name, re.compile(things)) for name, things in lines_of(_TABLES["shows"]).items()
 )
 NO_DRAWING: Final = "none"
-"""An empty place on the shelf, for what no drawing shows."""
+"""The name of the placeholder drawing for products that have no drawing of their own."""
 
 
 class ShownPhoto(NamedTuple):
-    """A photo: the addresses of both its sizes, and the four colours that stand for it."""
+    """A photo for display: the URL paths of both sizes, and four placeholder colours."""
 
     small: str
     large: str
@@ -382,7 +390,7 @@ class ShownPhoto(NamedTuple):
 
 
 def photos_of(lot: dict[str, Any]) -> tuple[ShownPhoto, ...]:
-    """Return a lot's photos."""
+    """Return the URL paths and placeholder colours of each photo of a listing."""
     return tuple(
         ShownPhoto(photo_path(one), photo_path(one, is_small=False), _colours(one))
         for one in lot.get("pictures", ())
@@ -390,18 +398,18 @@ def photos_of(lot: dict[str, Any]) -> tuple[ShownPhoto, ...]:
 
 
 def picture_of(lot: dict[str, Any]) -> str:
-    """Return the address of a lot's first photo, small, or of a drawing."""
+    """Return the URL path of a listing's first photo in the small size, or else of a drawing."""
     pictures = lot.get("pictures")
     return photo_path(pictures[0]) if pictures else f"/static/art/{drawing_of(lot)}.svg"
 
 
 def photo_path(picture: str, *, is_small: bool = True) -> str:
-    """Return the address of a photo, which the local API names in hex."""
+    """Return the URL path of a photo, given its hex reference from the API."""
     return f"/pictures/{picture}.jpg{'?small' if is_small else ''}"
 
 
 def sketch_of(lot: dict[str, Any]) -> tuple[str, ...]:
-    """Return the four colours of a lot's first photo, row by row; none for a drawing."""
+    """Return the four placeholder colours of a listing's first photo, row by row, or ()."""
     pictures = lot.get("pictures")
     return _colours(pictures[0]) if pictures else ()
 
@@ -412,33 +420,33 @@ def _colours(picture: str) -> tuple[str, ...]:
 
 
 def drawing_of(lot: dict[str, Any]) -> str:
-    """Return the name of the drawing that shows a lot, whatever language it is called in."""
+    """Return the name of the drawing for a listing's product type, in any listing language."""
     if (lot.get("category") or "").partition("/")[0] in {"rides", "carriage"}:
         return "ride"
     return _drawing(listed_names().meaning(lot.get("name") or "").thing or "")
 
 
-@cache  # the list of things is its bound
+@cache  # bounded by the number of product types
 def _drawing(thing: str) -> str:
     return next((name for name, shown in _SHOWS if shown.fullmatch(thing)), NO_DRAWING)
 
 
 class ThingView(NamedTuple):
-    """What a list shows of an offer or a request.
+    """The summary of a listing that is shown on a card or in a list.
 
     Attributes:
-        id: hex, for its page.
-        name: as its lister says it.
-        path: of its page.
-        picture: the address of its photo, or of a drawing.
-        sketch: the colours of that photo, for as long as it has not come.
-        photos: all of them.
-        tag: the price, "free", "wanted" or "".
-        where: who has it and how far away, a sentence.
-        is_free: it costs nothing.
-        is_wanted: somebody asks for it.
-        is_own: of this person.
-        stars: of whoever has it, and how many have given them: "4.5 (2)"; or "".
+        id: the listing's ID in hex.
+        name: the title that its author gave it.
+        path: the URL path of its page.
+        picture: the URL path of its first photo, or of a drawing.
+        sketch: the placeholder colours that are shown until that photo has loaded.
+        photos: all of its photos.
+        tag: the price label, "free", "wanted" or "".
+        where: the author and distance as text, or the end time for the user's own listing.
+        is_free: whether it is an offer that costs nothing.
+        is_wanted: whether it is a request.
+        is_own: whether it belongs to the user, on any of their devices.
+        stars: the author's average rating and number of ratings, such as "4.5 (2)", or "".
     """
 
     id: str
@@ -456,7 +464,7 @@ class ThingView(NamedTuple):
 
 
 def thing_view(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> ThingView:
-    """Return what a list shows of a lot of the local API."""
+    """Build the card view of a listing from its API JSON."""
     is_wanted = lot["side"] == "request"
     tag = _("wanted") if is_wanted else formatting.price_tag(lot, now_ms)
     return ThingView(
@@ -475,7 +483,7 @@ def thing_view(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> ThingView:
 
 
 def _where(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> str:
-    """Return who has it and how far away, or until when it is there."""
+    """Return a card's subtitle: author and distance, or the end time of the user's listing."""
     if lot["own"] or lot["other_device"]:
         return formatting.until(lot["until_ms"], now_ms, zone)
     parts = [lot.get("warning"), lot["author_name"], formatting.walk(lot["distance_m"])]

@@ -1,7 +1,7 @@
-"""The map: cells around home, each a link that says how many things lie there, drawn as SVG.
+"""The SVG map of H3 cells around the user's location, with a listing count and link per cell.
 
-Home lies in the middle; own places, quarters and postcodes say where the rest is. No picture
-comes from elsewhere, so nobody learns where somebody looks.
+The user's home cell is in the centre. The user's named places, districts and postcodes label the
+other cells. No map tiles are loaded, so no third party learns which area the user is viewing.
 """
 
 from __future__ import annotations
@@ -32,35 +32,35 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 
 _EDGE: Final = 46
-"""Length of a cell's edge in the drawing, which is 420 wide."""
+"""Length of a cell's edge in SVG units. The whole map is 420 units wide."""
 _CLOSEST, _WIDEST = 8, 6
 _LEVELS: Final = 5
-"""Colours of cells, from one thing to the most."""
+"""Number of colour levels for cells, from a single listing to the highest count."""
 _MANY_FROM: Final = 6
-"""So many things have the strongest colour, unless another cell has more."""
+"""Listing count that gets the strongest colour, unless another cell has more."""
 _NAME_MAX: Final = 12
-"""Letters of a name that fit into one line of a cell, which has two."""
+"""Maximum number of characters per line of a cell's label, which has up to two lines."""
 _SEEN_EDGES: Final = 7
-"""From home to a corner of the drawing, in edges of a cell."""
+"""Distance from the centre to a corner of the map, in cell edge lengths."""
 _PAPERS_KEPT: Final = 3
-"""One home at each resolution."""
+"""Number of cached map projections: one for the home cell at each resolution."""
 
 
 class MapPatch(NamedTuple):
-    """A cell with things in it.
+    """A map cell that contains listings, ready to be drawn.
 
     Attributes:
-        path: of the page that lists them.
-        label: what the link says to who does not see it.
-        outline: the cell, as the data of an SVG path.
-        level: of its colour.
-        x: of its middle.
-        y: of its middle.
-        things: how many.
-        name: of an own place in it; else of a quarter or a postcode, or "".
-        is_rough: whether all of them lie somewhere around there.
-        is_chosen: whether the page lists this one.
-        is_own: whether the name is of an own place.
+        path: the URL path of the page that shows those listings.
+        label: the link's accessible name, for screen readers.
+        outline: the cell's boundary, as SVG path data.
+        level: the colour level, starting from 1.
+        x: the x coordinate of the cell's centre.
+        y: the y coordinate of the cell's centre.
+        things: the number of listings.
+        name: the name of one of the user's places in the cell, else a district or postcode, or "".
+        is_rough: whether all the listings give only a location that is coarser than this cell.
+        is_chosen: whether the page is showing this cell's listings.
+        is_own: whether `name` is that of one of the user's places.
     """
 
     path: str
@@ -77,7 +77,7 @@ class MapPatch(NamedTuple):
 
 
 class MapName(NamedTuple):
-    """What a cell without things is called, and whether that is the name of an own place."""
+    """The label of a map cell without listings. `is_own` marks one of the user's named places."""
 
     x: int
     y: int
@@ -86,16 +86,16 @@ class MapName(NamedTuple):
 
 
 class MapView(NamedTuple):
-    """A map as a page shows it.
+    """The data that a template needs to draw the map.
 
     Attributes:
-        patches: cells with things.
-        empty: the outlines of all others.
-        names: what these are called.
-        note: how wide a cell is.
-        closer: the resolution of the next closer map, None where this is the closest.
-        wider: the same of a wider one.
-        things: how many it shows.
+        patches: the cells that contain listings.
+        empty: the boundaries of all other cells, as SVG path data.
+        names: the labels of the empty cells.
+        note: a sentence that describes the size of a cell.
+        closer: the H3 resolution for zooming in, or None at the highest zoom.
+        wider: the H3 resolution for zooming out, or None at the lowest zoom.
+        things: the total number of listings on the map.
     """
 
     patches: tuple[MapPatch, ...]
@@ -117,13 +117,14 @@ async def map_view(
     lots: Sequence[dict[str, Any]] | None = None,
     counted_as: Callable[[int], str] = _things,
 ) -> MapView:
-    """Return the map around home.
+    """Build the map of listings around the user's home cell.
 
     Args:
-        visit: whose query may ask for a closer or wider one, by `res`.
-        cell: the one whose things the page lists.
-        lots: those of a search, which alone count then; what has `times` counts so often.
-        counted_as: says a number of them.
+        visit: the request context. Its query parameter `res` selects the H3 resolution.
+        cell: the cell whose listings the page shows, if any.
+        lots: the search results to count instead of all listings. A result with a `times` key
+            counts that many times.
+        counted_as: formats a count for a cell's label.
     """
     resolution = _resolution(visit.query.get("res", ""), cell)
     found = await visit.node.lots.on_map(res=resolution)
@@ -159,7 +160,7 @@ _NOTES: Final = {
 def _counted(
     lots: Iterable[dict[str, Any]], resolution: int, cells: Iterable[int]
 ) -> list[dict[str, Any]]:
-    """Return how many of these lots lie in each cell, as the local API says it of all."""
+    """Count `lots` per map cell, in the format in which the API counts all listings."""
     around, every, rough = set(cells), Counter[int](), Counter[int]()
     for lot in lots:
         told, many = parse_cell(lot["cell"]), lot.get("times", 1)
@@ -173,7 +174,7 @@ def _counted(
 
 
 def _resolution(asked: str, cell: str | None) -> int:
-    """Return the resolution that is asked for, else that of the chosen cell."""
+    """Return the requested H3 resolution if valid, else the one nearest to that of `cell`."""
     if asked in {"6", "7", "8"}:
         return int(asked)
     try:
@@ -184,7 +185,11 @@ def _resolution(asked: str, cell: str | None) -> int:
 
 
 def _names(places: Iterable[dict[str, Any]], resolution: int) -> dict[int, str]:
-    """Return the own places by cell, of several in one the first: home, then as they were added."""
+    """Map cells to the names of the user's places. If a cell has several, the first one wins.
+
+    The home location comes first, followed by the other places in the order in which they were
+    added.
+    """
     found: dict[int, str] = {}
     for number, place in enumerate(places):
         name = place["name"] if number else _("you")
@@ -195,7 +200,7 @@ def _names(places: Iterable[dict[str, Any]], resolution: int) -> dict[int, str]:
 
 @lru_cache(maxsize=LANDMARKS_MAX)
 def _in_lines(name: str) -> str:
-    """Return a name in one or two lines that fit into a cell."""
+    """Wrap a place name into at most two lines that fit in a cell, truncating if necessary."""
     lines = textwrap.wrap(name, _NAME_MAX, break_long_words=False)
     lines[1:] = [" ".join(lines[1:])] if lines[1:] else []
     return "\n".join(one if len(one) <= _NAME_MAX else f"{one[: _NAME_MAX - 1]}…" for one in lines)
@@ -240,7 +245,7 @@ def _patch(
 
 
 async def every_patch(visit: RequestContext, chosen: str | None) -> MapView:
-    """Return the map around home on which any cell can be chosen, whatever lies there."""
+    """Build a map around the user's home on which every cell can be selected, even if empty."""
     resolution = _resolution(visit.query.get("res", ""), chosen)
     places = (await visit.node.places.places())["places"]
     home = parse_cell(places[0]["cell"])
@@ -258,10 +263,10 @@ def _this(__: int) -> str:
 
 
 class _Paper:
-    """Puts degrees on paper, the middle of `home` at 0, 0; north is up.
+    """Projects coordinates onto the SVG plane, with the centre of `home` at (0, 0) and north up.
 
     Attributes:
-        names: of the quarter in a cell, else of its postcode.
+        names: the label of each cell: the name of its district, or else its postcode.
     """
 
     def __init__(self, home: int) -> None:
@@ -286,7 +291,7 @@ class _Paper:
         return self._middles.get(cell) or self._point(*centre_of(cell))
 
     def outline(self, cell: int) -> str:
-        """Return a cell as the data of an SVG path."""
+        """Return a cell's boundary as SVG path data."""
         return self._outlines.get(cell) or self._outline(cell)
 
     def _outline(self, cell: int) -> str:

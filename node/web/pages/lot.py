@@ -1,6 +1,7 @@
-"""A thing that somebody offers or asks for: what is left, what it costs when you come, who has it.
+"""The page of someone else's listing: its stock, price over time and author, and its forms.
 
-One's own is shown by `own_thing`; here it is seen as by a stranger, if one wants to.
+The user's own listings are rendered by `own_lot.py`, unless the user asks to view one as a stranger
+would.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ from passby.protocol.i18n import gettext as _
 
 
 async def thing(visit: RequestContext) -> Response:
-    """Show a thing."""
+    """Render a listing's page, using the owner's view for the user's own listings."""
     try:
         lot = visit.node.lots.lot(visit.part("id"))
     except LocalError as error:
@@ -51,7 +52,7 @@ async def thing(visit: RequestContext) -> Response:
 
 
 async def _gone(visit: RequestContext, error: LocalError) -> Response:
-    """Say that a thing has ended, and what to do instead; one's own can be offered again."""
+    """Render the 410 page for an ended listing. The user's own listing can be relisted there."""
     if error.exit_code != Exit.REFUSED:
         raise error
     found = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
@@ -61,11 +62,11 @@ async def _gone(visit: RequestContext, error: LocalError) -> Response:
 
 
 async def _warning(visit: RequestContext) -> WitnessIndicator | None:
-    """Return the lamp of who had it, if it is gone since they are proven to have cheated."""
+    """Return the witness indicator for an ended listing if its author is proven to have cheated."""
     try:
         entry = visit.node.entries.entry(visit.part("id"))
     except LocalError:
-        return None  # nobody here has ever heard of it
+        return None  # this node has never seen the listing
     known = visit.node.people.reputation(author=entry["author"])
     if not known["frozen"]:
         return None
@@ -74,14 +75,14 @@ async def _warning(visit: RequestContext) -> WitnessIndicator | None:
 
 
 async def ask(visit: RequestContext) -> Response:
-    """Ask for it: at its price now; or name the price of the time at which one would come."""
+    """Propose a trade at the current price, or bid the price for a chosen later pickup time."""
     lot = visit.node.lots.lot(visit.part("id"))
     amount, shown = _amount(visit, lot), lot_in(visit.form)
     seen = {} if shown is None else {"seen": shown.seen(_typed_amount(visit))}
     text = visit.form.get("text", "").strip() or None
     come = visit.form.get("come", "")
     come_ms = int(come) if re.fullmatch(r"[0-9]{1,15}", come) else 0
-    if come_ms > visit.now_ms:  # what was later when the page came may be now
+    if come_ms > visit.now_ms:  # a time that was in the future when the page loaded may have passed
         at = formatting.moment(come_ms, visit.now_ms, visit.zone)
         told = _("I would come {day}.", day=at)
         bid = {
@@ -101,7 +102,7 @@ async def ask(visit: RequestContext) -> Response:
 
 
 async def question(visit: RequestContext) -> Response:
-    """Ask something about it, without wanting it yet."""
+    """Send a question to the author of a listing without proposing a trade."""
     lot = visit.node.lots.lot(visit.part("id"))
     body = {"lot": lot["id"], "text": visit.form.get("question", "")}
     thread = await visit.do(visit.node.threads.ask, **body)
@@ -109,7 +110,7 @@ async def question(visit: RequestContext) -> Response:
 
 
 async def take(visit: RequestContext) -> Response:
-    """Take it at the price to which its owner has said yes."""
+    """Propose a trade at the price that the seller has quoted."""
     body = {"quote": visit.form.get("quote", "")}
     trade = await visit.do(visit.node.trading.begin, **body)
     return visit.go(f"/trade/{trade['id']}")
@@ -126,7 +127,7 @@ def _amount(visit: RequestContext, lot: dict[str, Any]) -> int:
 
 
 def _typed_amount(visit: RequestContext, otherwise: str = "") -> str:
-    """Return the amount in the form, in the lot's own unit: "1500" for 1.5 kg."""
+    """Return the quantity entered in the form, in the listing's own unit: "1500" for 1.5 kg."""
     if "thousands" not in visit.form:
         return visit.form.get("amount", otherwise).strip()
     found = re.fullmatch(r"([0-9]{0,12})(?:\.([0-9]{0,3}))?", visit.form["thousands"].strip())
@@ -138,14 +139,14 @@ def _until(visit: RequestContext, typed: str) -> int:
 
 
 async def _beside(visit: RequestContext, lot: dict[str, Any]) -> list[ThingView]:
-    """Return what else there is in the same patch, for whoever goes there anyway."""
+    """Return other listings in the same cell, which a buyer could collect on the same trip."""
     found = await visit.node.lots.book(own=False, cell=lot["cell"], limit=SHOWN_NEW + 1)
     others = [one for one in found["lots"] if one["id"] != lot["id"]]
     return await with_stars(visit, others[:SHOWN_NEW])
 
 
 def _takes(trade: dict[str, Any], lot: dict[str, Any]) -> bool:
-    """Tell whether this person has asked for a lot in a trade."""
+    """Return whether the user is the buyer of `lot` in `trade`."""
     return trade["role"] == "taker" and any(leg["first"] == lot["id"] for leg in trade["legs"])
 
 

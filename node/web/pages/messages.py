@@ -1,4 +1,4 @@
-"""Messages: what is said about each thing, unread first; beside the list, one conversation."""
+"""The messages page: the list of conversations, unread first, next to one open conversation."""
 
 from __future__ import annotations
 
@@ -14,24 +14,24 @@ from passby.node.web.trade_view import TradeView, trade_view
 from passby.protocol.i18n import gettext as _
 
 SHOWN_SAID: Final = 200
-"""Messages of one conversation, the newest."""
+"""Maximum number of messages shown in one conversation. The newest are shown."""
 
-# What two neighbours have said about a thing, as lines: words, prices, and what can be taken.
+# Rendering of a conversation about a listing as lines: chat messages, bids and quotes.
 
 _ELSEWHERE: Final = frozenset({"place", "payment"})
-"""What a trade's page shows by itself: where to come, and how to pay."""
+"""Message kinds that the trade page shows instead of the chat: pickup address and bank details."""
 
 
 class Said(NamedTuple):
-    """One line of a conversation.
+    """One message of a conversation, prepared for display.
 
     Attributes:
-        text: the words.
-        mine: this person has said it.
-        waits: it has not reached the other one yet.
-        lost: that it never will, and why, or "".
-        quote: the id of an offer that can be taken now, or "".
-        thing: the path of what is offered so.
+        text: the text of the message.
+        mine: whether the user sent it.
+        waits: whether it is still waiting to be delivered.
+        lost: a note that delivery has failed permanently, or "".
+        quote: the message's ID if it is a quote that can be accepted now, or "".
+        thing: the URL path of the quoted listing, or "".
     """
 
     text: str
@@ -43,7 +43,7 @@ class Said(NamedTuple):
 
 
 async def talk_of(visit: RequestContext, found: dict[str, Any]) -> list[Said]:
-    """Return the lines of a thread of the local API, the newest last."""
+    """Return the display lines of a conversation, oldest first, given its API JSON as `found`."""
     said = [one for one in found["messages"] if one["kind"] not in _ELSEWHERE][-SHOWN_SAID:]
     offered = any(one["kind"] == "quote" and one["state"] == "in" for one in said)
     quotes = visit.node.talking.quotes()["quotes"] if offered else []
@@ -76,7 +76,10 @@ def _lost(said: dict[str, Any], trade: str | None, other: str) -> str:
 
 
 def line_of(said: dict[str, Any], other: str, name: str) -> str:
-    """Return a message as people read it: its words, and the price that it names."""
+    """Return the display text of a message, including the price if it is a bid or a quote.
+
+    `other` is the other party's name, and `name` is the name of the listing.
+    """
     text: str = said.get("text") or ""
     if said["kind"] not in {"quote", "bid"}:
         return text
@@ -97,18 +100,18 @@ def line_of(said: dict[str, Any], other: str, name: str) -> str:
 
 
 async def messages(visit: RequestContext) -> Response:
-    """Show all conversations."""
+    """Render the list of conversations."""
     return await _shown(visit, None)
 
 
 async def thread(visit: RequestContext) -> Response:
-    """Show one conversation, of which nothing is unread then."""
+    """Render one conversation and mark it as read."""
     found = await visit.ask(visit.node.threads.read, visit.part("id"))
     return await _shown(visit, found)
 
 
 async def answer(visit: RequestContext) -> Response:
-    """Say something, and show the conversation."""
+    """Send a chat message and redirect to its conversation."""
     text = visit.form.get("text", "")
     await visit.do(visit.node.threads.say, visit.part("id"), text=text)
     return visit.go(f"/messages/{visit.part('id')}#say")
@@ -118,10 +121,11 @@ async def _shown(visit: RequestContext, opened: dict[str, Any] | None) -> Respon
     text = visit.query.get("q", "").strip() or None
     found = visit.node.threads.all(text=text, limit=SHOWN_THREADS)
     hidden = (visit.node.people.vouches()["blocked"] or ()) if found["threads"] else ()
-    # Of somebody who is hidden, only what an open trade needs counts as unread.
+    # For a blocked person, only messages that an open trade needs count as unread.
     heard = (each for each in found["threads"] if each["unread"] or each["other"] not in hidden)
     threads = [_line(visit, each) for each in heard]
-    # A wide screen has room for the first one beside the list. A phone has not: it stays unread.
+    # A wide screen shows the first conversation beside the list. A phone does not, so the
+    # conversation is not marked as read.
     ids = sorted((one["id"] for one in threads), key=lambda one: one != visit.query.get("beside"))
     shown = opened or (visit.node.threads.one(ids[0]) if ids else None)
     trade = _open_trade(visit, shown["trade"]) if shown and shown["trade"] else None
@@ -138,7 +142,7 @@ async def _shown(visit: RequestContext, opened: dict[str, Any] | None) -> Respon
 
 
 def _open_trade(visit: RequestContext, trade_id: str) -> TradeView | None:
-    """Return a trade if it waits for this person's yes or no, also to another day."""
+    """Return the view of a trade if the user must respond to its proposal or a new date."""
     found = visit.node.trading.trades(state="open")["trades"]
     views = (trade_view(one, visit.now_ms, visit.zone) for one in found if one["id"] == trade_id)
     return next(
@@ -147,13 +151,13 @@ def _open_trade(visit: RequestContext, trade_id: str) -> TradeView | None:
 
 
 def _line(visit: RequestContext, found: dict[str, Any]) -> dict[str, Any]:
-    """Return what a list shows of a conversation."""
+    """Return the template values for one row in the list of conversations."""
     last, name = found["last"], found["name"] or _("Something")
     other = found["other_name"] or _("a neighbour")
     said = line_of(last, other, name) if last and last["kind"] not in _ELSEWHERE else ""
     if not said:
         said = other
-    elif last["kind"] not in {"quote", "bid"}:  # these name who says it
+    elif last["kind"] not in {"quote", "bid"}:  # the text of these kinds already names the sender
         is_mine = last["state"] != "in"
         said = _("You to {who}: {words}", who=other, words=said) if is_mine else f"{other}: {said}"
     return {

@@ -1,4 +1,4 @@
-"""Near you: what there is around, by words, by kind, and on the map."""
+"""Pages for finding listings: search with filters and a map, requests, and named places."""
 
 from __future__ import annotations
 
@@ -20,25 +20,26 @@ from passby.node.web.request_context import Path, RequestContext
 from passby.protocol.i18n import gettext as _
 
 SHOWN_CLOSE: Final = 3
-"""What comes close to something looked for: enough to see that the words were understood."""
+"""Number of matching offers shown beside the request form, to confirm the text was understood."""
 FEW_FOUND: Final = 8
-"""A screen of things: where a search finds fewer, what is of that kind is shown after them."""
+"""If a search finds fewer listings than this (one screenful), related products are appended."""
 SIFTED_NEAR: Final = 600
-"""The nearest things among which a chip looks for what is free, lent or ends: ten pages of them."""
+"""Number of nearest listings scanned by the "free", "lent" and "today" filters: ten pages' worth.
+"""
 
-# Look for something: ask around, or only be told; and see what comes close already.
+# The request form: publish a request or save a private search, with a preview of matching offers.
 
 
 async def look(visit: RequestContext) -> Response:
-    """Show the form, what is understood so far, and what is here already."""
+    """Render the request form with a preview of its parsed contents and matching offers."""
     read = await understood(visit, visit.typed, "request")
     if visit.query.get("live"):
-        read = read._replace(faults={})  # nobody is corrected while typing
+        read = read._replace(faults={})  # show no errors while the user is typing
     return await _shown(visit, visit.typed, read)
 
 
 async def look_for(visit: RequestContext) -> Response:
-    """Ask the neighbours, or only note the wish."""
+    """Handle the request form: publish a request, or create a private saved search."""
     typed = visit.form
     read = await understood(visit, typed, "request")
     lot = read.lot
@@ -72,7 +73,7 @@ async def _shown(
 
 
 async def _close(visit: RequestContext, read: Understood) -> list[ThingView]:
-    """Return what neighbours offer that may do."""
+    """Return a few of the neighbours' offers that match the request being drafted."""
     if read.lot is None:
         return []
     found = await visit.node.lots.book(
@@ -87,7 +88,7 @@ _DAY_MS: Final = 24 * 3600 * 1000
 
 
 async def near(visit: RequestContext) -> Response:
-    """Show the nearest things, or those that were looked for."""
+    """Render the nearest listings, filtered by any search text, filter chips and map cell."""
     text = visit.query.get("q", "").strip()
     only = [kind for kind in _KINDS if kind in visit.request.query_params.getlist("only")]
     categories: list[str | None] = [kind for kind in only if kind in _CATEGORIES]
@@ -131,7 +132,7 @@ async def near(visit: RequestContext) -> Response:
 
 
 async def _of_that_kind(visit: RequestContext, text: str, cell: str | None) -> list[dict[str, Any]]:
-    """Return offers that are worth a look, though they are no match: racing bikes for "Fahrrad"."""
+    """Return offers of related products that are not exact matches: racing bikes for "Fahrrad"."""
     names = listed_names()
     if (thing := names.meaning(text).thing) is None:
         return []
@@ -149,7 +150,7 @@ def _fits(lot: dict[str, Any], only: Sequence[str], now_ms: int) -> bool:
 
 
 async def places(visit: RequestContext) -> Response:
-    """Show the own places, and the map on which one more is chosen."""
+    """Render the user's named places, with a map for choosing a new one."""
     cell = visit.query.get("cell") or None
     return await visit.page(
         "places",
@@ -161,14 +162,14 @@ async def places(visit: RequestContext) -> Response:
 
 
 async def add_place(visit: RequestContext) -> Response:
-    """Keep a name for a place."""
+    """Save a named place from the submitted form."""
     name, place = (visit.form.get(key, "") for key in ("name", "cell"))
     await visit.ask(visit.node.places.add, name=name, place=place)
     return visit.go("/places")
 
 
 async def forget_place(visit: RequestContext) -> Response:
-    """Forget one."""
+    """Delete the named place given in the submitted form."""
     await visit.ask(visit.node.places.remove, name=visit.form.get("name", ""))
     return visit.go("/places")
 

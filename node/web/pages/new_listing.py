@@ -1,4 +1,4 @@
-"""Put something up: one sentence is enough, and beside it stands what neighbours will see."""
+"""The form for creating an offer from one sentence, with a live preview of the listing."""
 
 from __future__ import annotations
 
@@ -26,17 +26,17 @@ _DAY_MS: Final = 24 * 3600 * 1000
 
 
 async def offer(visit: RequestContext) -> Response:
-    """Show the form, and what is understood of what stands in it so far."""
+    """Render the offer form with a preview of its current contents."""
     typed = await _without_usual_price(visit, visit.typed)
     way, read = await _read(visit, typed)
     if not typed.get("what", "").strip() or visit.query.get("live"):
-        read = read._replace(faults={})  # nobody is corrected while typing
+        read = read._replace(faults={})  # show no errors while the user is typing
     return await _shown(visit, typed, way, read)
 
 
 @with_photos
 async def put_up(visit: RequestContext) -> Response:
-    """List what the form says, and show it."""
+    """Publish the offer in the submitted form, or show the form again with its errors."""
     typed = await _without_usual_price(visit, visit.form)
     way, read = await _read(visit, typed)
     lot = read.lot
@@ -57,7 +57,7 @@ async def put_up(visit: RequestContext) -> Response:
             await visit.ask(visit.node.lots.repeat, lot_id, every_s=read.every_s)
         if request := typed.get("answers"):
             await _answer(visit, request, lot_id)
-    except LocalError as error:  # it is up all the same, and the form must not list it again
+    except LocalError as error:  # the offer is already published, so the form must not resubmit it
         visit.refused = error
         return await own_lot.shown(visit, visit.node.lots.lot(lot_id))
     return visit.go(f"/thing/{lot_id}?done=up")
@@ -66,7 +66,7 @@ async def put_up(visit: RequestContext) -> Response:
 async def _without_usual_price(
     visit: RequestContext, typed: Mapping[str, str]
 ) -> Mapping[str, str]:
-    """Return a form without the price that was filled in for it, once it is lent or names one."""
+    """Clear a prefilled suggested price if the offer is a loan or its text names a price."""
     if not typed.get("usual") or typed["usual"] != typed.get("price"):
         return typed
     without = {**typed, "price": "", "usual": ""}
@@ -75,16 +75,17 @@ async def _without_usual_price(
 
 
 class _ChosenDeal(NamedTuple):
-    """Whether it is given, sold or lent; and whether the person has picked that."""
+    """The kind of offer ("give", "sell" or "lend"), and whether the user chose it explicitly."""
 
     name: str
     is_picked: bool
 
 
 async def _read(visit: RequestContext, typed: Mapping[str, str]) -> tuple[_ChosenDeal, Understood]:
-    """Return whether it is given, sold or lent, and what the form says.
+    """Parse the offer form. Return the kind of offer (give, sell or lend) and the preview.
 
-    What the page had ticked by itself counts as not said: the words may say something else by now.
+    An option that the page preselected does not count as the user's choice, because the text may
+    have changed since.
     """
     chosen = typed.get("way", "")
     if chosen == typed.get("guess", "") or chosen not in {"give", "sell", "lend"}:
@@ -104,7 +105,7 @@ async def _read(visit: RequestContext, typed: Mapping[str, str]) -> tuple[_Chose
             read = read._replace(faults={**read.faults, "gtin": shown_error(error) | {"hint": ""}})
     if chosen:
         return _ChosenDeal(chosen, is_picked=True), read
-    if read.readings:  # the answer to them will say more
+    if read.readings:  # the kind will be clear once the user resolves the ambiguity
         return _ChosenDeal(typed.get("way", ""), is_picked=False), read
     lot = read.lot or {}
     is_sold = lot.get("price", {}).get("minor") or "price" in read.faults
@@ -113,7 +114,7 @@ async def _read(visit: RequestContext, typed: Mapping[str, str]) -> tuple[_Chose
 
 
 async def _answer(visit: RequestContext, request: str, lot_id: str) -> None:
-    """Tell whoever had asked for such a thing that it is there, and at what price."""
+    """Send a quote for the new offer to the author of the request that it responds to."""
     lot = visit.node.lots.lot(lot_id)
     quote = {
         "about": request,
@@ -125,7 +126,7 @@ async def _answer(visit: RequestContext, request: str, lot_id: str) -> None:
 
 
 async def _others(visit: RequestContext, read: Understood) -> str:
-    """Return what neighbours ask for such a thing now: "€ 2 to € 4"; "" where nobody does."""
+    """Return the price range of similar offers nearby, such as "€ 2 to € 4", or "" if none."""
     if (lot := read.lot) is None:
         return ""
     found = await visit.node.lots.book(own=False, text=lot["name"], limit=SHOWN_NEAR)
@@ -142,7 +143,7 @@ async def _others(visit: RequestContext, read: Understood) -> str:
 
 
 def _categories(visit: RequestContext, read: Understood) -> dict[str, str]:
-    """Return what each category is called; first, as "", the one that the name says."""
+    """Return the category options by value. The first, "", is the one inferred from the name."""
     language = current_language().partition("-")[0]
     names = {one: (called(f"{one}/", language) or one).capitalize() for one in listed_categories()}
     first = _("Follows from its name")

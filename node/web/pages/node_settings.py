@@ -1,4 +1,4 @@
-"""This node: what is wrong and its mend, phones and computers, copies, settings."""
+"""The "This node" pages: health checks, signed-in browsers, devices, backups and settings."""
 
 from __future__ import annotations
 
@@ -20,16 +20,20 @@ from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 DOCTOR_WITHIN_S: Final = 1.0
-"""For so long the page of the node waits for its check-up; then it is shown, and looks again."""
+"""Seconds that the node page waits for its health checks.
 
-# A person's other devices: leave a machine, and go on with what a lost one has left.
-# The 24 words are typed into the page, whose script signs with them; no form sends them.
+After that, the page is rendered without the results and fetches them separately.
+"""
+
+# Revoking a device: leaving a host, and taking over the listings and trades of a lost device. The
+# recovery phrase is typed into the page, whose script signs the revocation. No form submits it.
 
 
 async def leave(visit: RequestContext) -> Response:
-    """Show how a guest leaves: the copy, the way in elsewhere, and the end of this device.
+    """Render the page on which a guest saves a backup, moves elsewhere and revokes this device.
 
-    Of another device, which was left before, only the end.
+    If the query names another `device` that the guest has already left, only the revocation is
+    offered.
     """
     device = visit.query.get("device") or None
     (last,) = visit.node.entries.log(author=device, limit=1)["entries"]
@@ -39,7 +43,7 @@ async def leave(visit: RequestContext) -> Response:
 
 
 async def left(visit: RequestContext) -> Response:
-    """Tell a script up to where another device of this person has written."""
+    """Return the chain head of another of the user's devices as JSON, for the revocation script."""
     device = visit.part("device")
     found = visit.node.losses.left(device)
     (last,) = visit.node.entries.log(author=device, limit=1)["entries"]
@@ -48,7 +52,7 @@ async def left(visit: RequestContext) -> Response:
 
 
 async def seal(visit: RequestContext) -> Response:
-    """Block a device of this person; if it is another one, go on with what it has left."""
+    """Publish a device revocation. For another device, also take over its listings and trades."""
     told = shown_seal(visit.form.get("seal", ""))
     device = told.device.hex()
     await visit.ask(visit.node.entries.state, statement=told.raw.hex())
@@ -58,23 +62,24 @@ async def seal(visit: RequestContext) -> Response:
 
 
 async def code(visit: RequestContext) -> Response:
-    """Draw the QR code of a seal."""
+    """Serve the QR code of a device revocation link as SVG."""
     text = qr_code.as_svg(seal_link(shown_seal(visit.query.get("seal", ""))))
     return Response(text, 200, {"Cache-Control": "no-store"}, "image/svg+xml")
 
 
 _ASKED: Final = ("language", "page_language", "theme", "pay_to", "notify_quiet", "place", "name")
-"""The settings of the page, which are taken as they are typed."""
+"""The settings that the node page's forms can change. Their values are saved as typed."""
 _LANGUAGES: Final = {"en": "English", "de": "Deutsch"}
-"""Those that passby speaks, as each calls itself."""
+"""The available UI languages, mapped from language code to native name."""
 _HOUR_MS: Final = 3_600_000
 _PHONES_AT: Final = "0.0.0.0:4481"
 
 
 async def node(visit: RequestContext) -> Response:
-    """Show how the node is."""
+    """Render the "This node" page: health checks, sessions, devices, backups and settings."""
     checks: list[dict[str, Any]] | None = None
-    # Neighbours outside are asked to call back, which takes seconds: the page does not wait.
+    # The reachability check asks peers to dial back, which takes seconds, so the page does not wait
+    # for it.
     with trio.move_on_after(float("inf") if "whole" in visit.query else DOCTOR_WITHIN_S):
         checks = (await visit.node.health.doctor())["checks"]
     status = visit.node.health.status()
@@ -105,7 +110,7 @@ async def node(visit: RequestContext) -> Response:
 
 
 async def change(visit: RequestContext) -> Response:
-    """Change the settings that a form has. Only for another name or town the node begins anew."""
+    """Save the settings in a submitted form. Only a new name or location restarts the node."""
     held = _settings(visit)
     typed = {key: visit.form[key].strip() for key in _ASKED if key in visit.form}
     if "language" in typed:
@@ -117,7 +122,7 @@ async def change(visit: RequestContext) -> Response:
             if value != held[key]:
                 await visit.ask(visit.node.own_home.change, key=key, value=value)
         except LocalError as error:
-            if error.exit_code != Exit.USAGE:  # the disk, or a mistake in the file
+            if error.exit_code != Exit.USAGE:  # a disk error, or an invalid config file
                 raise
             hint = _("Compare it with your bank card.") if key == "pay_to" else error.hint
             raise UsageError(_will_not_do(key, value), hint) from None
@@ -128,7 +133,7 @@ async def change(visit: RequestContext) -> Response:
 
 
 def _will_not_do(key: str, typed: str) -> str:
-    """Return which question of the page is not answered so; its reader knows no names of keys."""
+    """Return the error message for an invalid setting, naming its form label, not its key."""
     questions = {
         "name": _("What do neighbours call you?"),
         "place": _("Where do they come to?"),
@@ -143,7 +148,7 @@ def _will_not_do(key: str, typed: str) -> str:
 
 
 async def step(visit: RequestContext) -> Response:
-    """Do what a button of the page says."""
+    """Run a node page action: restart, accept the clock, toggle phone access or end a session."""
     match visit.part("step"):
         case "again":
             return await _again(visit, "/node")
@@ -163,28 +168,33 @@ async def step(visit: RequestContext) -> Response:
 
 
 async def phone(visit: RequestContext) -> Response:
-    """Ask what a phone may do; or how phones reach this node, if they cannot yet."""
+    """Render the form for signing in a phone, or first for enabling access from phones."""
     return await _phone(visit, None)
 
 
 async def let_in(visit: RequestContext) -> Response:
-    """Show the code that lets one phone in."""
+    """Create a single-use sign-in link for a phone and render it as a QR code."""
     wanted = visit.form.get("scope", "")
     scope = wanted if wanted in {"look", "whole"} else "door"
     name = visit.form.get("name", "").strip() or _("Phone")
     if visit.host_origin is None:
         made = await visit.ask(visit.node.own_home.give, scope=scope, name=name[:80])
         return await _phone(visit, made["link"])
-    # A guest's other browsers may do everything, too.
+    # A guest's additional browsers always get full access.
     key = visit.node.passes.link(name=name[:80], by_host=True).rpartition("/")[2]
     author = visit.node.health.identity()["author"]
     return await _phone(visit, f"{visit.host_origin}/enter/{author[:8]}-{key}")
 
 
 async def copy(visit: RequestContext) -> Response:
-    """Give a copy of the home to keep; nothing to a browser that has one of this hour."""
+    """Serve an encrypted backup as a download.
+
+    Responds with 304 if the browser already has a backup from this hour and no entry has been
+    written since.
+    """
     (last,) = visit.node.entries.log(limit=1)["entries"]
-    mark = f'"{last["id"]}-{visit.now_ms // _HOUR_MS}"'  # other files of the home change, too
+    # includes the hour, as files other than the chain change too
+    mark = f'"{last["id"]}-{visit.now_ms // _HOUR_MS}"'
     if visit.request.headers.get("if-none-match") == mark:
         return Response(status_code=304)
     data = (await visit.node.own_home.backup()).body
@@ -198,9 +208,9 @@ async def copy(visit: RequestContext) -> Response:
 
 
 async def root_words(visit: RequestContext) -> Response:
-    """Show the 24 words, as long as they are here; or ask for two of them, from the paper."""
+    """Show the recovery phrase while it is still stored, or ask for two of its words as a check."""
     if visit.is_hosted:
-        # They are in the browser; which two are asked for does not matter.
+        # A guest's phrase is stored in their browser, and any two words will do.
         return await visit.page("guest_words", asked=sorted(sample(range(1, WORDS + 1), 2)))
     if not visit.node.own_home.words()["kept"]:
         return visit.go("/node")
@@ -208,7 +218,7 @@ async def root_words(visit: RequestContext) -> Response:
 
 
 async def on_paper(visit: RequestContext) -> Response:
-    """Have this home forget the 24 words, if the paper has them."""
+    """Delete the stored recovery phrase if the user has typed the two check words correctly."""
     typed = [visit.form.get(name, "") for name in ("word-1", "word-2")]
     await visit.ask(visit.node.own_home.show_words, written=typed)
     return visit.go("/node")
@@ -221,13 +231,13 @@ async def _root_words(visit: RequestContext, *, is_on_paper: bool) -> Response:
         words=shown,
         asked=visit.node.own_home.words()["asked"],
     )
-    # No browser keeps them either.
+    # The browser must not cache the recovery phrase.
     response.headers["Cache-Control"] = "no-store"
     return response
 
 
 async def _again(visit: RequestContext, path: str) -> Response:
-    """Start the node again; the page asks for `path` until it answers."""
+    """Restart the node, and return a page that polls `path` until the node is back."""
     response = await visit.page("moving_in", path=path, note="")
     await visit.ask(visit.node.start_again)
     return response
@@ -267,11 +277,11 @@ PATHS: Final[list[Path]] = [
 ]
 
 
-# What `passby doctor` finds, as a neighbour reads it: the gravest first, each with its mend.
+# The findings of `passby doctor` in non-technical language, most severe first, each with its fix.
 
 
 class Mend(NamedTuple):
-    """A button: its icon, its words, and the page that it opens or the form that it sends."""
+    """A button that fixes a problem: its icon, its label, and the path it opens or posts to."""
 
     icon: str
     words: str
@@ -280,14 +290,14 @@ class Mend(NamedTuple):
 
 
 class Worry(NamedTuple):
-    """What is wrong.
+    """A failed health check, described for the user.
 
     Attributes:
-        icon: its sign.
-        heading: the fault in a few words.
-        means: what follows from it.
-        detail: for whoever mends it: what the check says, and what would help.
-        mend: what the person may do at once, if there is anything.
+        icon: the name of its icon.
+        heading: a short description of the problem.
+        means: the consequence for the user.
+        detail: the check's technical output and its suggested fix.
+        mend: a button for an immediate fix, if there is one.
     """
 
     icon: str
@@ -314,12 +324,15 @@ _MENDS: Final[Mapping[str, Callable[[], Mend]]] = {
 }
 
 _COPY_OLD_MS: Final = 21 * 24 * 3600 * 1000
-"""A copy of three weeks ago lacks a trade or two, but not the neighbours."""
+"""Age at which a backup is reported as outdated.
+
+A three-week-old backup may lack a trade or two, but still has the user's neighbours.
+"""
 _WELL: Final = lines_of(_TABLES["well"])
 
 
 def findings(checks: list[dict[str, Any]], status: dict[str, Any], now_ms: int) -> list[Worry]:
-    """Return what is wrong, of the checks of `/v1/doctor`, the gravest first."""
+    """Return the problems in the `/v1/doctor` checks, and any stale backup, most severe first."""
     faults = {one["name"]: one for one in checks if not one["ok"]}
     if status["chains"] > 1 and last_copy(status) < now_ms - _COPY_OLD_MS:
         faults["backup"] = {"detail": "", "mend": ""}
@@ -334,14 +347,14 @@ def _worry(name: str, fault: dict[str, Any]) -> Worry:
 
 
 def last_copy(status: dict[str, Any]) -> int:
-    """Return when the newest copy of the home was made that somebody has; 0 if nobody does."""
+    """Return the time of the newest backup that the user or a peer has (Unix ms), or 0 if none."""
     backup = status["backup"]
     made: list[int] = [one["made_at_ms"] for one in backup["kept"]]
     return max([backup["copied_ms"] or 0, *made])
 
 
 def all_well(checks: list[dict[str, Any]], found: list[Worry]) -> list[str]:
-    """Return the names of what is in order."""
+    """Return the labels of the health checks that passed and are not among the problems `found`."""
     headings = {one.heading for one in found}
     wrong = {name for name, said in _FAULTS.items() if _(said.split(" | ")[0]) in headings}
     names = [one["name"] for one in checks if one["ok"] and one["name"] not in wrong]

@@ -1,4 +1,4 @@
-"""An own offer or request: who asks for it, where it went, and what can be changed about it."""
+"""Pages for the user's own listings: the overview, each listing's details, and its edit forms."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ from passby.node.web.trade_view import trade_view
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
-# My things: what is at home, what is on offer, what I look for, and what all of it brought.
+# The "My things" page: the user's inventory, offers, requests and totals.
 
 _SOON_MS: Final = 7 * 24 * 3600 * 1000
-"""What ends within a week can be made to stay from the list itself."""
+"""Listings that end within this many milliseconds (a week) can be extended from the overview."""
 
 
 async def things(visit: RequestContext) -> Response:
-    """Show what one has at home, and what is one's own on the market."""
+    """Render the "My things" page: the user's inventory and their current and ended listings."""
     now_ms, zone = visit.now_ms, visit.zone
     book = await visit.node.lots.book(own=True, limit=SHOWN_OWN)
     wanted = await visit.node.lots.book(own=True, side="request", limit=SHOWN_OWN)
@@ -52,7 +52,8 @@ async def things(visit: RequestContext) -> Response:
                 "id": one["id"],
                 "view": thing_view(seen_by_others(one["lot"], now_ms), now_ms, zone),
                 "why": _why(one),
-                # It stands on the shelf again when it is back, and must not stand there twice.
+                # A lent item is listed again when it is returned, so it must not be relisted by
+                # hand too.
                 "is_out": one["why"] == "gone" and bool(one["lot"].get("lent_s")),
             }
             for one in ended
@@ -65,7 +66,7 @@ async def things(visit: RequestContext) -> Response:
 
 
 async def again(visit: RequestContext) -> Response:
-    """List again what has ended."""
+    """Publish a recently ended listing again."""
     found = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
     one = next((one for one in found if one["id"] == visit.part("id")), None)
     if one is None:
@@ -116,11 +117,11 @@ def _why(one: dict[str, Any]) -> str:
 
 _MORE_MS: Final = 30 * 24 * 3600 * 1000
 _NAME: Final = re.compile(r"[^\W\d_]+(?:[ '’-][^\W\d_]+){0,4}")
-"""What may be meant as a name if it is no change: a few words without a number."""
+"""Matches text that could be a new title rather than an edit: up to five words without digits."""
 
 
 async def change(visit: RequestContext) -> Response:
-    """Change what the words say is new; or ask which of two things they mean."""
+    """Apply an edit typed as free text to a listing, or ask the user to resolve an ambiguity."""
     lot_id = visit.part("id")
     typed = visit.form.get("words", "")
     try:
@@ -143,7 +144,7 @@ async def change(visit: RequestContext) -> Response:
 
 
 async def rename(visit: RequestContext) -> Response:
-    """Call it something else, or say something else about it."""
+    """Change the title or description of one of the user's listings."""
     lot, name = _lot(visit), " ".join(visit.form.get("name", "").split())
     if not name:
         raise UsageError(_("Say what it is called."))
@@ -154,35 +155,35 @@ async def rename(visit: RequestContext) -> Response:
 
 
 async def longer(visit: RequestContext) -> Response:
-    """Leave it on the market for 30 days more, as long as it is good; or put it up again."""
+    """Extend a listing by 30 days, up to its best-before date. An expired listing is renewed."""
     lot = _lot(visit)
     until_ms = max(lot["until_ms"], visit.now_ms) + _MORE_MS
     if (good_ms := lot["best_before_ms"]) and lot["until_ms"] < good_ms:
         until_ms = min(until_ms, good_ms)
     changes: dict[str, Any] = {"until_ms": until_ms}
     if lot["window"] and lot["window"]["until_ms"] < until_ms:
-        changes["window"] = None  # it would end with the day on which to meet
+        changes["window"] = None  # the listing would otherwise end with its pickup window
     return await _step(visit, "longer", visit.node.lots.edit, changes=changes)
 
 
 async def pause(visit: RequestContext) -> Response:
-    """Have nobody ask for it, until it is offered again."""
+    """Pause one of the user's listings, so that nobody can request it until it is resumed."""
     return await _step(visit, "paused", visit.node.lots.pause)
 
 
 async def resume(visit: RequestContext) -> Response:
-    """Offer it again."""
+    """Resume one of the user's paused listings."""
     return await _step(visit, "resumed", visit.node.lots.resume)
 
 
 async def end(visit: RequestContext) -> Response:
-    """Take it off the market for good."""
+    """Close one of the user's listings permanently."""
     await visit.do(visit.node.lots.close, visit.part("id"))
     return visit.go("/things?done=ended")
 
 
 async def agree(visit: RequestContext) -> Response:
-    """Say yes to the price that somebody has named."""
+    """Accept a bid on one of the user's offers by sending the bidder a quote at that price."""
     lot = _lot(visit)
     bid = next((one for one in _bids(visit, lot) if one["id"] == visit.form.get("bid")), None)
     if bid is None:
@@ -216,7 +217,7 @@ async def _step(
 
 
 def named_price(one: dict[str, Any], unit: str) -> dict[str, str]:
-    """Return a bid or a quote as a page shows it: how much for how much."""
+    """Return the template values of a bid or quote: its ID, price, quantity and message."""
     return {
         "id": one["id"],
         "price": formatting.money(one["total_minor"], one["currency"]),
@@ -233,7 +234,11 @@ async def shown(
     asked: str = "",
     new_name: str = "",
 ) -> Response:
-    """Show an own thing, with what was refused or is asked."""
+    """Render the page of one of the user's own listings.
+
+    `asked` is a clarifying question about an edit, `readings` are the interpretations to choose
+    from, and `new_name` is a proposed title to confirm.
+    """
     now_ms, zone = visit.now_ms, visit.zone
     view = thing_view(lot, now_ms, zone)
     trades = visit.node.trading.trades()["trades"]
@@ -251,7 +256,7 @@ async def shown(
     stages = [] if view.is_wanted else stages_of(lot, trades, entry["at_ms"], now_ms, zone)
     return await visit.page(
         "own_thing",
-        422 if new_name else 200,  # nothing is changed yet
+        422 if new_name else 200,  # the edit has not been applied yet
         here=view.path,
         thing=view,
         text=lot["text"],
@@ -285,7 +290,7 @@ async def shown(
 
 
 def _state(lot: dict[str, Any], paused: dict[str, Any] | None, now_ms: int, zone: Any) -> str:
-    """Return how it stands: on offer, asked for, paused or over."""
+    """Return a sentence that gives a listing's status: offered, requested, paused or ended."""
     if paused is not None:
         until_ms = paused["paused_until_ms"]
         if until_ms:
