@@ -23,21 +23,21 @@ from passby.protocol.units import Unit
 
 _TABLES: Final = tables(__file__)
 
-_SIGNS: Final = {"EUR": "€", "USD": "$", "GBP": "£", "JPY": "¥"}
-_COMMA: Final = frozenset({"de", "nl", "fr", "es"})
+_CURRENCY_SYMBOLS: Final = {"EUR": "€", "USD": "$", "GBP": "£", "JPY": "¥"}
+_DECIMAL_COMMA_LANGUAGES: Final = frozenset({"de", "nl", "fr", "es"})
 """The languages that use a decimal comma, as in 3,50."""
 _WEEKDAYS: Final = tuple(lines_of(_TABLES["weekdays"]).values())
 _MONTHS: Final = tuple(lines_of(_TABLES["months"]).values())
-_WALKED_M_PER_MIN: Final = 80
-_WALKED_MIN: Final = 30
+_WALKING_M_PER_MIN: Final = 80
+_WALK_MAX_MINUTES: Final = 30
 """Longest walk, in minutes, that is shown as a walking time. Longer distances are shown in km."""
 _WEEK_DAYS: Final = 7
-_YEAR_UNSAID_DAYS: Final = 90
+_OMIT_YEAR_WITHIN_DAYS: Final = 90
 """Dates within this many days of today are shown without a year.
 
 In December, "4 January" is unambiguous.
 """
-_SHORT_DAY: Final = 2
+_WEEKDAY_LETTERS: Final = 2
 """Number of letters in an abbreviated weekday name."""
 _CONDITIONS: Final = lines_of(_TABLES["conditions"])
 
@@ -45,14 +45,18 @@ _CONDITIONS: Final = lines_of(_TABLES["conditions"])
 def money(minor: int, currency: str) -> str:
     """Format minor units with a currency symbol: "€ 3", "€ 3.50", or in German "3,50 €"."""
     decimals = _decimals(currency)
-    whole, part = divmod(minor, 10**decimals)
-    number = f"{whole:,}".replace(",", "\N{NARROW NO-BREAK SPACE}")
+    whole, fraction = divmod(minor, 10**decimals)
+    digits = f"{whole:,}".replace(",", "\N{NARROW NO-BREAK SPACE}")
     language = current_language().split("-")[0]
-    if part:
-        number += ("," if language in _COMMA else ".") + f"{part:0{decimals}}"
-    sign = _SIGNS.get(currency, currency)
+    if fraction:
+        digits += ("," if language in _DECIMAL_COMMA_LANGUAGES else ".") + f"{fraction:0{decimals}}"
+    symbol = _CURRENCY_SYMBOLS.get(currency, currency)
     space = "\N{NO-BREAK SPACE}"
-    return f"{number}{space}{sign}" if language in _COMMA - {"nl"} else f"{sign}{space}{number}"
+    return (
+        f"{digits}{space}{symbol}"
+        if language in _DECIMAL_COMMA_LANGUAGES - {"nl"}
+        else f"{symbol}{space}{digits}"
+    )
 
 
 def plain_money(minor: int, currency: str, point: str = "") -> str:
@@ -61,9 +65,9 @@ def plain_money(minor: int, currency: str, point: str = "") -> str:
     `point` is the decimal separator, and defaults to that of the current language.
     """
     decimals = _decimals(currency)
-    whole, part = divmod(minor, 10**decimals)
-    point = point or ("," if current_language().split("-")[0] in _COMMA else ".")
-    return f"{whole}{point}{part:0{decimals}}" if decimals else f"{whole}"
+    whole, fraction = divmod(minor, 10**decimals)
+    point = point or ("," if current_language().split("-")[0] in _DECIMAL_COMMA_LANGUAGES else ".")
+    return f"{whole}{point}{fraction:0{decimals}}" if decimals else f"{whole}"
 
 
 def _decimals(currency: str) -> int:
@@ -76,8 +80,8 @@ def _decimals(currency: str) -> int:
 def sum_of(debts: Iterable[Mapping[str, Any]]) -> str:
     """Format the total of some API debt records, with one sum per currency, or "" if none."""
     sums = Counter[str]()
-    for one in debts:
-        sums[one["currency"]] += one["minor"]
+    for debt in debts:
+        sums[debt["currency"]] += debt["minor"]
     return _(" and ").join(money(minor, currency) for currency, minor in sums.items())
 
 
@@ -86,16 +90,16 @@ def owing(debts: Sequence[Mapping[str, Any]]) -> str:
 
     `debts` must not be empty, and must all be owed in the same direction.
     """
-    names = dict.fromkeys(one["author_name"] or _("a neighbour") for one in debts)
-    who, owed = _(" and ").join(names), sum_of(debts)
-    is_paid = all(one["said_paid_ms"] for one in debts)
+    names = dict.fromkeys(debt["author_name"] or _("a neighbour") for debt in debts)
+    people, owed = _(" and ").join(names), sum_of(debts)
+    is_paid = all(debt["said_paid_ms"] for debt in debts)
     if debts[0]["to_you"]:
         if is_paid:
-            return _("{who} says that {money} is paid", who=who, money=owed)
-        return _("{who} owes you {money}", who=who, money=owed)
+            return _("{who} says that {money} is paid", who=people, money=owed)
+        return _("{who} owes you {money}", who=people, money=owed)
     if is_paid:
-        return _("You have paid {who} {money}", who=who, money=owed)
-    return _("You owe {who} {money}", who=who, money=owed)
+        return _("You have paid {who} {money}", who=people, money=owed)
+    return _("You owe {who} {money}", who=people, money=owed)
 
 
 def amount(value: int, unit: str) -> str:
@@ -112,7 +116,7 @@ def number(value: float, digits: int = 1) -> str:
     """Format a number with at most `digits` decimal places: "21.5", or in German "21,5"."""
     text = f"{value:,.{digits}f}"
     text = text.rstrip("0").rstrip(".") if "." in text else text
-    if current_language().split("-")[0] in _COMMA:
+    if current_language().split("-")[0] in _DECIMAL_COMMA_LANGUAGES:
         text = text.translate(str.maketrans(",.", ".,"))
     return text
 
@@ -125,19 +129,19 @@ def price_tag(lot: dict[str, Any], now_ms: int) -> str:
     terms, unit = lot["price"], lot["unit"]
     curve = price_from(terms)
     minor = curve.minor_at(now_ms)
-    falls = any(at_ms > now_ms and then < minor for at_ms, then in curve.knots)
+    will_fall = any(at_ms > now_ms and later_minor < minor for at_ms, later_minor in curve.knots)
     if minor >= ANY_PRICE_MINOR:
         return ""
     if not minor:
         return _("swap") if lot.get("swap") else _("free")
-    paid = money(minor, terms["currency"])
+    label = money(minor, terms["currency"])
     if lot["remaining"] != terms["per_amount"]:
-        per = terms["per_amount"]
-        if unit in {Unit.PIECE.value, Unit.SEAT.value} and per == 1:
-            paid = _("{price} each", price=paid)
-        elif unit != Unit.PIECE.value or per != 1:
-            paid = _("{price} for {amount}", price=paid, amount=amount(per, unit))
-    return paid + (" ↓" if falls else "")
+        per_amount = terms["per_amount"]
+        if unit in {Unit.PIECE.value, Unit.SEAT.value} and per_amount == 1:
+            label = _("{price} each", price=label)
+        elif unit != Unit.PIECE.value or per_amount != 1:
+            label = _("{price} for {amount}", price=label, amount=amount(per_amount, unit))
+    return label + (" ↓" if will_fall else "")
 
 
 def clock(at: datetime) -> str:
@@ -152,8 +156,12 @@ def day(at: datetime, now: datetime) -> str:
         return (_("yesterday"), _("today"), _("tomorrow"))[days + 1]
     if 1 < days < _WEEK_DAYS or -_WEEK_DAYS < days < 0:
         return _(_WEEKDAYS[at.weekday()])
-    named = _("{day} {month}", day=at.day, month=month(at.month))
-    return named if at.year == now.year or abs(days) < _YEAR_UNSAID_DAYS else f"{named} {at.year}"
+    day_and_month = _("{day} {month}", day=at.day, month=month(at.month))
+    return (
+        day_and_month
+        if at.year == now.year or abs(days) < _OMIT_YEAR_WITHIN_DAYS
+        else f"{day_and_month} {at.year}"
+    )
 
 
 def month(number: int) -> str:
@@ -168,7 +176,7 @@ def weekday(at: datetime) -> str:
 
 def moment(at_ms: int, now_ms: int, zone: tzinfo) -> str:
     """Format a day and time, such as "today at 17:30", or "later" if it is out of range."""
-    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    at, now = _to_local(at_ms, zone), _to_local(now_ms, zone)
     if at is None or now is None:
         return _("later")
     return _("{day} at {time}", day=day(at, now), time=clock(at))
@@ -176,7 +184,7 @@ def moment(at_ms: int, now_ms: int, zone: tzinfo) -> str:
 
 def until(at_ms: int, now_ms: int, zone: tzinfo) -> str:
     """Format a deadline: "until 20:00" if it is today, otherwise like "until Saturday"."""
-    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    at, now = _to_local(at_ms, zone), _to_local(now_ms, zone)
     if at is None or now is None:
         return ""
     if at.date() == now.date():
@@ -186,7 +194,7 @@ def until(at_ms: int, now_ms: int, zone: tzinfo) -> str:
 
 def last_day(at_ms: int, now_ms: int, zone: tzinfo) -> str:
     """Format the last day before a deadline: "yesterday" or "3 May"."""
-    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    at, now = _to_local(at_ms, zone), _to_local(now_ms, zone)
     return "" if at is None or now is None else day(at - timedelta(minutes=1), now)
 
 
@@ -202,7 +210,7 @@ def names_hour(at_ms: int, zone: tzinfo) -> bool:
 
     That is the case if it falls on a whole minute other than 00:00 or 23:59.
     """
-    at = _local(at_ms, zone)
+    at = _to_local(at_ms, zone)
     return at is not None and not at_ms % 60_000 and clock(at) not in {"00:00", "23:59"}
 
 
@@ -213,7 +221,7 @@ def due(at_ms: int, now_ms: int, zone: tzinfo) -> str:
 
 def ago(at_ms: int, now_ms: int, zone: tzinfo) -> str:
     """Format a past time: as a clock time ("12:04") if it is today, otherwise as a day."""
-    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    at, now = _to_local(at_ms, zone), _to_local(now_ms, zone)
     if at is None or now is None:
         return ""
     return clock(at) if at.date() == now.date() else day(at, now)
@@ -221,20 +229,20 @@ def ago(at_ms: int, now_ms: int, zone: tzinfo) -> str:
 
 def short_moment(at_ms: int, now_ms: int, zone: tzinfo) -> str:
     """Format a future time compactly: "17:30" today, "Sa 17:30" this week, else "22.10."."""
-    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    at, now = _to_local(at_ms, zone), _to_local(now_ms, zone)
     if at is None or now is None:
         return _("later")
     if at.date() == now.date():
         return clock(at)
     if at - now < timedelta(days=_WEEK_DAYS):
-        named = _(_WEEKDAYS[at.weekday()])[:_SHORT_DAY]
-        return named if at.hour == 0 else f"{named} {clock(at)}"
+        weekday_abbreviation = _(_WEEKDAYS[at.weekday()])[:_WEEKDAY_LETTERS]
+        return weekday_abbreviation if at.hour == 0 else f"{weekday_abbreviation} {clock(at)}"
     return f"{at.day}.{at.month}."
 
 
 def offset_ms(at_ms: int, zone: tzinfo) -> int:
     """Return the UTC offset of `zone` at the time `at_ms`, in milliseconds."""
-    at = _local(at_ms, zone)
+    at = _to_local(at_ms, zone)
     offset = at.utcoffset() if at is not None else None
     return 0 if offset is None else round(offset.total_seconds() * 1000)
 
@@ -259,7 +267,7 @@ def condition(name: str | None) -> str:
 
 def span(from_ms: int, until_ms: int, now_ms: int, zone: tzinfo) -> str:
     """Format a time range: "today, 18:00 to 20:00"."""
-    start, end, now = (_local(each, zone) for each in (from_ms, until_ms, now_ms))
+    start, end, now = (_to_local(time_ms, zone) for time_ms in (from_ms, until_ms, now_ms))
     if start is None or end is None or now is None:
         return ""
     if start.date() == end.date():
@@ -273,15 +281,15 @@ def walk(metres: int | None) -> str:
     """Format a distance: "around the corner", "5 minutes' walk" or "4 km". None gives ""."""
     if metres is None:
         return ""
-    minutes = round(metres / _WALKED_M_PER_MIN)
+    minutes = round(metres / _WALKING_M_PER_MIN)
     if minutes <= 1:
         return _("around the corner")
-    if minutes <= _WALKED_MIN:
+    if minutes <= _WALK_MAX_MINUTES:
         return gettext_plural(minutes, "{number} minute’s walk", "{number} minutes’ walk")
     return _("{kilometres} km", kilometres=f"{round(metres / 1000):,}")
 
 
-def _local(at_ms: int, zone: tzinfo) -> datetime | None:
+def _to_local(at_ms: int, zone: tzinfo) -> datetime | None:
     """Convert Unix milliseconds to local time, or return None if out of range (after 9999)."""
     try:
         return datetime.fromtimestamp(at_ms / 1000, zone)

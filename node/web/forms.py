@@ -25,11 +25,11 @@ from passby.protocol.i18n import gettext as _
 _FORM: Final = re.compile(r"<form\b.*?</form>", re.DOTALL)
 _BUTTON: Final = re.compile(r"<button\b.*?</button>", re.DOTALL)
 _LINK: Final = re.compile(r'<a\b[^>]*? href="(/[^"]*)".*?</a>', re.DOTALL)
-_EMPTY: Final = re.compile(
+_EMPTY_ELEMENT: Final = re.compile(
     r"<(li|p|ul)\b[^>]*>\s*(?:<svg\b(?:(?!</svg>).)*</svg>\s*<span>\s*</span>\s*)?</\1>"
 )
 """Matches an empty list, list item or paragraph, including one that contains only an icon."""
-_FOLDED_NOTHING: Final = re.compile(
+_EMPTY_DETAILS: Final = re.compile(
     r"<details\b[^>]*>\s*<summary\b(?:(?!</summary>).)*</summary>(?:\s|</?div\b[^>]*>)*</details>",
     re.DOTALL,
 )
@@ -39,8 +39,8 @@ _SELECT: Final = re.compile(r"<select\b.*?</select>", re.DOTALL)
 _OPTION: Final = re.compile(r"<option\b[^>]*>")
 _DETAILS: Final = re.compile(r"<details\b.*?</details>", re.DOTALL)
 _MAIN: Final = '<main id="content">'
-_TICKED: Final = frozenset({"checkbox", "radio"})
-_NOT_TYPED: Final = frozenset({"hidden", "file"})
+_CHECKABLE_TYPES: Final = frozenset({"checkbox", "radio"})
+_UNRESTORED_TYPES: Final = frozenset({"hidden", "file"})
 
 
 def without_forbidden(page: str, may: Callable[[str, str], bool]) -> str:
@@ -51,23 +51,27 @@ def without_forbidden(page: str, may: Callable[[str, str], bool]) -> str:
         may: returns whether the session may use an HTTP method on a path.
     """
 
-    def form(found: re.Match[str]) -> str:
-        text = found[0]
-        method, own = (_of(text, "method") or "get").upper(), _of(text, "action") or ""
+    def filter_form(form_match: re.Match[str]) -> str:
+        text = form_match[0]
+        method, action = (_of(text, "method") or "get").upper(), _of(text, "action") or ""
         buttons = _BUTTON.findall(text)
-        refused = [
-            one for one in buttons if not may(method, _path(_of(one, "formaction") or own or "/"))
+        forbidden = [
+            button
+            for button in buttons
+            if not may(method, _path(_of(button, "formaction") or action or "/"))
         ]
-        if len(refused) == len(buttons):
+        if len(forbidden) == len(buttons):
             return ""
-        for button in refused:
+        for button in forbidden:
             text = text.replace(button, "")
         return text
 
-    def link(found: re.Match[str]) -> str:
-        return found[0] if may("GET", _path(unescape(found[1]))) else ""
+    def filter_link(link_match: re.Match[str]) -> str:
+        return link_match[0] if may("GET", _path(unescape(link_match[1]))) else ""
 
-    return _FOLDED_NOTHING.sub("", _EMPTY.sub("", _LINK.sub(link, _FORM.sub(form, page))))
+    return _EMPTY_DETAILS.sub(
+        "", _EMPTY_ELEMENT.sub("", _LINK.sub(filter_link, _FORM.sub(filter_form, page)))
+    )
 
 
 def typed_again(page: str, path: str, typed: Mapping[str, str], refusal: str) -> str:
@@ -80,94 +84,99 @@ def typed_again(page: str, path: str, typed: Mapping[str, str], refusal: str) ->
         typed: the submitted form fields.
         refusal: the error message, as HTML.
     """
-    forms = [one for one in _FORM.finditer(page) if path in _goes_to(one[0])]
+    forms = [candidate for candidate in _FORM.finditer(page) if path in _form_targets(candidate[0])]
     if not forms:
         return page.replace(_MAIN, _MAIN + refusal, 1)
     # Several forms may target the same path, so pick the one that best matches the submission. A
     # matching fixed value, in a button or hidden field, counts for more than a free-text field.
-    named = {name: f' name="{name}"' for name in typed}
-    sent = max(
+    name_attributes = {name: f' name="{name}"' for name in typed}
+    submitted = max(
         forms,
         key=lambda form: sum(
-            2 * (f'{mark} value="{escape(typed[name])}"' in form[0])
-            + (mark in _BUTTON.sub("", form[0]))
-            for name, mark in named.items()
+            2 * (f'{attribute} value="{escape(typed[name])}"' in form[0])
+            + (attribute in _BUTTON.sub("", form[0]))
+            for name, attribute in name_attributes.items()
         ),
     )
-    begin, _, fields = sent[0].partition(">")
-    fields = _DETAILS.sub(lambda one: _opened_if_typed(one[0], typed), _filled(fields, typed))
-    return f"{_opened(page[: sent.start()])}{begin}>{refusal}{fields}{page[sent.end() :]}"
+    start_tag, _, fields = submitted[0].partition(">")
+    fields = _DETAILS.sub(
+        lambda details: _open_if_filled(details[0], typed), _fill_fields(fields, typed)
+    )
+    return f"{_open_enclosing_details(page[: submitted.start()])}{start_tag}>{refusal}{fields}{page[submitted.end() :]}"
 
 
 def _of(tag: str, name: str) -> str | None:
     """Return an attribute of the HTML tag at the start of `tag`, or None if it is absent."""
-    found = re.match(rf'<[^>]*? {name}(?:="([^"]*)"|(?=[ >]))', tag)
-    return None if found is None else unescape(found[1] or "")
+    attribute = re.match(rf'<[^>]*? {name}(?:="([^"]*)"|(?=[ >]))', tag)
+    return None if attribute is None else unescape(attribute[1] or "")
 
 
 def _path(address: str) -> str:
     return re.split("[?#]", address, maxsplit=1)[0]
 
 
-def _goes_to(form: str) -> set[str]:
+def _form_targets(form: str) -> set[str]:
     """Return the paths to which the buttons of a form submit it."""
-    own = _of(form, "action") or ""
-    return {_path(_of(button, "formaction") or own) for button in _BUTTON.findall(form)}
+    action = _of(form, "action") or ""
+    return {_path(_of(button, "formaction") or action) for button in _BUTTON.findall(form)}
 
 
-def _filled(fields: str, typed: Mapping[str, str]) -> str:
+def _fill_fields(fields: str, typed: Mapping[str, str]) -> str:
     """Return a form's HTML with its inputs, text areas and selects set to the `typed` values."""
 
-    def field(found: re.Match[str]) -> str:
-        tag = found[0]
-        name, kind = _of(tag, "name") or "", _of(tag, "type") or "text"
-        if kind in _TICKED:
+    def fill_input(element: re.Match[str]) -> str:
+        tag = element[0]
+        name, input_type = _of(tag, "name") or "", _of(tag, "type") or "text"
+        if input_type in _CHECKABLE_TYPES:
             is_on = (_of(tag, "value") or "on") in typed.get(name, "").split()
-            return _with(tag, "checked", is_on=is_on)
-        if kind in _NOT_TYPED or name not in typed:
+            return _set_boolean_attribute(tag, "checked", is_on=is_on)
+        if input_type in _UNRESTORED_TYPES or name not in typed:
             return tag
         return re.sub(r' value="[^"]*"|>$', "", tag) + f' value="{escape(typed[name])}">'
 
-    def text(found: re.Match[str]) -> str:
-        name = _of(found[1], "name") or ""
-        return f"{found[1]}\n{escape(typed[name])}" if name in typed else found[0]
+    def fill_textarea(element: re.Match[str]) -> str:
+        name = _of(element[1], "name") or ""
+        return f"{element[1]}\n{escape(typed[name])}" if name in typed else element[0]
 
-    def choice(found: re.Match[str]) -> str:
-        chosen = typed.get(_of(found[0], "name") or "")
+    def fill_select(element: re.Match[str]) -> str:
+        chosen = typed.get(_of(element[0], "name") or "")
         if chosen is None:
-            return found[0]
+            return element[0]
         return _OPTION.sub(
-            lambda one: _with(one[0], "selected", is_on=_of(one[0], "value") == chosen), found[0]
+            lambda option: _set_boolean_attribute(
+                option[0], "selected", is_on=_of(option[0], "value") == chosen
+            ),
+            element[0],
         )
 
-    return _SELECT.sub(choice, _TEXTAREA.sub(text, _INPUT.sub(field, fields)))
+    return _SELECT.sub(fill_select, _TEXTAREA.sub(fill_textarea, _INPUT.sub(fill_input, fields)))
 
 
-def _with(tag: str, mark: str, *, is_on: bool) -> str:
+def _set_boolean_attribute(tag: str, attribute: str, *, is_on: bool) -> str:
     """Add or remove a boolean attribute, such as `checked`, on an HTML tag."""
-    plain = re.sub(rf" {mark}(?=[ >])", "", tag)
-    return f"{plain[:-1]} {mark}>" if is_on else plain
+    stripped = re.sub(rf" {attribute}(?=[ >])", "", tag)
+    return f"{stripped[:-1]} {attribute}>" if is_on else stripped
 
 
-def _opened(before: str) -> str:
+def _open_enclosing_details(prefix: str) -> str:
     """Expand every `<details>` element that encloses a form, given the HTML before the form."""
-    around: list[int] = []
-    for one in re.finditer(r"<(/?)details\b", before):
-        if one[1]:
-            around.pop()
+    enclosing: list[int] = []
+    for tag in re.finditer(r"<(/?)details\b", prefix):
+        if tag[1]:
+            enclosing.pop()
         else:
-            around.append(one.end())
-    for end in reversed(around):
-        if _of(before[end - len("<details") :], "open") is None:
-            before = f"{before[:end]} open{before[end:]}"
-    return before
+            enclosing.append(tag.end())
+    for end in reversed(enclosing):
+        if _of(prefix[end - len("<details") :], "open") is None:
+            prefix = f"{prefix[:end]} open{prefix[end:]}"
+    return prefix
 
 
-def _opened_if_typed(details: str, typed: Mapping[str, str]) -> str:
+def _open_if_filled(details: str, typed: Mapping[str, str]) -> str:
     """Expand a `<details>` element if the user filled in any of the fields inside it."""
-    names = {_of(one, "name") for one in re.findall(r"<(?:input|textarea)\b[^>]*>", details)}
-    is_written = any(typed.get(name or "") for name in names) and _of(details, "open") is None
-    return details.replace("<details", "<details open", 1) if is_written else details
+    names = {_of(tag, "name") for tag in re.findall(r"<(?:input|textarea)\b[^>]*>", details)}
+    needs_opening = any(typed.get(name or "") for name in names) and _of(details, "open") is None
+    return details.replace("<details", "<details open", 1) if needs_opening else details
 
 
 # Stale page detection. A form carries the terms that its page displayed in a hidden field, `seen`.
@@ -200,8 +209,8 @@ class ShownLot(msgspec.Struct, frozen=True):
     at_ms: int
 
     def lot(self) -> Json:
-        found: Json = msgspec.to_builtins(self)
-        return found
+        lot_json: Json = msgspec.to_builtins(self)
+        return lot_json
 
     def seen(self, typed: str) -> list[Json]:
         """Return the API's `seen` terms for the quantity that the user `typed`.
@@ -219,7 +228,7 @@ def shown_lot(lot: Json, now_ms: int) -> str:
 
 def lot_in(form: Mapping[str, str]) -> ShownLot | None:
     """Parse the offer snapshot in a submitted form's `seen` field, or return None if absent."""
-    return _field(form, ShownLot) if form.get("seen") else None
+    return _decode_seen(form, ShownLot) if form.get("seen") else None
 
 
 def shown_trade(trade: Json) -> dict[str, str]:
@@ -231,10 +240,10 @@ def shown_trade(trade: Json) -> dict[str, str]:
 
 def trade_in(form: Mapping[str, str]) -> dict[str, Any]:
     """Return the `seen` argument for a trade step from a submitted form, or {} if absent."""
-    return {"seen": _field(form, list[dict[str, Any]])} if form.get("seen") else {}
+    return {"seen": _decode_seen(form, list[dict[str, Any]])} if form.get("seen") else {}
 
 
-def _field(form: Mapping[str, str], kind: Any) -> Any:
+def _decode_seen(form: Mapping[str, str], kind: Any) -> Any:
     try:
         return msgspec.json.decode(form["seen"], type=kind)
     except (msgspec.DecodeError, RecursionError):

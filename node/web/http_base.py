@@ -42,20 +42,20 @@ FOLDER: Final = Path(__file__).parent
 _RIGHT_TO_LEFT: Final = frozenset({"ar", "fa", "he", "qps", "ur"})
 
 
-class _Templates(BaseLoader):
+class _TemplateLoader(BaseLoader):
     """Loads the templates of the web app and the features, unless an upgrade replaced them."""
 
     def get_source(
         self, environment: Environment, template: str
     ) -> tuple[str, str, Callable[[], bool]]:
-        source, path, _is_current = self._now().get_source(environment, template)
+        source, path, _is_current = self._file_loader().get_source(environment, template)
         installation.require_unchanged(path)
         return source, path, lambda: True  # never reload: the file may be from a newer version
 
     def list_templates(self) -> list[str]:
-        return self._now().list_templates()
+        return self._file_loader().list_templates()
 
-    def _now(self) -> FileSystemLoader:
+    def _file_loader(self) -> FileSystemLoader:
         return FileSystemLoader(
             [
                 FOLDER / "templates",
@@ -72,21 +72,21 @@ class _Templates(BaseLoader):
 def make_environment() -> Environment:
     """Return the shared Jinja environment for the templates of the web app and the features."""
     # Trim whitespace around block tags, which would otherwise make up a tenth of each page.
-    found = Environment(
-        loader=_Templates(),
+    environment = Environment(
+        loader=_TemplateLoader(),
         autoescape=True,
         auto_reload=False,
         undefined=StrictUndefined,
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    found.globals |= {
+    environment.globals |= {
         "_": said,
-        "gettext_plural": _said_number,
+        "gettext_plural": _plural,
         "language": current_language,
         "direction": direction,
     }
-    return found
+    return environment
 
 
 def said(template: str, /, **values: Any) -> Markup:
@@ -98,8 +98,8 @@ def said(template: str, /, **values: Any) -> Markup:
     return text.format(**values) if values else text
 
 
-def _said_number(number: int, one: str, many: str, /, **values: object) -> str:
-    return gettext_plural(number, one, many, **values)
+def _plural(number: int, singular: str, plural: str, /, **values: object) -> str:
+    return gettext_plural(number, singular, plural, **values)
 
 
 def direction() -> str:
@@ -141,38 +141,47 @@ async def read_form(
         UsageError: the form is too large, or has no valid `Content-Length`.
     """
     size = request.headers.get("content-length", "")
-    kind = request.headers.get("content-type", "")
+    content_type = request.headers.get("content-type", "")
     if request.url.path == RESTORE:
-        return await _with_copy(request, size)
-    has_photos = hand_in is not None and kind.startswith("multipart/form-data")
+        return await _read_restore_form(request, size)
+    has_photos = hand_in is not None and content_type.startswith("multipart/form-data")
     if not size.isdigit() or int(size) > (PHOTO_FORM_MAX if has_photos else FORM_MAX):
         hint = _("Send fewer photos.") if has_photos else _("Say it in fewer words.")
         raise UsageError(_("That is too much for one form."), hint)
-    files = FORM_FIELDS_MAX if has_photos else 0
-    async with request.form(max_files=files, max_fields=FORM_FIELDS_MAX) as form:
+    max_files = FORM_FIELDS_MAX if has_photos else 0
+    async with request.form(max_files=max_files, max_fields=FORM_FIELDS_MAX) as form:
         fields = {key: value for key, value in form.items() if isinstance(value, str)}
         if hand_in is None:
             return SentForm(fields)
         pictures = [value for value in form.getlist("pictures") if isinstance(value, str)]
-        photos = [one for one in form.getlist("photo") if not isinstance(one, str) and one.size]
-        refused = None
+        photos = [
+            upload
+            for upload in form.getlist("photo")
+            if not isinstance(upload, str) and upload.size
+        ]
+        photo_error = None
         for photo in photos[: max(PICTURES_MAX - len(pictures), 0)]:
             try:
                 pictures.append(await hand_in(await photo.read()))
             except LocalError as error:
-                refused = error
+                photo_error = error
         if pictures:
             fields["pictures"] = " ".join(dict.fromkeys(pictures))
-        shown = form.get("code-photo")
-        if read_code is not None and shown and not isinstance(shown, str) and shown.size:
+        barcode_photo = form.get("code-photo")
+        if (
+            read_code is not None
+            and barcode_photo
+            and not isinstance(barcode_photo, str)
+            and barcode_photo.size
+        ):
             try:
-                fields["code"] = await read_code(await shown.read())
+                fields["code"] = await read_code(await barcode_photo.read())
             except LocalError as error:
-                refused = error
-        return SentForm(fields, refused)
+                photo_error = error
+        return SentForm(fields, photo_error)
 
 
-async def _with_copy(request: Request, size: str) -> SentForm:
+async def _read_restore_form(request: Request, size: str) -> SentForm:
     if not size.isdigit() or int(size) > BACKUP_MAX + FORM_MAX:
         raise UsageError(_("This file is no copy of a home."), _("It is too large for one."))
     async with request.form(max_files=1, max_fields=FORM_FIELDS_MAX) as form:
@@ -181,7 +190,7 @@ async def _with_copy(request: Request, size: str) -> SentForm:
         return SentForm(fields, None, b"" if isinstance(file, str) else await file.read())
 
 
-class _Files(StaticFiles):
+class _CachedStaticFiles(StaticFiles):
     """Serves static files with cache headers.
 
     Files in subdirectories are cached indefinitely. The top-level style sheet and scripts are
@@ -200,14 +209,18 @@ class _Files(StaticFiles):
         """Serve a static file with its `Cache-Control` header, applying any requested theme."""
         response = await super().get_response(path, scope)
         theme = scope["query_string"].decode("latin-1")
-        if path == "style.css" and theme in _IS_DARK and isinstance(response, FileResponse):
+        if (
+            path == "style.css"
+            and theme in _DARK_MEDIA_QUERY
+            and isinstance(response, FileResponse)
+        ):
             text = in_theme(await trio.Path(response.path).read_text("utf-8"), theme)
             response = Response(text, 200, {"ETag": response.headers["ETag"]}, "text/css")
         response.headers["Cache-Control"] = FOR_EVER if "/" in path else "no-cache"
         return response
 
 
-_IS_DARK: Final = {"light": "not all", "dark": "all"}
+_DARK_MEDIA_QUERY: Final = {"light": "not all", "dark": "all"}
 """For each forced theme, the media query that replaces `(prefers-color-scheme: dark)`."""
 
 
@@ -217,11 +230,11 @@ def in_theme(style: str, theme: str) -> str:
     This lets the style sheet define each colour only once. SVG images follow the `color-scheme` of
     the page that embeds them (Media Queries 5, "prefers-color-scheme").
     """
-    asked = style.replace("(prefers-color-scheme: dark)", _IS_DARK[theme])
-    return asked.replace("color-scheme: light dark", f"color-scheme: {theme}")
+    forced = style.replace("(prefers-color-scheme: dark)", _DARK_MEDIA_QUERY[theme])
+    return forced.replace("color-scheme: light dark", f"color-scheme: {theme}")
 
 
-STATIC: Final = _Files(directory=FOLDER / "static")
+STATIC: Final = _CachedStaticFiles(directory=FOLDER / "static")
 """The ASGI app for static files: style sheet, scripts, images, fonts and features' scripts."""
 
 

@@ -14,7 +14,7 @@ from passby.protocol.units import Unit
 
 # The recount: on request, the node recomputes an offer's stock from the signed entries.
 
-_LESS: Final = frozenset({"taken_off", "set_aside", "handed_over"})
+_DEDUCTIONS: Final = frozenset({"taken_off", "set_aside", "handed_over"})
 _MINUS: Final = "\N{MINUS SIGN}\N{NARROW NO-BREAK SPACE}"
 
 
@@ -46,9 +46,9 @@ async def tally_of(visit: RequestContext, lot: dict[str, Any]) -> Tally | None:
     """Recount an offer's stock if the query string has `count=again`. Otherwise return None."""
     if visit.query.get("count") != "again" or lot["side"] != "offer":
         return None
-    counted = await visit.node.recounting.count(lot["entry"])
+    recount = await visit.node.recounting.count(lot["entry"])
     unit, name = lot["unit"], lot["author_name"] or _("a neighbour")
-    names = {
+    labels = {
         "listed": _("Put up"),
         "added": _("Added"),
         "taken_off": _("Taken off"),
@@ -57,32 +57,33 @@ async def tally_of(visit: RequestContext, lot: dict[str, Any]) -> Tally | None:
     }
     lines = tuple(
         TallyLine(
-            names[line["kind"]],
-            (_MINUS if line["kind"] in _LESS else "") + formatting.amount(line["amount"], unit),
+            labels[line["kind"]],
+            (_MINUS if line["kind"] in _DEDUCTIONS else "")
+            + formatting.amount(line["amount"], unit),
             formatting.ago(line["at_ms"], visit.now_ms, visit.zone),
         )
-        for line in counted["lines"]
+        for line in recount["lines"]
     )
     checked = gettext_plural(
-        counted["signatures"],
+        recount["signatures"],
         "Checked now, from {number} signature.",
         "Checked now, from {number} signatures.",
     )
-    if counted["fault"] is not None:
-        return Tally((), "", "", _fault(counted["fault"], name))
-    left = formatting.amount(counted["left"], unit)
-    wrong = ""
-    if counted["left"] != counted["stored"] or counted["left"] != lot["remaining"]:
-        wrong = _(
+    if recount["fault"] is not None:
+        return Tally((), "", "", _failure_message(recount["fault"], name))
+    left = formatting.amount(recount["left"], unit)
+    discrepancy = ""
+    if recount["left"] != recount["stored"] or recount["left"] != lot["remaining"]:
+        discrepancy = _(
             "The page said {amount}. That is not what {who} has signed: something has changed the"
             " data on this computer.",
             amount=formatting.amount(lot["remaining"], unit),
             who=name,
         )
-    return Tally(lines, left, checked, wrong)
+    return Tally(lines, left, checked, discrepancy)
 
 
-def _fault(fault: str, name: str) -> str:
+def _failure_message(fault: str, name: str) -> str:
     """Return the message that explains why a recount failed. `name` is the seller's name."""
     match fault:
         case "pruned":
@@ -101,12 +102,12 @@ def _fault(fault: str, name: str) -> str:
 _WIDTH: Final = 1000
 """Width, in SVG units, of the stacked bar that shows who received an offer's stock."""
 _GAP: Final = 4
-_LEAST_WIDTH: Final = 60
+_MIN_WIDTH: Final = 60
 """Minimum width of a segment in the stacked bar, so that a small share is still visible."""
 _SHADES: Final = ("c3", "c4", "c2")
-_GONE: Final = frozenset({"IN_CUSTODY", "DELIVERED", "SETTLED", "DISPUTED"})
-_PROMISED: Final = frozenset({"RESERVED", "CONFIRMED"})
-_BOTTLE: Final = 71
+_HANDED_OVER_STATES: Final = frozenset({"IN_CUSTODY", "DELIVERED", "SETTLED", "DISPUTED"})
+_RESERVED_STATES: Final = frozenset({"RESERVED", "CONFIRMED"})
+_BOTTLE_HEIGHT: Final = 71
 """Height, in SVG units, of the liquid in the drawing of a full bottle."""
 
 
@@ -142,26 +143,28 @@ class Stage(NamedTuple):
     is_ahead: bool = False
 
 
-class _GoneOut(NamedTuple):
+class _TradeLeg(NamedTuple):
     trade: dict[str, Any]
     leg: dict[str, Any]
 
 
-def _given(trades: Sequence[dict[str, Any]], lot: str, states: frozenset[str]) -> list[_GoneOut]:
+def _legs_in_states(
+    trades: Sequence[dict[str, Any]], lot: str, states: frozenset[str]
+) -> list[_TradeLeg]:
     """Return the user's trade legs for the listing `lot` in the given states, oldest first."""
-    found = [
-        _GoneOut(trade, leg)
+    legs = [
+        _TradeLeg(trade, leg)
         for trade in trades
         for leg in trade["legs"]
         if leg["own"] and leg["first"] == lot and trade["state"] in states
     ]
-    return sorted(found, key=lambda one: int(one.trade["at_ms"]))
+    return sorted(legs, key=lambda trade_leg: int(trade_leg.trade["at_ms"]))
 
 
 def asking(trades: Sequence[dict[str, Any]], lot: str) -> list[dict[str, Any]]:
     """Return the open trades for one of the user's listings, given its ID as `lot`."""
-    open_states = frozenset({"PROPOSED", "IN_CUSTODY", "DELIVERED"}) | _PROMISED
-    return [one.trade for one in _given(trades, lot, open_states)]
+    open_states = frozenset({"PROPOSED", "IN_CUSTODY", "DELIVERED"}) | _RESERVED_STATES
+    return [trade_leg.trade for trade_leg in _legs_in_states(trades, lot, open_states)]
 
 
 def shares_of(lot: dict[str, Any], trades: Sequence[dict[str, Any]]) -> tuple[Share, ...]:
@@ -169,28 +172,28 @@ def shares_of(lot: dict[str, Any], trades: Sequence[dict[str, Any]]) -> tuple[Sh
 
     The result is empty for loans, and if all the stock is still available.
     """
-    parts: dict[tuple[str, str], int] = {}
-    for trade, leg in _given(trades, lot["id"], _GONE | _PROMISED):
+    amounts: dict[tuple[str, str], int] = {}
+    for trade, leg in _legs_in_states(trades, lot["id"], _HANDED_OVER_STATES | _RESERVED_STATES):
         if leg["lent_s"]:
             return ()
         name = trade["taker_name"] or _("a neighbour")
-        who = _("for {who}", who=name) if trade["state"] in _PROMISED else name
-        parts[trade["taker"], who] = parts.get((trade["taker"], who), 0) + leg["amount"]
-    if not parts:
+        label = _("for {who}", who=name) if trade["state"] in _RESERVED_STATES else name
+        amounts[trade["taker"], label] = amounts.get((trade["taker"], label), 0) + leg["amount"]
+    if not amounts:
         return ()
-    taken = [(who, amount) for (_, who), amount in parts.items()]
+    segments = [(label, amount) for (_, label), amount in amounts.items()]
     if lot["remaining"]:
-        taken.append((_("still here"), lot["remaining"]))
-    whole = sum(amount for _, amount in taken)
-    free = _WIDTH - _GAP * (len(taken) - 1) - _LEAST_WIDTH * len(taken)
-    found, x = [], 0
-    for number, (who, amount) in enumerate(taken):
-        is_left = lot["remaining"] and number == len(taken) - 1
-        width = _LEAST_WIDTH + max(free, 0) * amount // whole
-        shade = "c5" if is_left else _SHADES[number % len(_SHADES)]
-        found.append(Share(formatting.amount(amount, lot["unit"]), who, shade, x, width))
+        segments.append((_("still here"), lot["remaining"]))
+    total = sum(amount for _, amount in segments)
+    spare_width = _WIDTH - _GAP * (len(segments) - 1) - _MIN_WIDTH * len(segments)
+    shares, x = [], 0
+    for index, (label, amount) in enumerate(segments):
+        is_remainder = lot["remaining"] and index == len(segments) - 1
+        width = _MIN_WIDTH + max(spare_width, 0) * amount // total
+        shade = "c5" if is_remainder else _SHADES[index % len(_SHADES)]
+        shares.append(Share(formatting.amount(amount, lot["unit"]), label, shade, x, width))
         x += width + _GAP
-    return tuple(found)
+    return tuple(shares)
 
 
 def stages_of(
@@ -201,42 +204,45 @@ def stages_of(
     zone: tzinfo,
 ) -> Iterator[Stage]:
     """Yield the timeline of the user's offer: publication, the latest handovers, and its end."""
-    gone = _given(trades, lot["id"], _GONE)
-    promised = sum(one.leg["amount"] for one in _given(trades, lot["id"], _PROMISED))
+    handed_over = _legs_in_states(trades, lot["id"], _HANDED_OVER_STATES)
+    promised = sum(
+        trade_leg.leg["amount"]
+        for trade_leg in _legs_in_states(trades, lot["id"], _RESERVED_STATES)
+    )
     is_lent = bool(lot["lent_s"])
     left = lot["remaining"] + promised
-    whole = left if is_lent else left + sum(one.leg["amount"] for one in gone)
-    is_poured = lot["unit"] == Unit.MILLILITRE.value
+    total = left if is_lent else left + sum(trade_leg.leg["amount"] for trade_leg in handed_over)
+    is_liquid = lot["unit"] == Unit.MILLILITRE.value
 
-    def stage(title: str, at_ms: int, detail: str, now: int, **more: Any) -> Stage:
-        level = _BOTTLE * now // max(whole, 1) if is_poured else 0
-        shown = f"{now:,}" if now > 1 or is_poured else ""
+    def stage(title: str, at_ms: int, detail: str, quantity: int, **fields: Any) -> Stage:
+        level = _BOTTLE_HEIGHT * quantity // max(total, 1) if is_liquid else 0
+        label = f"{quantity:,}" if quantity > 1 or is_liquid else ""
         return Stage(
             title,
             formatting.ago(at_ms, now_ms, zone),
             detail,
-            shown,
-            max(level, int(is_poured)),
-            **more,
+            label,
+            max(level, int(is_liquid)),
+            **fields,
         )
 
-    now = whole
-    yield stage(_("Put up"), listed_ms, formatting.amount(whole, lot["unit"]), now)
-    for trade, leg in gone[-_SHOWN:]:
+    stock = total
+    yield stage(_("Put up"), listed_ms, formatting.amount(total, lot["unit"]), stock)
+    for trade, leg in handed_over[-_HANDOVERS_SHOWN:]:
         name = trade["taker_name"] or _("a neighbour")
         minor = leg["total_minor"] or 0
-        much = "" if leg["amount"] == 1 else formatting.amount(leg["amount"], lot["unit"])
-        paid = formatting.money(minor, leg["currency"]) if minor else _("for nothing")
+        amount_text = "" if leg["amount"] == 1 else formatting.amount(leg["amount"], lot["unit"])
+        price_text = formatting.money(minor, leg["currency"]) if minor else _("for nothing")
         if not is_lent:
-            now -= leg["amount"]
+            stock -= leg["amount"]
         title = _("Lent to {who}", who=name) if is_lent else _("To {who}", who=name)
-        detail = ", ".join(part for part in (much, paid) if part)
+        detail = ", ".join(part for part in (amount_text, price_text) if part)
         path = f"/trade/{trade['id']}"
-        yield stage(title, trade["at_ms"], detail, now, author=trade["taker"], path=path)
+        yield stage(title, trade["at_ms"], detail, stock, author=trade["taker"], path=path)
     end = formatting.until(lot["until_ms"], now_ms, zone)
     if lot["until_ms"] > now_ms:
         yield stage(_("On offer"), now_ms, end, left, is_ahead=True)._replace(when="")
 
 
-_SHOWN: Final = 3
+_HANDOVERS_SHOWN: Final = 3
 """Maximum number of handovers in the timeline. With its start and end, they fill one wide row."""

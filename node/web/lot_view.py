@@ -32,9 +32,9 @@ After that, the page is rendered without the result and refreshes the witness in
 # The witness indicator (a lamp icon) beside a listing or trade shows whether neighbours have seen
 # the same version of the seller's chain.
 
-_THOUSAND: Final = {Unit.GRAM.value: "kg", Unit.MILLILITRE.value: "l"}
+_LARGER_UNITS: Final = {Unit.GRAM.value: "kg", Unit.MILLILITRE.value: "l"}
 LampState = Literal["lit", "dim", "asking", "false"]
-_ASKING: Final[dict[str, Any]] = {"proven_false": False, "seen_by": [], "asked": 0}
+_PENDING_RESULT: Final[dict[str, Any]] = {"proven_false": False, "seen_by": [], "asked": 0}
 
 
 class Onlooker(NamedTuple):
@@ -75,32 +75,44 @@ async def lamp_for(visit: RequestContext, entry: str, author: str, name: str) ->
         author: the seller's key.
         name: the seller's display name.
     """
-    found: dict[str, Any] | None = None
+    result: dict[str, Any] | None = None
     with trio.move_on_after(LAMP_WITHIN_S):
-        found = await visit.node.witnesses.seen(entry)
-    return _lamp(visit, _ASKING if found is None else found, author, name, is_asking=found is None)
+        result = await visit.node.witnesses.seen(entry)
+    return _build_indicator(
+        visit, _PENDING_RESULT if result is None else result, author, name, is_asking=result is None
+    )
 
 
-def _lamp(
-    visit: RequestContext, found: dict[str, Any], author: str, name: str, *, is_asking: bool
+def _build_indicator(
+    visit: RequestContext, result: dict[str, Any], author: str, name: str, *, is_asking: bool
 ) -> WitnessIndicator:
-    by = tuple(
+    witnesses = tuple(
         Onlooker(
-            one["author"],
-            one["name"] or _("a neighbour"),
-            formatting.ago(one["at_ms"], visit.now_ms, visit.zone),
+            witness["author"],
+            witness["name"] or _("a neighbour"),
+            formatting.ago(witness["at_ms"], visit.now_ms, visit.zone),
         )
-        for one in found["seen_by"]
+        for witness in result["seen_by"]
     )
     state: LampState = (
-        "false" if found["proven_false"] else "asking" if is_asking else "lit" if by else "dim"
+        "false"
+        if result["proven_false"]
+        else "asking"
+        if is_asking
+        else "lit"
+        if witnesses
+        else "dim"
     )
     return WitnessIndicator(
-        state, _says(state, len(by), name), _means(state, name), by, f"/person/{author}"
+        state,
+        _indicator_caption(state, len(witnesses), name),
+        _indicator_explanation(state, name),
+        witnesses,
+        f"/person/{author}",
     )
 
 
-def _says(state: LampState, number: int, name: str) -> str:
+def _indicator_caption(state: LampState, number: int, name: str) -> str:
     """Return the sentence beside the witness indicator, given the `number` of witnesses."""
     match state:
         case "false":
@@ -116,7 +128,7 @@ def _says(state: LampState, number: int, name: str) -> str:
             return ""
 
 
-def _means(state: LampState, name: str) -> tuple[str, ...]:
+def _indicator_explanation(state: LampState, name: str) -> tuple[str, ...]:
     """Return the paragraphs that explain the witness indicator when the user taps it."""
     if state == "false":
         return (
@@ -129,15 +141,15 @@ def _means(state: LampState, name: str) -> tuple[str, ...]:
     )
 
 
-_BARS: Final = 6
+_BARS_MAX: Final = 6
 """Maximum number of bars in the chart of a falling price: as many as fit across a phone."""
 _HOUR_MS: Final = 3_600_000
 _STEPS_MS: Final = tuple(
     round(hours * _HOUR_MS) for hours in (0.25, 0.5, 1, 2, 3, 6, 12, 24, 48, 96, 168, 336)
 )
 _BAR_HEIGHT: Final = 80
-_LEAST_HEIGHT: Final = 6
-_DRAWN_LEFT: Final = 12
+_MIN_BAR_HEIGHT: Final = 6
+_PIECES_DRAWN_MAX: Final = 12
 """Maximum quantity that is drawn as one symbol per piece. Larger ones are only shown as text."""
 
 
@@ -200,23 +212,25 @@ def bars_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> tuple[Bar, ...]:
     ends_ms = min(price.knots[-1][0], lot["until_ms"]) if price.knots else 0
     if ends_ms <= now_ms or price.minor_at(ends_ms) >= price.minor_at(now_ms):
         return ()
-    step = next((each for each in _STEPS_MS if (ends_ms - now_ms) / each < _BARS), None)
+    step = next(
+        (step_ms for step_ms in _STEPS_MS if (ends_ms - now_ms) / step_ms < _BARS_MAX), None
+    )
     if step is None:
         return ()
-    local_ms = formatting.offset_ms(now_ms, zone)
-    first = -(-(now_ms + local_ms + step // 4) // step) * step - local_ms
-    times = [now_ms, *range(first, ends_ms + 1, step)][:_BARS]
+    utc_offset_ms = formatting.offset_ms(now_ms, zone)
+    first_ms = -(-(now_ms + utc_offset_ms + step // 4) // step) * step - utc_offset_ms
+    times = [now_ms, *range(first_ms, ends_ms + 1, step)][:_BARS_MAX]
     highest = price.minor_at(now_ms)
     return tuple(
         Bar(
-            at_ms=at_ms if number else 0,
+            at_ms=at_ms if index else 0,
             price=formatting.money(price.minor_at(at_ms), price.currency)
             if price.minor_at(at_ms)
             else _("free"),
-            time=formatting.short_moment(at_ms, now_ms, zone) if number else _("now"),
-            height=max(_LEAST_HEIGHT, _BAR_HEIGHT * price.minor_at(at_ms) // highest),
+            time=formatting.short_moment(at_ms, now_ms, zone) if index else _("now"),
+            height=max(_MIN_BAR_HEIGHT, _BAR_HEIGHT * price.minor_at(at_ms) // highest),
         )
-        for number, at_ms in enumerate(times)
+        for index, at_ms in enumerate(times)
     )
 
 
@@ -231,9 +245,9 @@ def can_stay(lot: dict[str, Any], *, is_paused: bool) -> bool:
     It cannot if it already runs until its best-before date, or if no stock is available. A paused
     offer reports no available stock, but can still be extended.
     """
-    is_left = is_paused or lot["side"] == "request" or lot["remaining"] > 0
-    is_good = not lot["best_before_ms"] or lot["until_ms"] < lot["best_before_ms"]
-    return bool(is_left and is_good)
+    has_stock = is_paused or lot["side"] == "request" or lot["remaining"] > 0
+    is_before_expiry = not lot["best_before_ms"] or lot["until_ms"] < lot["best_before_ms"]
+    return bool(has_stock and is_before_expiry)
 
 
 def left_of(lot: dict[str, Any]) -> Left | None:
@@ -241,31 +255,35 @@ def left_of(lot: dict[str, Any]) -> Left | None:
     left, listed, is_counted = lot["remaining"], lot["listed"] or 0, lot["unit"] == Unit.PIECE.value
     if is_counted and max(left, listed) == 1:
         return None
-    much = formatting.amount(left, lot["unit"])
+    amount_text = formatting.amount(left, lot["unit"])
     if left >= listed:
-        return Left(_("{amount} left", amount=much), (True,) * left if _is_few(lot) else ())
-    text = _("{amount} of {whole} left", amount=much, whole=formatting.amount(listed, lot["unit"]))
-    return Left(text, tuple(at < left for at in range(listed)) if _is_few(lot) else ())
+        return Left(_("{amount} left", amount=amount_text), (True,) * left if _is_few(lot) else ())
+    text = _(
+        "{amount} of {whole} left", amount=amount_text, whole=formatting.amount(listed, lot["unit"])
+    )
+    return Left(text, tuple(index < left for index in range(listed)) if _is_few(lot) else ())
 
 
 def _is_few(lot: dict[str, Any]) -> bool:
-    most: int = max(lot["remaining"], lot["listed"] or 0)
-    return lot["unit"] == Unit.PIECE.value and most <= _DRAWN_LEFT
+    quantity: int = max(lot["remaining"], lot["listed"] or 0)
+    return lot["unit"] == Unit.PIECE.value and quantity <= _PIECES_DRAWN_MAX
 
 
 def how_much(lot: dict[str, Any]) -> HowMuch | None:
     """Return the settings for an offer's quantity input, or None if there is no choice."""
-    most = min(lot["remaining"], lot["per_person"] or lot["remaining"])
-    least, step = min(lot["minimum"] or 1, most), lot["step"] or 1
-    if most <= least:
+    maximum = min(lot["remaining"], lot["per_person"] or lot["remaining"])
+    minimum, step = min(lot["minimum"] or 1, maximum), lot["step"] or 1
+    if maximum <= minimum:
         return None
     is_counted = lot["unit"] in {Unit.PIECE.value, Unit.SEAT.value}
-    priced = lot["price"]["per_amount"]
-    usual = max(least, min(priced, most)) if is_counted or priced > 1 else most
-    if most >= 2000 and lot["unit"] in _THOUSAND:  # smaller amounts are entered in g or ml
-        return HowMuch(least, most, step, _THOUSAND[lot["unit"]], usual, in_thousands=True)
+    per_amount = lot["price"]["per_amount"]
+    default = max(minimum, min(per_amount, maximum)) if is_counted or per_amount > 1 else maximum
+    if maximum >= 2000 and lot["unit"] in _LARGER_UNITS:  # smaller amounts are entered in g or ml
+        return HowMuch(
+            minimum, maximum, step, _LARGER_UNITS[lot["unit"]], default, in_thousands=True
+        )
     unit = "" if is_counted else SYMBOL.get(Unit(lot["unit"]), "")
-    return HowMuch(least, most, step, unit, usual)
+    return HowMuch(minimum, maximum, step, unit, default)
 
 
 def facts_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[Fact]:
@@ -281,8 +299,10 @@ def facts_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[Fact]:
         else:
             end = formatting.until(due_ms, now_ms, zone)
             yield Fact("rotate-cw", _("To borrow, {until}", until=end))
-    if made := ", ".join(filter(None, (formatting.condition(lot["condition"]), lot["brand"]))):
-        yield Fact("scan-line", made)
+    if condition_and_brand := ", ".join(
+        filter(None, (formatting.condition(lot["condition"]), lot["brand"]))
+    ):
+        yield Fact("scan-line", condition_and_brand)
     if lot["window"]:
         span = formatting.span(lot["window"]["from_ms"], lot["window"]["until_ms"], now_ms, zone)
         yield Fact("door-open", _("When: {span}", span=span))
@@ -290,14 +310,14 @@ def facts_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[Fact]:
         end = formatting.until(lot["best_before_ms"], now_ms, zone)
         yield Fact("calendar-clock", _("Good {until}", until=end))
     if lot["per_person"]:
-        much = formatting.amount(lot["per_person"], lot["unit"])
-        yield Fact("hand", _("{amount} a person", amount=much))
+        amount_text = formatting.amount(lot["per_person"], lot["unit"])
+        yield Fact("hand", _("{amount} a person", amount=amount_text))
     if lot["trusted_until_ms"] and lot["trusted_until_ms"] > now_ms:
         yield Fact("lock", _("For now, only people whom its owner trusts can have it."))
     if lot["swap"]:
         wanted = (
-            f"{formatting.amount(one['amount'], one['unit'])} {one['category'].rpartition('/')[2]}"
-            for one in lot["swap"]
+            f"{formatting.amount(swap_item['amount'], swap_item['unit'])} {swap_item['category'].rpartition('/')[2]}"
+            for swap_item in lot["swap"]
         )
         yield Fact("gift", _("For {things} in return", things=_(" or ").join(wanted)))
 
@@ -318,25 +338,29 @@ def trust_of(known: dict[str, Any], me: str) -> tuple[House, ...]:
     """
     you = House(me, _("You"), "")
     target = House(known["author"], known["name"] or _("a neighbour"), "")
-    between = [one for one in known["through"] if one["author"] != known["author"]]
+    intermediaries = [hop for hop in known["through"] if hop["author"] != known["author"]]
     if not known["steps"]:
         return (you, target)
-    partners = {one["author"]: one["trades"] for one in known["partners"]}
-    houses = [House(one["author"], one["name"] or _("a neighbour"), _("trust")) for one in between]
-    before = between[-1]["author"] if between else me
-    trades = partners.get(before, 0)
-    joined = gettext_plural(trades, "{number} trade", "{number} trades") if trades else _("trust")
-    return (you, *houses, target._replace(joined=joined))
+    partners = {partner["author"]: partner["trades"] for partner in known["partners"]}
+    path = [
+        House(hop["author"], hop["name"] or _("a neighbour"), _("trust")) for hop in intermediaries
+    ]
+    previous = intermediaries[-1]["author"] if intermediaries else me
+    trades = partners.get(previous, 0)
+    link_label = (
+        gettext_plural(trades, "{number} trade", "{number} trades") if trades else _("trust")
+    )
+    return (you, *path, target._replace(joined=link_label))
 
 
 async def with_stars(visit: RequestContext, lots: Sequence[dict[str, Any]]) -> list[ThingView]:
     """Return list views of `lots`, each with its author's star rating."""
     authors = {lot["author"] for lot in lots}
-    known = await in_pieces(visit.node.people.stars(one) for one in authors)
+    summaries = await in_pieces(visit.node.people.stars(author_key) for author_key in authors)
     stars = {
-        author: f"{one['stars']:.1f}".removesuffix(".0") + f" ({one['ratings']})"
-        for author, one in zip(authors, known, strict=True)
-        if one["stars"] is not None
+        author: f"{summary['stars']:.1f}".removesuffix(".0") + f" ({summary['ratings']})"
+        for author, summary in zip(authors, summaries, strict=True)
+        if summary["stars"] is not None
     }
     return [
         thing_view(lot, visit.now_ms, visit.zone)._replace(stars=stars.get(lot["author"], ""))
@@ -374,7 +398,7 @@ def judged(known: dict[str, Any]) -> str:
 
 _TABLES: Final = tables(__file__)
 
-_SHOWS: Final = tuple(
+_DRAWING_PATTERNS: Final = tuple(
     (name, re.compile(things)) for name, things in lines_of(_TABLES["shows"]).items()
 )
 NO_DRAWING: Final = "none"
@@ -392,8 +416,8 @@ class ShownPhoto(NamedTuple):
 def photos_of(lot: dict[str, Any]) -> tuple[ShownPhoto, ...]:
     """Return the URL paths and placeholder colours of each photo of a listing."""
     return tuple(
-        ShownPhoto(photo_path(one), photo_path(one, is_small=False), _colours(one))
-        for one in lot.get("pictures", ())
+        ShownPhoto(photo_path(picture), photo_path(picture, is_small=False), _colours(picture))
+        for picture in lot.get("pictures", ())
     )
 
 
@@ -416,7 +440,7 @@ def sketch_of(lot: dict[str, Any]) -> tuple[str, ...]:
 
 def _colours(picture: str) -> tuple[str, ...]:
     colours = picture[2 * HASH_BYTES :]
-    return tuple(f"#{colours[at : at + 6]}" for at in range(0, len(colours), 6))
+    return tuple(f"#{colours[offset : offset + 6]}" for offset in range(0, len(colours), 6))
 
 
 def drawing_of(lot: dict[str, Any]) -> str:
@@ -427,8 +451,10 @@ def drawing_of(lot: dict[str, Any]) -> str:
 
 
 @cache  # bounded by the number of product types
-def _drawing(thing: str) -> str:
-    return next((name for name, shown in _SHOWS if shown.fullmatch(thing)), NO_DRAWING)
+def _drawing(product_type: str) -> str:
+    return next(
+        (name for name, pattern in _DRAWING_PATTERNS if pattern.fullmatch(product_type)), NO_DRAWING
+    )
 
 
 class ThingView(NamedTuple):
@@ -475,14 +501,14 @@ def thing_view(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> ThingView:
         sketch=sketch_of(lot),
         photos=photos_of(lot),
         tag=tag,
-        where=_where(lot, now_ms, zone),
+        where=_subtitle(lot, now_ms, zone),
         is_free=not is_wanted and lot["price"]["minor"] == 0 and not lot["price"].get("knots"),
         is_wanted=is_wanted,
         is_own=lot["own"] or lot["other_device"],
     )
 
 
-def _where(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> str:
+def _subtitle(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> str:
     """Return a card's subtitle: author and distance, or the end time of the user's listing."""
     if lot["own"] or lot["other_device"]:
         return formatting.until(lot["until_ms"], now_ms, zone)

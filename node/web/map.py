@@ -40,9 +40,9 @@ _MANY_FROM: Final = 6
 """Listing count that gets the strongest colour, unless another cell has more."""
 _NAME_MAX: Final = 12
 """Maximum number of characters per line of a cell's label, which has up to two lines."""
-_SEEN_EDGES: Final = 7
+_VISIBLE_EDGES: Final = 7
 """Distance from the centre to a corner of the map, in cell edge lengths."""
-_PAPERS_KEPT: Final = 3
+_PROJECTIONS_CACHED: Final = 3
 """Number of cached map projections: one for the home cell at each resolution."""
 
 
@@ -107,7 +107,7 @@ class MapView(NamedTuple):
     things: int
 
 
-def _things(number: int) -> str:
+def _count_label(number: int) -> str:
     return gettext_plural(number, "{number} thing", "{number} things")
 
 
@@ -115,7 +115,7 @@ async def map_view(
     visit: RequestContext,
     cell: str | None = None,
     lots: Sequence[dict[str, Any]] | None = None,
-    counted_as: Callable[[int], str] = _things,
+    counted_as: Callable[[int], str] = _count_label,
 ) -> MapView:
     """Build the map of listings around the user's home cell.
 
@@ -127,120 +127,129 @@ async def map_view(
         counted_as: formats a count for a cell's label.
     """
     resolution = _resolution(visit.query.get("res", ""), cell)
-    found = await visit.node.lots.on_map(res=resolution)
+    overview = await visit.node.lots.on_map(res=resolution)
     places = (await visit.node.places.places())["places"]
-    home = parse_cell(found["home"])
+    home = parse_cell(overview["home"])
     cells = map_around(home, resolution)
-    counted = found["cells"] if lots is None else _counted(lots, resolution, cells)
-    drawn = _paper(map_cell(home, resolution))
-    own = _names(places, resolution)
-    names = drawn.names | own
-    most = max((one["lots"] for one in counted), default=0)
-    patches = tuple(_patch(drawn, one, own, most, counted_as, chosen=cell) for one in counted)
-    full = {parse_cell(one["cell"]) for one in counted}
-    rest = [at for at in cells if at not in full]
+    counts = overview["cells"] if lots is None else _count_by_cell(lots, resolution, cells)
+    projection = _cached_projection(map_cell(home, resolution))
+    own_names = _own_place_names(places, resolution)
+    names = projection.names | own_names
+    max_count = max((count["lots"] for count in counts), default=0)
+    patches = tuple(
+        _build_patch(projection, count, own_names, max_count, counted_as, chosen=cell)
+        for count in counts
+    )
+    occupied = {parse_cell(count["cell"]) for count in counts}
+    empty_cells = [empty_cell for empty_cell in cells if empty_cell not in occupied]
     return MapView(
         patches,
-        "".join(map(drawn.outline, rest)),
-        tuple(MapName(*drawn.middle(at), names[at], at in own) for at in rest if at in names),
-        _NOTES[resolution](),
+        "".join(map(projection.outline, empty_cells)),
+        tuple(
+            MapName(*projection.middle(empty_cell), names[empty_cell], empty_cell in own_names)
+            for empty_cell in empty_cells
+            if empty_cell in names
+        ),
+        _SCALE_NOTES[resolution](),
         resolution + 1 if resolution < _CLOSEST else None,
         resolution - 1 if resolution > _WIDEST else None,
         sum(patch.things for patch in patches),
     )
 
 
-_NOTES: Final = {
+_SCALE_NOTES: Final = {
     8: lambda: _("Each patch is ten minutes’ walk across."),
     7: lambda: _("Each patch is half an hour’s walk across."),
     6: lambda: _("Each patch is half an hour by bicycle across."),
 }
 
 
-def _counted(
+def _count_by_cell(
     lots: Iterable[dict[str, Any]], resolution: int, cells: Iterable[int]
 ) -> list[dict[str, Any]]:
     """Count `lots` per map cell, in the format in which the API counts all listings."""
-    around, every, rough = set(cells), Counter[int](), Counter[int]()
+    visible, totals, rough = set(cells), Counter[int](), Counter[int]()
     for lot in lots:
-        told, many = parse_cell(lot["cell"]), lot.get("times", 1)
-        if (at := map_cell(told, resolution)) in around:
-            every[at] += many
-            rough[at] += many if resolution_of(told) < resolution else 0
+        lot_cell, weight = parse_cell(lot["cell"]), lot.get("times", 1)
+        if (target := map_cell(lot_cell, resolution)) in visible:
+            totals[target] += weight
+            rough[target] += weight if resolution_of(lot_cell) < resolution else 0
     return [
-        {"cell": cell_text(at), "lots": many, "rough": rough[at]}
-        for at, many in sorted(every.items())
+        {"cell": cell_text(counted_cell), "lots": total, "rough": rough[counted_cell]}
+        for counted_cell, total in sorted(totals.items())
     ]
 
 
-def _resolution(asked: str, cell: str | None) -> int:
+def _resolution(requested: str, cell: str | None) -> int:
     """Return the requested H3 resolution if valid, else the one nearest to that of `cell`."""
-    if asked in {"6", "7", "8"}:
-        return int(asked)
+    if requested in {"6", "7", "8"}:
+        return int(requested)
     try:
-        found = resolution_of(parse_cell(cell)) if cell else _CLOSEST
+        resolution = resolution_of(parse_cell(cell)) if cell else _CLOSEST
     except LocalError:
         return _CLOSEST
-    return min(max(found, _WIDEST), _CLOSEST)
+    return min(max(resolution, _WIDEST), _CLOSEST)
 
 
-def _names(places: Iterable[dict[str, Any]], resolution: int) -> dict[int, str]:
+def _own_place_names(places: Iterable[dict[str, Any]], resolution: int) -> dict[int, str]:
     """Map cells to the names of the user's places. If a cell has several, the first one wins.
 
     The home location comes first, followed by the other places in the order in which they were
     added.
     """
-    found: dict[int, str] = {}
-    for number, place in enumerate(places):
-        name = place["name"] if number else _("you")
-        at = cell_at(place["latitude"], place["longitude"], resolution)
-        found.setdefault(at, _in_lines(name))
-    return found
+    names: dict[int, str] = {}
+    for index, place in enumerate(places):
+        name = place["name"] if index else _("you")
+        cell = cell_at(place["latitude"], place["longitude"], resolution)
+        names.setdefault(cell, _wrap_label(name))
+    return names
 
 
 @lru_cache(maxsize=LANDMARKS_MAX)
-def _in_lines(name: str) -> str:
+def _wrap_label(name: str) -> str:
     """Wrap a place name into at most two lines that fit in a cell, truncating if necessary."""
     lines = textwrap.wrap(name, _NAME_MAX, break_long_words=False)
     lines[1:] = [" ".join(lines[1:])] if lines[1:] else []
-    return "\n".join(one if len(one) <= _NAME_MAX else f"{one[: _NAME_MAX - 1]}…" for one in lines)
+    return "\n".join(
+        line if len(line) <= _NAME_MAX else f"{line[: _NAME_MAX - 1]}…" for line in lines
+    )
 
 
-def _patch(
-    drawn: _Paper,
-    found: dict[str, Any],
-    own: dict[int, str],
-    most: int,
+def _build_patch(
+    projection: _Projection,
+    cell_count: dict[str, Any],
+    own_names: dict[int, str],
+    max_count: int,
     counted_as: Callable[[int], str],
     *,
     chosen: str | None,
 ) -> MapPatch:
-    cell, count = parse_cell(found["cell"]), found["lots"]
-    is_rough = found["rough"] == count
-    things, name = counted_as(count), own.get(cell) or drawn.names.get(cell, "")
+    cell, count = parse_cell(cell_count["cell"]), cell_count["lots"]
+    is_rough = cell_count["rough"] == count
+    count_text, name = counted_as(count), own_names.get(cell) or projection.names.get(cell, "")
     label = (
-        _("{things} around you", things=things)
-        if cell == drawn.home
-        else _("{things} near {place}", things=things, place=" ".join(name.split()))
+        _("{things} around you", things=count_text)
+        if cell == projection.home
+        else _("{things} near {place}", things=count_text, place=" ".join(name.split()))
         if name
-        else _("{things}, roughly", things=things)
+        else _("{things}, roughly", things=count_text)
         if is_rough
-        else things
+        else count_text
     )
-    strength = math.log(count) / math.log(max(most, _MANY_FROM))
-    x, y = drawn.middle(cell)
+    strength = math.log(count) / math.log(max(max_count, _MANY_FROM))
+    x, y = projection.middle(cell)
     return MapPatch(
-        path=f"/near?cell={found['cell']}",
+        path=f"/near?cell={cell_count['cell']}",
         label=label,
-        outline=drawn.outline(cell),
+        outline=projection.outline(cell),
         level=1 + math.floor((_LEVELS - 1) * strength + 1e-9),
         x=x,
         y=y,
         things=count,
         name=name,
         is_rough=is_rough,
-        is_chosen=found["cell"] == chosen,
-        is_own=cell in own,
+        is_chosen=cell_count["cell"] == chosen,
+        is_own=cell in own_names,
     )
 
 
@@ -249,20 +258,32 @@ async def every_patch(visit: RequestContext, chosen: str | None) -> MapView:
     resolution = _resolution(visit.query.get("res", ""), chosen)
     places = (await visit.node.places.places())["places"]
     home = parse_cell(places[0]["cell"])
-    drawn, own = _paper(map_cell(home, resolution)), _names(places, resolution)
+    projection, own_names = (
+        _cached_projection(map_cell(home, resolution)),
+        _own_place_names(places, resolution),
+    )
     patches = [
-        _patch(drawn, {"cell": cell_text(at), "lots": 1, "rough": 0}, own, 1, _this, chosen=chosen)
-        for at in map_around(home, resolution)
+        _build_patch(
+            projection,
+            {"cell": cell_text(cell), "lots": 1, "rough": 0},
+            own_names,
+            1,
+            _plain_label,
+            chosen=chosen,
+        )
+        for cell in map_around(home, resolution)
     ]
-    free = tuple(one._replace(things=0, level=3 if one.is_chosen else 1) for one in patches)
-    return MapView(free, "", (), _NOTES[resolution](), None, None, 0)
+    selectable = tuple(
+        patch._replace(things=0, level=3 if patch.is_chosen else 1) for patch in patches
+    )
+    return MapView(selectable, "", (), _SCALE_NOTES[resolution](), None, None, 0)
 
 
-def _this(__: int) -> str:
+def _plain_label(__: int) -> str:
     return _("A patch")
 
 
-class _Paper:
+class _Projection:
     """Projects coordinates onto the SVG plane, with the centre of `home` at (0, 0) and north up.
 
     Attributes:
@@ -275,12 +296,12 @@ class _Paper:
         resolution = resolution_of(home)
         self._scale = math.radians(EARTH_RADIUS_M) * _EDGE / edge_m(resolution)
         cells = map_around(home, resolution)
-        self._outlines = {at: self._outline(at) for at in cells}
-        self._middles = {at: self._point(*centre_of(at)) for at in cells}
+        self._outlines = {cell: self._outline(cell) for cell in cells}
+        self._centres = {cell: self._point(*centre_of(cell)) for cell in cells}
         self.names: dict[int, str] = {}
-        for place in known_around(centre_of(home), _SEEN_EDGES * edge_m(resolution) / 1000):
-            if (at := cell_at(*place.at, resolution)) not in self.names:
-                self.names[at] = _in_lines(place.name)
+        for place in known_around(centre_of(home), _VISIBLE_EDGES * edge_m(resolution) / 1000):
+            if (place_cell := cell_at(*place.at, resolution)) not in self.names:
+                self.names[place_cell] = _wrap_label(place.name)
 
     def _point(self, latitude: float, longitude: float) -> tuple[int, int]:
         east = (longitude - self._longitude + 180) % 360 - 180
@@ -288,7 +309,7 @@ class _Paper:
         return round(x), round((self._latitude - latitude) * self._scale)
 
     def middle(self, cell: int) -> tuple[int, int]:
-        return self._middles.get(cell) or self._point(*centre_of(cell))
+        return self._centres.get(cell) or self._point(*centre_of(cell))
 
     def outline(self, cell: int) -> str:
         """Return a cell's boundary as SVG path data."""
@@ -299,4 +320,4 @@ class _Paper:
         return f"M{' '.join(corners)}z"
 
 
-_paper = lru_cache(maxsize=_PAPERS_KEPT)(_Paper)
+_cached_projection = lru_cache(maxsize=_PROJECTIONS_CACHED)(_Projection)

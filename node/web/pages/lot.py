@@ -44,59 +44,63 @@ async def thing(visit: RequestContext) -> Response:
     try:
         lot = visit.node.lots.lot(visit.part("id"))
     except LocalError as error:
-        return await _gone(visit, error)
+        return await _render_ended(visit, error)
     is_stranger = not visit.is_owner or visit.query.get("as") == "stranger"
     if (lot["own"] or lot["other_device"]) and not is_stranger:
         return await own_lot.shown(visit, lot)
-    return await _shown(visit, lot)
+    return await _render_listing(visit, lot)
 
 
-async def _gone(visit: RequestContext, error: LocalError) -> Response:
+async def _render_ended(visit: RequestContext, error: LocalError) -> Response:
     """Render the 410 page for an ended listing. The user's own listing can be relisted there."""
     if error.exit_code != Exit.REFUSED:
         raise error
-    found = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
-    own = next((one for one in found if one["id"].startswith(visit.part("id").lower())), None)
-    lamp = None if own else await _warning(visit)
-    return await visit.page("gone", 410, own=own, lamp=lamp)
+    ended = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
+    own = next(
+        (listing for listing in ended if listing["id"].startswith(visit.part("id").lower())), None
+    )
+    indicator = None if own else await _fraud_warning(visit)
+    return await visit.page("gone", 410, own=own, lamp=indicator)
 
 
-async def _warning(visit: RequestContext) -> WitnessIndicator | None:
+async def _fraud_warning(visit: RequestContext) -> WitnessIndicator | None:
     """Return the witness indicator for an ended listing if its author is proven to have cheated."""
     try:
         entry = visit.node.entries.entry(visit.part("id"))
     except LocalError:
         return None  # this node has never seen the listing
-    known = visit.node.people.reputation(author=entry["author"])
-    if not known["frozen"]:
+    reputation = visit.node.people.reputation(author=entry["author"])
+    if not reputation["frozen"]:
         return None
-    name = known["name"] or _("a neighbour")
+    name = reputation["name"] or _("a neighbour")
     return await lamp_for(visit, entry["id"], entry["author"], name)
 
 
 async def ask(visit: RequestContext) -> Response:
     """Propose a trade at the current price, or bid the price for a chosen later pickup time."""
     lot = visit.node.lots.lot(visit.part("id"))
-    amount, shown = _amount(visit, lot), lot_in(visit.form)
-    seen = {} if shown is None else {"seen": shown.seen(_typed_amount(visit))}
+    amount, snapshot = _validated_amount(visit, lot), lot_in(visit.form)
+    seen = {} if snapshot is None else {"seen": snapshot.seen(_typed_amount(visit))}
     text = visit.form.get("text", "").strip() or None
-    come = visit.form.get("come", "")
-    come_ms = int(come) if re.fullmatch(r"[0-9]{1,15}", come) else 0
-    if come_ms > visit.now_ms:  # a time that was in the future when the page loaded may have passed
-        at = formatting.moment(come_ms, visit.now_ms, visit.zone)
-        told = _("I would come {day}.", day=at)
+    pickup = visit.form.get("come", "")
+    pickup_ms = int(pickup) if re.fullmatch(r"[0-9]{1,15}", pickup) else 0
+    if (
+        pickup_ms > visit.now_ms
+    ):  # a time that was in the future when the page loaded may have passed
+        pickup_text = formatting.moment(pickup_ms, visit.now_ms, visit.zone)
+        pickup_note = _("I would come {day}.", day=pickup_text)
         bid = {
             "lot": lot["id"],
             "amount": amount,
-            "total_minor": total_at(lot if shown is None else shown.lot(), amount, come_ms),
-            "text": f"{told} {text or ''}".strip(),
+            "total_minor": total_at(lot if snapshot is None else snapshot.lot(), amount, pickup_ms),
+            "text": f"{pickup_note} {text or ''}".strip(),
             **seen,
         }
         await visit.do(visit.node.talking.bid, **bid)
         return visit.go(f"/thing/{lot['id']}?said=price")
     body: dict[str, Any] = {"lot": lot["id"], "amount": amount, "text": text, **seen}
     if when := visit.form.get("when", "").strip():
-        body["handover_until_ms"] = _until(visit, when)
+        body["handover_until_ms"] = _parse_deadline(visit, when)
     trade = await visit.do(visit.node.trading.begin, **body)
     return visit.go(f"/trade/{trade['id']}")
 
@@ -116,13 +120,19 @@ async def take(visit: RequestContext) -> Response:
     return visit.go(f"/trade/{trade['id']}")
 
 
-def _amount(visit: RequestContext, lot: dict[str, Any]) -> int:
-    if (much := how_much(lot)) is None:
+def _validated_amount(visit: RequestContext, lot: dict[str, Any]) -> int:
+    if (limits := how_much(lot)) is None:
         return int(lot["remaining"])
-    typed = _typed_amount(visit, str(much.usual))
-    if not typed.isascii() or not typed.isdigit() or not much.least <= int(typed[:16]) <= much.most:
-        least, most = (formatting.amount(each, lot["unit"]) for each in (much.least, much.most))
-        raise UsageError(_("You can have {least} to {most} of it.", least=least, most=most))
+    typed = _typed_amount(visit, str(limits.usual))
+    if (
+        not typed.isascii()
+        or not typed.isdigit()
+        or not limits.least <= int(typed[:16]) <= limits.most
+    ):
+        min_text, max_text = (
+            formatting.amount(bound, lot["unit"]) for bound in (limits.least, limits.most)
+        )
+        raise UsageError(_("You can have {least} to {most} of it.", least=min_text, most=max_text))
     return int(typed)
 
 
@@ -130,34 +140,34 @@ def _typed_amount(visit: RequestContext, otherwise: str = "") -> str:
     """Return the quantity entered in the form, in the listing's own unit: "1500" for 1.5 kg."""
     if "thousands" not in visit.form:
         return visit.form.get("amount", otherwise).strip()
-    found = re.fullmatch(r"([0-9]{0,12})(?:\.([0-9]{0,3}))?", visit.form["thousands"].strip())
-    return f"{found[1]}{found[2] or '':0<3}" if found else ""
+    number = re.fullmatch(r"([0-9]{0,12})(?:\.([0-9]{0,3}))?", visit.form["thousands"].strip())
+    return f"{number[1]}{number[2] or '':0<3}" if number else ""
 
 
-def _until(visit: RequestContext, typed: str) -> int:
+def _parse_deadline(visit: RequestContext, typed: str) -> int:
     return parse_until(typed, visit.now_ms, visit.zone)
 
 
-async def _beside(visit: RequestContext, lot: dict[str, Any]) -> list[ThingView]:
+async def _same_cell_listings(visit: RequestContext, lot: dict[str, Any]) -> list[ThingView]:
     """Return other listings in the same cell, which a buyer could collect on the same trip."""
-    found = await visit.node.lots.book(own=False, cell=lot["cell"], limit=SHOWN_NEW + 1)
-    others = [one for one in found["lots"] if one["id"] != lot["id"]]
+    book = await visit.node.lots.book(own=False, cell=lot["cell"], limit=SHOWN_NEW + 1)
+    others = [other for other in book["lots"] if other["id"] != lot["id"]]
     return await with_stars(visit, others[:SHOWN_NEW])
 
 
-def _takes(trade: dict[str, Any], lot: dict[str, Any]) -> bool:
+def _is_buyer_of(trade: dict[str, Any], lot: dict[str, Any]) -> bool:
     """Return whether the user is the buyer of `lot` in `trade`."""
     return trade["role"] == "taker" and any(leg["first"] == lot["id"] for leg in trade["legs"])
 
 
-async def _shown(visit: RequestContext, lot: dict[str, Any]) -> Response:
+async def _render_listing(visit: RequestContext, lot: dict[str, Any]) -> Response:
     view = thing_view(lot, visit.now_ms, visit.zone)
-    known = visit.node.people.reputation(author=lot["author"])
-    me = visit.node.health.identity()
+    reputation = visit.node.people.reputation(author=lot["author"])
+    identity = visit.node.health.identity()
     quotes = visit.node.talking.quotes()["quotes"] if not view.is_own else []
     minor = lot["price"]["minor"]
     trades = visit.node.trading.trades(state="open")["trades"]
-    owner = known["name"] or _("a neighbour")
+    owner = reputation["name"] or _("a neighbour")
     is_buying = not view.is_own and not view.is_wanted
     return await visit.page(
         "thing",
@@ -179,20 +189,25 @@ async def _shown(visit: RequestContext, lot: dict[str, Any]) -> Response:
         facts=list(facts_of(lot, visit.now_ms, visit.zone)),
         until=formatting.until(lot["until_ms"], visit.now_ms, visit.zone),
         where=where_of(lot),
-        houses=trust_of(known, me["author"]),
-        judged=judged(known),
+        houses=trust_of(reputation, identity["author"]),
+        judged=judged(reputation),
         quotes=[
-            own_lot.named_price(one, one["unit"])
-            for one in quotes
-            if one["lot"] in {lot["id"], lot["entry"]}
+            own_lot.named_price(quote, quote["unit"])
+            for quote in quotes
+            if quote["lot"] in {lot["id"], lot["entry"]}
         ],
         asked=next(
-            (trade_view(one, visit.now_ms, visit.zone) for one in trades if _takes(one, lot)), None
+            (
+                trade_view(trade, visit.now_ms, visit.zone)
+                for trade in trades
+                if _is_buyer_of(trade, lot)
+            ),
+            None,
         ),
         lives=list(filter(None, await visit.collect_slot("offer", lot=lot, owner=owner))),
         warnings=await visit.render_slot("offer-warnings", lot=lot),
         below=await visit.render_slot("offer-end", thing=view),
-        beside=await _beside(visit, lot),
+        beside=await _same_cell_listings(visit, lot),
         seen="" if view.is_wanted else shown_lot(lot, visit.now_ms),
         said=visit.query.get("said", ""),
     )

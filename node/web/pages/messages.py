@@ -18,7 +18,7 @@ SHOWN_SAID: Final = 200
 
 # Rendering of a conversation about a listing as lines: chat messages, bids and quotes.
 
-_ELSEWHERE: Final = frozenset({"place", "payment"})
+_TRADE_PAGE_KINDS: Final = frozenset({"place", "payment"})
 """Message kinds that the trade page shows instead of the chat: pickup address and bank details."""
 
 
@@ -44,29 +44,33 @@ class Said(NamedTuple):
 
 async def talk_of(visit: RequestContext, found: dict[str, Any]) -> list[Said]:
     """Return the display lines of a conversation, oldest first, given its API JSON as `found`."""
-    said = [one for one in found["messages"] if one["kind"] not in _ELSEWHERE][-SHOWN_SAID:]
-    offered = any(one["kind"] == "quote" and one["state"] == "in" for one in said)
-    quotes = visit.node.talking.quotes()["quotes"] if offered else []
-    can_take = {one["id"] for one in quotes}
+    shown_messages = [
+        message for message in found["messages"] if message["kind"] not in _TRADE_PAGE_KINDS
+    ][-SHOWN_SAID:]
+    has_quote = any(
+        message["kind"] == "quote" and message["state"] == "in" for message in shown_messages
+    )
+    quotes = visit.node.talking.quotes()["quotes"] if has_quote else []
+    open_quote_ids = {quote["id"] for quote in quotes}
     other, name = found["other_name"] or _("a neighbour"), found["name"] or _("Something")
     return [
         Said(
             text,
-            mine=one["state"] != "in",
-            waits=one["state"] in {"waiting", "held"},
-            lost=_lost(one, found["trade"], other),
-            quote=one["id"] if one["id"] in can_take else "",
-            thing=f"/thing/{one['lot']}" if one["id"] in can_take else "",
+            mine=message["state"] != "in",
+            waits=message["state"] in {"waiting", "held"},
+            lost=_delivery_failure(message, found["trade"], other),
+            quote=message["id"] if message["id"] in open_quote_ids else "",
+            thing=f"/thing/{message['lot']}" if message["id"] in open_quote_ids else "",
         )
-        for one in said
-        if (text := line_of(one, other, name))
+        for message in shown_messages
+        if (text := line_of(message, other, name))
     ]
 
 
-def _lost(said: dict[str, Any], trade: str | None, other: str) -> str:
-    if said["state"] != "refused":
+def _delivery_failure(message: dict[str, Any], trade: str | None, other: str) -> str:
+    if message["state"] != "refused":
         return ""
-    if trade is None and said["kind"] == "say":
+    if trade is None and message["kind"] == "say":
         return _(
             "not delivered: {who}’s node takes no questions. It may be of an earlier version; ask"
             " for the thing, and say it there.",
@@ -87,27 +91,31 @@ def line_of(said: dict[str, Any], other: str, name: str) -> str:
     price = formatting.money(minor, said["currency"]) if minor else _("for nothing")
     is_mine = said["state"] != "in"
     if said["kind"] == "bid":
-        told = (
+        price_line = (
             _("You would pay: {price}", price=price)
             if is_mine
             else _("{who} would pay: {price}", who=other, price=price)
         )
     elif is_mine:
-        told = _("You have this for {who}: {thing}, {price}", who=other, thing=name, price=price)
+        price_line = _(
+            "You have this for {who}: {thing}, {price}", who=other, thing=name, price=price
+        )
     else:
-        told = _("{who} has this for you: {thing}, {price}", who=other, thing=name, price=price)
-    return f"{told}. {text}" if text else told
+        price_line = _(
+            "{who} has this for you: {thing}, {price}", who=other, thing=name, price=price
+        )
+    return f"{price_line}. {text}" if text else price_line
 
 
 async def messages(visit: RequestContext) -> Response:
     """Render the list of conversations."""
-    return await _shown(visit, None)
+    return await _render_inbox(visit, None)
 
 
 async def thread(visit: RequestContext) -> Response:
     """Render one conversation and mark it as read."""
-    found = await visit.ask(visit.node.threads.read, visit.part("id"))
-    return await _shown(visit, found)
+    conversation = await visit.ask(visit.node.threads.read, visit.part("id"))
+    return await _render_inbox(visit, conversation)
 
 
 async def answer(visit: RequestContext) -> Response:
@@ -117,61 +125,76 @@ async def answer(visit: RequestContext) -> Response:
     return visit.go(f"/messages/{visit.part('id')}#say")
 
 
-async def _shown(visit: RequestContext, opened: dict[str, Any] | None) -> Response:
+async def _render_inbox(visit: RequestContext, opened: dict[str, Any] | None) -> Response:
     text = visit.query.get("q", "").strip() or None
-    found = visit.node.threads.all(text=text, limit=SHOWN_THREADS)
-    hidden = (visit.node.people.vouches()["blocked"] or ()) if found["threads"] else ()
+    inbox = visit.node.threads.all(text=text, limit=SHOWN_THREADS)
+    blocked = (visit.node.people.vouches()["blocked"] or ()) if inbox["threads"] else ()
     # For a blocked person, only messages that an open trade needs count as unread.
-    heard = (each for each in found["threads"] if each["unread"] or each["other"] not in hidden)
-    threads = [_line(visit, each) for each in heard]
+    visible = (
+        conversation
+        for conversation in inbox["threads"]
+        if conversation["unread"] or conversation["other"] not in blocked
+    )
+    threads = [_conversation_row(visit, conversation) for conversation in visible]
     # A wide screen shows the first conversation beside the list. A phone does not, so the
     # conversation is not marked as read.
-    ids = sorted((one["id"] for one in threads), key=lambda one: one != visit.query.get("beside"))
-    shown = opened or (visit.node.threads.one(ids[0]) if ids else None)
-    trade = _open_trade(visit, shown["trade"]) if shown and shown["trade"] else None
+    ids = sorted(
+        (row["id"] for row in threads), key=lambda thread_id: thread_id != visit.query.get("beside")
+    )
+    selected = opened or (visit.node.threads.one(ids[0]) if ids else None)
+    trade = (
+        _trade_awaiting_reply(visit, selected["trade"]) if selected and selected["trade"] else None
+    )
     return await visit.page(
         "messages",
         threads=threads,
-        new=len({each["other_key"] for each in threads if each["unread"]}),
+        new=len({row["other_key"] for row in threads if row["unread"]}),
         is_opened=opened is not None,
-        opened=None if shown is None else _line(visit, shown),
-        talk=[] if shown is None else await talk_of(visit, shown),
+        opened=None if selected is None else _conversation_row(visit, selected),
+        talk=[] if selected is None else await talk_of(visit, selected),
         trade=trade,
         asks_place=trade is not None and not visit.own_place(),
     )
 
 
-def _open_trade(visit: RequestContext, trade_id: str) -> TradeView | None:
+def _trade_awaiting_reply(visit: RequestContext, trade_id: str) -> TradeView | None:
     """Return the view of a trade if the user must respond to its proposal or a new date."""
-    found = visit.node.trading.trades(state="open")["trades"]
-    views = (trade_view(one, visit.now_ms, visit.zone) for one in found if one["id"] == trade_id)
+    trades = visit.node.trading.trades(state="open")["trades"]
+    views = (
+        trade_view(trade, visit.now_ms, visit.zone) for trade in trades if trade["id"] == trade_id
+    )
     return next(
-        (one for one in views if one.asks_day or (one.turn and one.turn.kind == "answer")), None
+        (view for view in views if view.asks_day or (view.turn and view.turn.kind == "answer")),
+        None,
     )
 
 
-def _line(visit: RequestContext, found: dict[str, Any]) -> dict[str, Any]:
+def _conversation_row(visit: RequestContext, conversation: dict[str, Any]) -> dict[str, Any]:
     """Return the template values for one row in the list of conversations."""
-    last, name = found["last"], found["name"] or _("Something")
-    other = found["other_name"] or _("a neighbour")
-    said = line_of(last, other, name) if last and last["kind"] not in _ELSEWHERE else ""
-    if not said:
-        said = other
+    last, name = conversation["last"], conversation["name"] or _("Something")
+    other = conversation["other_name"] or _("a neighbour")
+    preview = line_of(last, other, name) if last and last["kind"] not in _TRADE_PAGE_KINDS else ""
+    if not preview:
+        preview = other
     elif last["kind"] not in {"quote", "bid"}:  # the text of these kinds already names the sender
         is_mine = last["state"] != "in"
-        said = _("You to {who}: {words}", who=other, words=said) if is_mine else f"{other}: {said}"
+        preview = (
+            _("You to {who}: {words}", who=other, words=preview)
+            if is_mine
+            else f"{other}: {preview}"
+        )
     return {
-        "id": found["id"],
-        "path": f"/messages/{found['id']}",
-        "trade": found["trade"] and f"/trade/{found['trade']}",
-        "thing": f"/thing/{found['lot']}",
+        "id": conversation["id"],
+        "path": f"/messages/{conversation['id']}",
+        "trade": conversation["trade"] and f"/trade/{conversation['trade']}",
+        "thing": f"/thing/{conversation['lot']}",
         "name": name,
         "other": other,
-        "other_key": found["other"],
-        "picture": picture_of(found),
-        "said": said,
+        "other_key": conversation["other"],
+        "picture": picture_of(conversation),
+        "said": preview,
         "when": formatting.ago(last["at_ms"], visit.now_ms, visit.zone) if last else "",
-        "unread": found["unread"],
+        "unread": conversation["unread"],
     }
 
 

@@ -32,121 +32,128 @@ SIFTED_NEAR: Final = 600
 
 async def look(visit: RequestContext) -> Response:
     """Render the request form with a preview of its parsed contents and matching offers."""
-    read = await understood(visit, visit.typed, "request")
+    preview = await understood(visit, visit.typed, "request")
     if visit.query.get("live"):
-        read = read._replace(faults={})  # show no errors while the user is typing
-    return await _shown(visit, visit.typed, read)
+        preview = preview._replace(faults={})  # show no errors while the user is typing
+    return await _render_request_form(visit, visit.typed, preview)
 
 
 async def look_for(visit: RequestContext) -> Response:
     """Handle the request form: publish a request, or create a private saved search."""
-    typed = visit.form
-    read = await understood(visit, typed, "request")
-    lot = read.lot
-    if lot is None and not read.faults and not read.readings:
-        fault = {"message": _("What is it? One word is enough."), "hint": ""}
-        read = read._replace(faults={"what": fault})
-    if lot is None or read.faults:
-        return await _shown(visit, typed, read, status=422)
-    if typed.get("who") == "me":
-        (there,) = await visit.collect_slot("look_alone", lot=lot)
-        return visit.go(there)
+    fields = visit.form
+    preview = await understood(visit, fields, "request")
+    lot = preview.lot
+    if lot is None and not preview.faults and not preview.readings:
+        error = {"message": _("What is it? One word is enough."), "hint": ""}
+        preview = preview._replace(faults={"what": error})
+    if lot is None or preview.faults:
+        return await _render_request_form(visit, fields, preview, status=422)
+    if fields.get("who") == "me":
+        (next_path,) = await visit.collect_slot("look_alone", lot=lot)
+        return visit.go(next_path)
     return visit.go(f"/thing/{await visit.put_up(lot)}?done=asked")
 
 
-async def _shown(
+async def _render_request_form(
     visit: RequestContext,
-    typed: Mapping[str, str],
-    read: Understood,
+    fields: Mapping[str, str],
+    preview: Understood,
     status: int = 200,
 ) -> Response:
     peers = visit.node.peering.peers()["peers"]
     return await visit.page(
         "look",
         status,
-        typed=typed,
-        read=read,
-        alone=await visit.render_slot("look", typed=typed),
-        close=await _close(visit, read),
+        typed=fields,
+        read=preview,
+        alone=await visit.render_slot("look", typed=fields),
+        close=await _matching_offers(visit, preview),
         neighbours=len({peer["author"] for peer in peers if peer["author"]}),
     )
 
 
-async def _close(visit: RequestContext, read: Understood) -> list[ThingView]:
+async def _matching_offers(visit: RequestContext, preview: Understood) -> list[ThingView]:
     """Return a few of the neighbours' offers that match the request being drafted."""
-    if read.lot is None:
+    if preview.lot is None:
         return []
-    found = await visit.node.lots.book(
-        side="offer", own=False, text=read.lot["name"], limit=SHOWN_CLOSE
+    book = await visit.node.lots.book(
+        side="offer", own=False, text=preview.lot["name"], limit=SHOWN_CLOSE
     )
-    return await with_stars(visit, found["lots"])
+    return await with_stars(visit, book["lots"])
 
 
 _CATEGORIES: Final = ("food", "tools", "rides")
-_KINDS: Final = ("free", "lent", *_CATEGORIES, "today")
+_FILTERS: Final = ("free", "lent", *_CATEGORIES, "today")
 _DAY_MS: Final = 24 * 3600 * 1000
 
 
 async def near(visit: RequestContext) -> Response:
     """Render the nearest listings, filtered by any search text, filter chips and map cell."""
     text = visit.query.get("q", "").strip()
-    only = [kind for kind in _KINDS if kind in visit.request.query_params.getlist("only")]
-    categories: list[str | None] = [kind for kind in only if kind in _CATEGORIES]
+    filters = [kind for kind in _FILTERS if kind in visit.request.query_params.getlist("only")]
+    categories: list[str | None] = [kind for kind in filters if kind in _CATEGORIES]
     cell = visit.query.get("cell") or None
-    found: dict[str, dict[str, Any]] = {}
-    for number, (side, category) in enumerate(product(("offer", "request"), categories or [None])):
+    matches: dict[str, dict[str, Any]] = {}
+    for index, (side, category) in enumerate(product(("offer", "request"), categories or [None])):
         book = await visit.node.lots.book(
             side=side,
             own=False,
             text=text or None,
-            looks=not number,
+            looks=not index,
             category=category,
             cell=cell,
-            limit=SIFTED_NEAR if len(only) > len(categories) else SHOWN_NEAR,
+            limit=SIFTED_NEAR if len(filters) > len(categories) else SHOWN_NEAR,
         )
-        found |= {lot["id"]: lot for lot in book["lots"] if _fits(lot, only, visit.now_ms)}
-    if text and not categories and len(found) < FEW_FOUND:
-        for lot in await _of_that_kind(visit, text, cell):
-            if _fits(lot, only, visit.now_ms):
-                found.setdefault(lot["id"], lot)
-    lots = list(found.values())
+        matches |= {
+            lot["id"]: lot for lot in book["lots"] if _passes_filters(lot, filters, visit.now_ms)
+        }
+    if text and not categories and len(matches) < FEW_FOUND:
+        for lot in await _related_offers(visit, text, cell):
+            if _passes_filters(lot, filters, visit.now_ms):
+                matches.setdefault(lot["id"], lot)
+    lots = list(matches.values())
     if not text:
         lots.sort(key=lambda lot: lot["distance_m"])
-    things = await with_stars(visit, lots[:SHOWN_NEAR])
-    map_around = await map_view(visit, cell, lots if text or only else None)
-    there = next((one.things for one in map_around.patches if one.is_chosen), 0)
-    asked = urlencode({"q": [text] if text else [], "only": only}, doseq=True)
+    cards = await with_stars(visit, lots[:SHOWN_NEAR])
+    map_around = await map_view(visit, cell, lots if text or filters else None)
+    count_in_cell = next((patch.things for patch in map_around.patches if patch.is_chosen), 0)
+    query_string = urlencode({"q": [text] if text else [], "only": filters}, doseq=True)
     return await visit.page(
         "near",
-        beside="" if text or only or cell else await visit.render_slot("near"),
+        beside="" if text or filters or cell else await visit.render_slot("near"),
         ways_to_find=await visit.render_slot("find"),
         below=await visit.render_slot("near-end"),
-        things=things,
-        count=max(len(things), len(lots) if text or only else there if cell else map_around.things),
+        things=cards,
+        count=max(
+            len(cards),
+            len(lots) if text or filters else count_in_cell if cell else map_around.things,
+        ),
         text=text,
-        only=only,
-        asked=asked and f"{asked}&",
+        only=filters,
+        asked=query_string and f"{query_string}&",
         cell=cell,
         map=map_around,
     )
 
 
-async def _of_that_kind(visit: RequestContext, text: str, cell: str | None) -> list[dict[str, Any]]:
+async def _related_offers(
+    visit: RequestContext, text: str, cell: str | None
+) -> list[dict[str, Any]]:
     """Return offers of related products that are not exact matches: racing bikes for "Fahrrad"."""
     names = listed_names()
-    if (thing := names.meaning(text).thing) is None:
+    if (product_type := names.meaning(text).thing) is None:
         return []
-    category = thing.partition("/")[0]
+    category = product_type.partition("/")[0]
     book = await visit.node.lots.book(own=False, category=category, cell=cell, limit=SHOWN_NEAR)
     return [lot for lot in book["lots"] if names.same(text, lot["name"]) >= KIND]
 
 
-def _fits(lot: dict[str, Any], only: Sequence[str], now_ms: int) -> bool:
-    if "free" in only and (lot["price"]["minor"] or lot["swap"] or lot["side"] == "request"):
+def _passes_filters(lot: dict[str, Any], filters: Sequence[str], now_ms: int) -> bool:
+    if "free" in filters and (lot["price"]["minor"] or lot["swap"] or lot["side"] == "request"):
         return False
-    if "lent" in only and not lot["lent_s"]:
+    if "lent" in filters and not lot["lent_s"]:
         return False
-    return "today" not in only or lot["until_ms"] < now_ms + _DAY_MS
+    return "today" not in filters or lot["until_ms"] < now_ms + _DAY_MS
 
 
 async def places(visit: RequestContext) -> Response:

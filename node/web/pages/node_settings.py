@@ -45,17 +45,17 @@ async def leave(visit: RequestContext) -> Response:
 async def left(visit: RequestContext) -> Response:
     """Return the chain head of another of the user's devices as JSON, for the revocation script."""
     device = visit.part("device")
-    found = visit.node.losses.left(device)
+    remains = visit.node.losses.left(device)
     (last,) = visit.node.entries.log(author=device, limit=1)["entries"]
-    told = {"seq": last["seq"], "id": last["id"], "newest": found["newest"] or found["sealed"]}
-    return JSONResponse(told, headers={"Cache-Control": "no-store"})
+    head = {"seq": last["seq"], "id": last["id"], "newest": remains["newest"] or remains["sealed"]}
+    return JSONResponse(head, headers={"Cache-Control": "no-store"})
 
 
 async def seal(visit: RequestContext) -> Response:
     """Publish a device revocation. For another device, also take over its listings and trades."""
-    told = shown_seal(visit.form.get("seal", ""))
-    device = told.device.hex()
-    await visit.ask(visit.node.entries.state, statement=told.raw.hex())
+    revocation = shown_seal(visit.form.get("seal", ""))
+    device = revocation.device.hex()
+    await visit.ask(visit.node.entries.state, statement=revocation.raw.hex())
     if device != visit.node.health.identity()["author"]:
         await visit.ask(visit.node.losses.take_over, device)
     return JSONResponse({})
@@ -63,11 +63,19 @@ async def seal(visit: RequestContext) -> Response:
 
 async def code(visit: RequestContext) -> Response:
     """Serve the QR code of a device revocation link as SVG."""
-    text = qr_code.as_svg(seal_link(shown_seal(visit.query.get("seal", ""))))
-    return Response(text, 200, {"Cache-Control": "no-store"}, "image/svg+xml")
+    svg = qr_code.as_svg(seal_link(shown_seal(visit.query.get("seal", ""))))
+    return Response(svg, 200, {"Cache-Control": "no-store"}, "image/svg+xml")
 
 
-_ASKED: Final = ("language", "page_language", "theme", "pay_to", "notify_quiet", "place", "name")
+_FORM_SETTINGS: Final = (
+    "language",
+    "page_language",
+    "theme",
+    "pay_to",
+    "notify_quiet",
+    "place",
+    "name",
+)
 """The settings that the node page's forms can change. Their values are saved as typed."""
 _LANGUAGES: Final = {"en": "English", "de": "Deutsch"}
 """The available UI languages, mapped from language code to native name."""
@@ -83,25 +91,25 @@ async def node(visit: RequestContext) -> Response:
     with trio.move_on_after(float("inf") if "whole" in visit.query else DOCTOR_WITHIN_S):
         checks = (await visit.node.health.doctor())["checks"]
     status = visit.node.health.status()
-    found = None if checks is None else findings(checks, status, visit.now_ms)
-    passes = visit.node.own_home.passes()["passes"]
+    problems = None if checks is None else findings(checks, status, visit.now_ms)
+    sessions = visit.node.own_home.passes()["passes"]
     devices = visit.node.own_home.devices()["devices"]
-    kept, copied_ms = status["backup"]["kept"], last_copy(status)
+    hosted_backups, copied_ms = status["backup"]["kept"], last_copy(status)
     return await visit.page(
         "node",
-        found=found,
-        well=[] if checks is None or found is None else all_well(checks, found),
+        found=problems,
+        well=[] if checks is None or problems is None else all_well(checks, problems),
         checked=formatting.ago(visit.now_ms, visit.now_ms, visit.zone),
         passes=[
-            {**one, "given": formatting.ago(one["given_ms"], visit.now_ms, visit.zone)}
-            for one in reversed(passes)
+            {**session, "given": formatting.ago(session["given_ms"], visit.now_ms, visit.zone)}
+            for session in reversed(sessions)
         ],
         this_pass=visit.holder.id,
-        devices=[one for one in devices if not one["here"]],
+        devices=[device for device in devices if not device["here"]],
         copy=formatting.ago(copied_ms, visit.now_ms, visit.zone) if copied_ms else "",
         is_just_copied=not visit.is_hosted and visit.now_ms - (copied_ms or 0) < _HOUR_MS,
         has_words=visit.node.own_home.words()["kept"],
-        keepers=[one["name"] or _("a neighbour") for one in kept],
+        keepers=[backup["name"] or _("a neighbour") for backup in hosted_backups],
         settings=_settings(visit),
         done=visit.query.get("done", ""),
         rows=await visit.render_slot("node"),
@@ -111,30 +119,32 @@ async def node(visit: RequestContext) -> Response:
 
 async def change(visit: RequestContext) -> Response:
     """Save the settings in a submitted form. Only a new name or location restarts the node."""
-    held = _settings(visit)
-    typed = {key: visit.form[key].strip() for key in _ASKED if key in visit.form}
-    if "language" in typed:
-        typed["page_language"] = "home"
-    if moved := visit.form.get("cell", "").strip():
-        typed["cell"] = moved
-    for key, value in typed.items():
+    current = _settings(visit)
+    submitted = {key: visit.form[key].strip() for key in _FORM_SETTINGS if key in visit.form}
+    if "language" in submitted:
+        submitted["page_language"] = "home"
+    if new_cell := visit.form.get("cell", "").strip():
+        submitted["cell"] = new_cell
+    for key, value in submitted.items():
         try:
-            if value != held[key]:
+            if value != current[key]:
                 await visit.ask(visit.node.own_home.change, key=key, value=value)
         except LocalError as error:
             if error.exit_code != Exit.USAGE:  # a disk error, or an invalid config file
                 raise
             hint = _("Compare it with your bank card.") if key == "pay_to" else error.hint
-            raise UsageError(_will_not_do(key, value), hint) from None
-    part = "money" if "pay_to" in typed else "you" if "name" in typed else "settings"
-    path = f"/node?done={part}#{part}"
-    is_renamed = part == "you" and visit.node.settings.name != visit.node.health.identity()["name"]
-    return await _again(visit, path) if moved or is_renamed else visit.go(path)
+            raise UsageError(_invalid_setting_message(key, value), hint) from None
+    section = "money" if "pay_to" in submitted else "you" if "name" in submitted else "settings"
+    path = f"/node?done={section}#{section}"
+    is_renamed = (
+        section == "you" and visit.node.settings.name != visit.node.health.identity()["name"]
+    )
+    return await _restart_node(visit, path) if new_cell or is_renamed else visit.go(path)
 
 
-def _will_not_do(key: str, typed: str) -> str:
+def _invalid_setting_message(key: str, typed: str) -> str:
     """Return the error message for an invalid setting, naming its form label, not its key."""
-    questions = {
+    labels = {
         "name": _("What do neighbours call you?"),
         "place": _("Where do they come to?"),
         "pay_to": _("Where does money go?"),
@@ -144,14 +154,14 @@ def _will_not_do(key: str, typed: str) -> str:
         "theme": _("Light or dark?"),
         "cell": _("Moving house?"),
     }
-    return _("{question} “{typed}” will not do.", question=questions[key], typed=typed)
+    return _("{question} “{typed}” will not do.", question=labels[key], typed=typed)
 
 
 async def step(visit: RequestContext) -> Response:
     """Run a node page action: restart, accept the clock, toggle phone access or end a session."""
     match visit.part("step"):
         case "again":
-            return await _again(visit, "/node")
+            return await _restart_node(visit, "/node")
         case "clock":
             await visit.ask(visit.node.health.accept_clock)
         case "phones" if not visit.is_hosted:
@@ -169,21 +179,21 @@ async def step(visit: RequestContext) -> Response:
 
 async def phone(visit: RequestContext) -> Response:
     """Render the form for signing in a phone, or first for enabling access from phones."""
-    return await _phone(visit, None)
+    return await _render_phone_page(visit, None)
 
 
 async def let_in(visit: RequestContext) -> Response:
     """Create a single-use sign-in link for a phone and render it as a QR code."""
-    wanted = visit.form.get("scope", "")
-    scope = wanted if wanted in {"look", "whole"} else "door"
+    requested_scope = visit.form.get("scope", "")
+    scope = requested_scope if requested_scope in {"look", "whole"} else "door"
     name = visit.form.get("name", "").strip() or _("Phone")
     if visit.host_origin is None:
-        made = await visit.ask(visit.node.own_home.give, scope=scope, name=name[:80])
-        return await _phone(visit, made["link"])
+        sign_in = await visit.ask(visit.node.own_home.give, scope=scope, name=name[:80])
+        return await _render_phone_page(visit, sign_in["link"])
     # A guest's additional browsers always get full access.
     key = visit.node.passes.link(name=name[:80], by_host=True).rpartition("/")[2]
     author = visit.node.health.identity()["author"]
-    return await _phone(visit, f"{visit.host_origin}/enter/{author[:8]}-{key}")
+    return await _render_phone_page(visit, f"{visit.host_origin}/enter/{author[:8]}-{key}")
 
 
 async def copy(visit: RequestContext) -> Response:
@@ -194,15 +204,15 @@ async def copy(visit: RequestContext) -> Response:
     """
     (last,) = visit.node.entries.log(limit=1)["entries"]
     # includes the hour, as files other than the chain change too
-    mark = f'"{last["id"]}-{visit.now_ms // _HOUR_MS}"'
-    if visit.request.headers.get("if-none-match") == mark:
+    etag = f'"{last["id"]}-{visit.now_ms // _HOUR_MS}"'
+    if visit.request.headers.get("if-none-match") == etag:
         return Response(status_code=304)
     data = (await visit.node.own_home.backup()).body
     name = f"passby-{time.strftime('%Y-%m-%d')}.backup"
     headers = {
         "Content-Disposition": f'attachment; filename="{name}"',
         "Cache-Control": "no-store",
-        "ETag": mark,
+        "ETag": etag,
     }
     return Response(data, 200, headers, "application/octet-stream")
 
@@ -214,7 +224,7 @@ async def root_words(visit: RequestContext) -> Response:
         return await visit.page("guest_words", asked=sorted(sample(range(1, WORDS + 1), 2)))
     if not visit.node.own_home.words()["kept"]:
         return visit.go("/node")
-    return await _root_words(visit, is_on_paper="written" in visit.query)
+    return await _render_recovery_phrase(visit, is_on_paper="written" in visit.query)
 
 
 async def on_paper(visit: RequestContext) -> Response:
@@ -224,11 +234,11 @@ async def on_paper(visit: RequestContext) -> Response:
     return visit.go("/node")
 
 
-async def _root_words(visit: RequestContext, *, is_on_paper: bool) -> Response:
-    shown = [] if is_on_paper else (await visit.ask(visit.node.own_home.show_words))["words"]
+async def _render_recovery_phrase(visit: RequestContext, *, is_on_paper: bool) -> Response:
+    phrase = [] if is_on_paper else (await visit.ask(visit.node.own_home.show_words))["words"]
     response = await visit.page(
         "words",
-        words=shown,
+        words=phrase,
         asked=visit.node.own_home.words()["asked"],
     )
     # The browser must not cache the recovery phrase.
@@ -236,20 +246,20 @@ async def _root_words(visit: RequestContext, *, is_on_paper: bool) -> Response:
     return response
 
 
-async def _again(visit: RequestContext, path: str) -> Response:
+async def _restart_node(visit: RequestContext, path: str) -> Response:
     """Restart the node, and return a page that polls `path` until the node is back."""
     response = await visit.page("moving_in", path=path, note="")
     await visit.ask(visit.node.start_again)
     return response
 
 
-async def _phone(visit: RequestContext, link: str | None) -> Response:
-    passes = visit.node.own_home.passes()
+async def _render_phone_page(visit: RequestContext, link: str | None) -> Response:
+    sessions = visit.node.own_home.passes()
     return await visit.page(
         "phone",
         is_open=visit.node.settings.page_home != "off",
-        can_call=passes["home_link"] is not None,
-        is_secure=(passes["home_link"] or "").startswith("https:"),
+        can_call=sessions["home_link"] is not None,
+        is_secure=(sessions["home_link"] or "").startswith("https:"),
         link=link,
         code=qr_code.drawn(link, error="l") if link else None,
     )
@@ -307,55 +317,57 @@ class Worry(NamedTuple):
     mend: Mend | None = None
 
 
-def _begin_anew() -> Mend:
+def _restart_button() -> Mend:
     return Mend("rotate-cw", _("Start it again"), "/node/again", is_form=True)
 
 
 _TABLES: Final = tables(__file__)
 _ICONS: Final = lines_of(_TABLES["icons"])
-_FAULTS: Final = lines_of(_TABLES["faults"])
-_MENDS: Final[Mapping[str, Callable[[], Mend]]] = {
-    "own chain": _begin_anew,
-    "ledger": _begin_anew,
+_PROBLEM_TEXTS: Final = lines_of(_TABLES["faults"])
+_FIX_BUTTONS: Final[Mapping[str, Callable[[], Mend]]] = {
+    "own chain": _restart_button,
+    "ledger": _restart_button,
     "clock": lambda: Mend("check", _("The clock is right"), "/node/clock", is_form=True),
     "backup": lambda: Mend("save", _("Save a copy now"), "/node/copy"),
     "peers": lambda: Mend("user-plus", _("Bring a neighbour in"), "/invite"),
     "files": lambda: Mend("eye", _("See what helps"), "/repairs"),
 }
 
-_COPY_OLD_MS: Final = 21 * 24 * 3600 * 1000
+_BACKUP_STALE_MS: Final = 21 * 24 * 3600 * 1000
 """Age at which a backup is reported as outdated.
 
 A three-week-old backup may lack a trade or two, but still has the user's neighbours.
 """
-_WELL: Final = lines_of(_TABLES["well"])
+_PASSED_LABELS: Final = lines_of(_TABLES["well"])
 
 
 def findings(checks: list[dict[str, Any]], status: dict[str, Any], now_ms: int) -> list[Worry]:
     """Return the problems in the `/v1/doctor` checks, and any stale backup, most severe first."""
-    faults = {one["name"]: one for one in checks if not one["ok"]}
-    if status["chains"] > 1 and last_copy(status) < now_ms - _COPY_OLD_MS:
-        faults["backup"] = {"detail": "", "mend": ""}
-    return [_worry(name, faults[name]) for name in _FAULTS if name in faults]
+    failed = {check["name"]: check for check in checks if not check["ok"]}
+    if status["chains"] > 1 and last_copy(status) < now_ms - _BACKUP_STALE_MS:
+        failed["backup"] = {"detail": "", "mend": ""}
+    return [_describe_problem(name, failed[name]) for name in _PROBLEM_TEXTS if name in failed]
 
 
-def _worry(name: str, fault: dict[str, Any]) -> Worry:
-    heading, means = _FAULTS[name].split(" | ")
-    detail = " · ".join(part for part in (fault["detail"], fault["mend"]) if part)
-    mend = _MENDS[name]() if name in _MENDS else None
-    return Worry(_ICONS[name], _(heading), _(means), detail, mend)
+def _describe_problem(name: str, check: dict[str, Any]) -> Worry:
+    heading, consequence = _PROBLEM_TEXTS[name].split(" | ")
+    detail = " · ".join(part for part in (check["detail"], check["mend"]) if part)
+    fix = _FIX_BUTTONS[name]() if name in _FIX_BUTTONS else None
+    return Worry(_ICONS[name], _(heading), _(consequence), detail, fix)
 
 
 def last_copy(status: dict[str, Any]) -> int:
     """Return the time of the newest backup that the user or a peer has (Unix ms), or 0 if none."""
     backup = status["backup"]
-    made: list[int] = [one["made_at_ms"] for one in backup["kept"]]
-    return max([backup["copied_ms"] or 0, *made])
+    created_ms: list[int] = [hosted["made_at_ms"] for hosted in backup["kept"]]
+    return max([backup["copied_ms"] or 0, *created_ms])
 
 
 def all_well(checks: list[dict[str, Any]], found: list[Worry]) -> list[str]:
     """Return the labels of the health checks that passed and are not among the problems `found`."""
-    headings = {one.heading for one in found}
-    wrong = {name for name, said in _FAULTS.items() if _(said.split(" | ")[0]) in headings}
-    names = [one["name"] for one in checks if one["ok"] and one["name"] not in wrong]
-    return [_(_WELL[name]) for name in names if name in _WELL]
+    headings = {problem.heading for problem in found}
+    failed = {
+        name for name, texts in _PROBLEM_TEXTS.items() if _(texts.split(" | ")[0]) in headings
+    }
+    names = [check["name"] for check in checks if check["ok"] and check["name"] not in failed]
+    return [_(_PASSED_LABELS[name]) for name in names if name in _PASSED_LABELS]

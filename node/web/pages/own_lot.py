@@ -28,11 +28,15 @@ async def things(visit: RequestContext) -> Response:
     """Render the "My things" page: the user's inventory and their current and ended listings."""
     now_ms, zone = visit.now_ms, visit.zone
     book = await visit.node.lots.book(own=True, limit=SHOWN_OWN)
-    wanted = await visit.node.lots.book(own=True, side="request", limit=SHOWN_OWN)
-    resting = {one["id"]: one["paused_until_ms"] or 0 for one in book["paused"]}
-    paused = [visit.node.lots.lot(one) for one in resting]
-    offers = [lot for lot in book["lots"] if lot["id"] not in resting]
-    ahead = {one["id"]: one["paused_from_ms"] for one in book["paused_ahead"]}
+    requests = await visit.node.lots.book(own=True, side="request", limit=SHOWN_OWN)
+    paused_until_by_id = {
+        pause_info["id"]: pause_info["paused_until_ms"] or 0 for pause_info in book["paused"]
+    }
+    paused = [visit.node.lots.lot(lot_id) for lot_id in paused_until_by_id]
+    offers = [lot for lot in book["lots"] if lot["id"] not in paused_until_by_id]
+    paused_from_by_id = {
+        pause_info["id"]: pause_info["paused_from_ms"] for pause_info in book["paused_ahead"]
+    }
     ended = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
     return await visit.page(
         "things",
@@ -40,23 +44,26 @@ async def things(visit: RequestContext) -> Response:
         below_shelves=await visit.render_slot("things"),
         up=[
             *(
-                _line(visit, lot, paused_from_ms=ahead.get(lot["id"]))
+                _listing_row(visit, lot, paused_from_ms=paused_from_by_id.get(lot["id"]))
                 for lot in sorted(offers, key=lambda lot: int(lot["until_ms"]))
             ),
-            *(_line(visit, lot, paused_until_ms=resting[lot["id"]]) for lot in paused),
+            *(
+                _listing_row(visit, lot, paused_until_ms=paused_until_by_id[lot["id"]])
+                for lot in paused
+            ),
         ],
-        wanted=[_line(visit, lot) for lot in wanted["lots"]],
+        wanted=[_listing_row(visit, lot) for lot in requests["lots"]],
         alone=await visit.render_slot("wanted"),
         ended=[
             {
-                "id": one["id"],
-                "view": thing_view(seen_by_others(one["lot"], now_ms), now_ms, zone),
-                "why": _why(one),
+                "id": ended_lot["id"],
+                "view": thing_view(seen_by_others(ended_lot["lot"], now_ms), now_ms, zone),
+                "why": _end_reason(ended_lot),
                 # A lent item is listed again when it is returned, so it must not be relisted by
                 # hand too.
-                "is_out": one["why"] == "gone" and bool(one["lot"].get("lent_s")),
+                "is_out": ended_lot["why"] == "gone" and bool(ended_lot["lot"].get("lent_s")),
             }
-            for one in ended
+            for ended_lot in ended
         ],
         below_offers=await visit.render_slot("things-below-offers"),
         above_offers=await visit.render_slot("things-offers"),
@@ -67,14 +74,14 @@ async def things(visit: RequestContext) -> Response:
 
 async def again(visit: RequestContext) -> Response:
     """Publish a recently ended listing again."""
-    found = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
-    one = next((one for one in found if one["id"] == visit.part("id")), None)
-    if one is None:
+    ended = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
+    listing = next((candidate for candidate in ended if candidate["id"] == visit.part("id")), None)
+    if listing is None:
         raise UsageError(_("This is too long ago: offer it anew."))
-    return visit.go(f"/thing/{await visit.put_up(one['lot'])}?done=up")
+    return visit.go(f"/thing/{await visit.put_up(listing['lot'])}?done=up")
 
 
-def _line(
+def _listing_row(
     visit: RequestContext,
     lot: dict[str, Any],
     *,
@@ -82,17 +89,17 @@ def _line(
     paused_from_ms: int | None = None,
 ) -> dict[str, Any]:
     is_paused = paused_until_ms is not None
-    left = left_of(lot) if lot["side"] == "offer" else None
-    ends = formatting.until(lot["until_ms"], visit.now_ms, visit.zone)
+    stock = left_of(lot) if lot["side"] == "offer" else None
+    end_text = formatting.until(lot["until_ms"], visit.now_ms, visit.zone)
     if paused_from_ms:
-        ends = _("paused from {moment}", moment=_moment(visit, paused_from_ms))
+        end_text = _("paused from {moment}", moment=_format_pause_start(visit, paused_from_ms))
     elif paused_until_ms:
-        ends = _(
+        end_text = _(
             "paused {until}", until=formatting.until(paused_until_ms, visit.now_ms, visit.zone)
         )
     elif is_paused:
-        ends = _("paused")
-    parts = [left.text if left and not is_paused else "", ends]
+        end_text = _("paused")
+    parts = [stock.text if stock and not is_paused else "", end_text]
     return {
         "view": thing_view(lot, visit.now_ms, visit.zone),
         "state": ", ".join(part for part in parts if part),
@@ -103,20 +110,20 @@ def _line(
     }
 
 
-def _moment(visit: RequestContext, at_ms: int) -> str:
+def _format_pause_start(visit: RequestContext, at_ms: int) -> str:
     if formatting.names_hour(at_ms, visit.zone):
         return formatting.moment(at_ms, visit.now_ms, visit.zone)
     return formatting.last_day(at_ms + 60_000, visit.now_ms, visit.zone)
 
 
-def _why(one: dict[str, Any]) -> str:
-    if one["why"] == "gone":
-        return _("lent out") if one["lot"].get("lent_s") else _("all of it has gone")
-    return _("its time was over") if one["why"] == "over" else _("taken back")
+def _end_reason(ended: dict[str, Any]) -> str:
+    if ended["why"] == "gone":
+        return _("lent out") if ended["lot"].get("lent_s") else _("all of it has gone")
+    return _("its time was over") if ended["why"] == "over" else _("taken back")
 
 
-_MORE_MS: Final = 30 * 24 * 3600 * 1000
-_NAME: Final = re.compile(r"[^\W\d_]+(?:[ '’-][^\W\d_]+){0,4}")
+_EXTENSION_MS: Final = 30 * 24 * 3600 * 1000
+_TITLE_PATTERN: Final = re.compile(r"[^\W\d_]+(?:[ '’-][^\W\d_]+){0,4}")
 """Matches text that could be a new title rather than an edit: up to five words without digits."""
 
 
@@ -125,55 +132,57 @@ async def change(visit: RequestContext) -> Response:
     lot_id = visit.part("id")
     typed = visit.form.get("words", "")
     try:
-        said = await visit.ask(visit.node.understood.news, lot_id, words=typed)
+        parsed = await visit.ask(visit.node.understood.news, lot_id, words=typed)
     except UsageError:
-        if not _NAME.fullmatch(name := " ".join(typed.split())):
+        if not _TITLE_PATTERN.fullmatch(name := " ".join(typed.split())):
             raise
-        asked = _("Is “{name}” its new name?", name=name)
-        return await shown(visit, _lot(visit), asked=asked, new_name=name)
-    if readings := said.get("readings"):
-        return await shown(visit, _lot(visit), readings=readings, asked=said["question"])
-    if said["gone"]:
+        question = _("Is “{name}” its new name?", name=name)
+        return await shown(visit, _requested_lot(visit), asked=question, new_name=name)
+    if readings := parsed.get("readings"):
+        return await shown(
+            visit, _requested_lot(visit), readings=readings, asked=parsed["question"]
+        )
+    if parsed["gone"]:
         return await end(visit)
-    if said["changes"]:
-        changed = {"changes": said["changes"]}
-        await visit.do(visit.node.lots.edit, lot_id, **changed)
-    if said["every_s"]:
-        await visit.ask(visit.node.lots.repeat, lot_id, every_s=said["every_s"])
+    if parsed["changes"]:
+        body = {"changes": parsed["changes"]}
+        await visit.do(visit.node.lots.edit, lot_id, **body)
+    if parsed["every_s"]:
+        await visit.ask(visit.node.lots.repeat, lot_id, every_s=parsed["every_s"])
     return visit.go(f"/thing/{lot_id}?done=changed")
 
 
 async def rename(visit: RequestContext) -> Response:
     """Change the title or description of one of the user's listings."""
-    lot, name = _lot(visit), " ".join(visit.form.get("name", "").split())
+    lot, name = _requested_lot(visit), " ".join(visit.form.get("name", "").split())
     if not name:
         raise UsageError(_("Say what it is called."))
-    said = {"name": name, "text": visit.form.get("text", lot["text"] or "").strip() or None}
-    if changes := {key: value for key, value in said.items() if value != lot[key]}:
+    submitted = {"name": name, "text": visit.form.get("text", lot["text"] or "").strip() or None}
+    if changes := {key: value for key, value in submitted.items() if value != lot[key]}:
         await visit.do(visit.node.lots.edit, lot["id"], changes=changes)
     return visit.go(f"/thing/{lot['id']}?done=changed")
 
 
 async def longer(visit: RequestContext) -> Response:
     """Extend a listing by 30 days, up to its best-before date. An expired listing is renewed."""
-    lot = _lot(visit)
-    until_ms = max(lot["until_ms"], visit.now_ms) + _MORE_MS
-    if (good_ms := lot["best_before_ms"]) and lot["until_ms"] < good_ms:
-        until_ms = min(until_ms, good_ms)
+    lot = _requested_lot(visit)
+    until_ms = max(lot["until_ms"], visit.now_ms) + _EXTENSION_MS
+    if (best_before_ms := lot["best_before_ms"]) and lot["until_ms"] < best_before_ms:
+        until_ms = min(until_ms, best_before_ms)
     changes: dict[str, Any] = {"until_ms": until_ms}
     if lot["window"] and lot["window"]["until_ms"] < until_ms:
         changes["window"] = None  # the listing would otherwise end with its pickup window
-    return await _step(visit, "longer", visit.node.lots.edit, changes=changes)
+    return await _apply_and_redirect(visit, "longer", visit.node.lots.edit, changes=changes)
 
 
 async def pause(visit: RequestContext) -> Response:
     """Pause one of the user's listings, so that nobody can request it until it is resumed."""
-    return await _step(visit, "paused", visit.node.lots.pause)
+    return await _apply_and_redirect(visit, "paused", visit.node.lots.pause)
 
 
 async def resume(visit: RequestContext) -> Response:
     """Resume one of the user's paused listings."""
-    return await _step(visit, "resumed", visit.node.lots.resume)
+    return await _apply_and_redirect(visit, "resumed", visit.node.lots.resume)
 
 
 async def end(visit: RequestContext) -> Response:
@@ -184,11 +193,14 @@ async def end(visit: RequestContext) -> Response:
 
 async def agree(visit: RequestContext) -> Response:
     """Accept a bid on one of the user's offers by sending the bidder a quote at that price."""
-    lot = _lot(visit)
-    bid = next((one for one in _bids(visit, lot) if one["id"] == visit.form.get("bid")), None)
+    lot = _requested_lot(visit)
+    bid = next(
+        (candidate for candidate in _bids(visit, lot) if candidate["id"] == visit.form.get("bid")),
+        None,
+    )
     if bid is None:
         raise UsageError(_("This price is no longer asked for."))
-    answer = {
+    quote = {
         "about": lot["entry"],
         "lot": lot["entry"],
         "total_minor": bid["total_minor"],
@@ -196,24 +208,24 @@ async def agree(visit: RequestContext) -> Response:
         "to": bid["author"],
         "seen": [{"total_minor": bid["total_minor"], "amount": bid["amount"]}],
     }
-    await visit.do(visit.node.talking.quote, **answer)
+    await visit.do(visit.node.talking.quote, **quote)
     return visit.go(f"/thing/{lot['id']}?done=agreed")
 
 
-def _lot(visit: RequestContext) -> dict[str, Any]:
+def _requested_lot(visit: RequestContext) -> dict[str, Any]:
     return visit.node.lots.lot(visit.part("id"))
 
 
 def _bids(visit: RequestContext, lot: dict[str, Any]) -> list[dict[str, Any]]:
-    found = visit.node.talking.quotes()["bids"]
-    return [one for one in found if one["about"] == lot["entry"]]
+    bids = visit.node.talking.quotes()["bids"]
+    return [bid for bid in bids if bid["about"] == lot["entry"]]
 
 
-async def _step(
-    visit: RequestContext, done: str, ability: Callable[..., Any], **said: Any
+async def _apply_and_redirect(
+    visit: RequestContext, outcome: str, method: Callable[..., Any], **body: Any
 ) -> Response:
-    await visit.do(ability, visit.part("id"), **said)
-    return visit.go(f"/thing/{visit.part('id')}?done={done}")
+    await visit.do(method, visit.part("id"), **body)
+    return visit.go(f"/thing/{visit.part('id')}?done={outcome}")
 
 
 def named_price(one: dict[str, Any], unit: str) -> dict[str, str]:
@@ -244,14 +256,25 @@ async def shown(
     trades = visit.node.trading.trades()["trades"]
     entry = visit.node.entries.entry(lot["id"])
     book = await visit.node.lots.book(own=True, limit=1)
-    paused = next((one for one in book.get("paused", ()) if one["id"] == lot["id"]), None)
-    ahead = next((one for one in book.get("paused_ahead", ()) if one["id"] == lot["id"]), None)
-    standing = _state(lot, paused, now_ms, zone)
-    if ahead:
-        from_then = _moment(visit, ahead["paused_from_ms"])
-        standing += " " + _("It will be paused from {moment}.", moment=from_then)
-    asked_for = [trade_view(one, now_ms, zone) for one in asking(trades, lot["id"])]
-    turn = next((one for one in asked_for if one.turn and one.turn.is_awaited), None)
+    paused = next(
+        (pause_info for pause_info in book.get("paused", ()) if pause_info["id"] == lot["id"]), None
+    )
+    scheduled_pause = next(
+        (
+            pause_info
+            for pause_info in book.get("paused_ahead", ())
+            if pause_info["id"] == lot["id"]
+        ),
+        None,
+    )
+    status = _status_text(lot, paused, now_ms, zone)
+    if scheduled_pause:
+        pause_start = _format_pause_start(visit, scheduled_pause["paused_from_ms"])
+        status += " " + _("It will be paused from {moment}.", moment=pause_start)
+    open_trades = [trade_view(trade, now_ms, zone) for trade in asking(trades, lot["id"])]
+    turn = next(
+        (proposal for proposal in open_trades if proposal.turn and proposal.turn.is_awaited), None
+    )
     is_on_offer = not (view.is_wanted or paused) and lot["until_ms"] > now_ms
     stages = [] if view.is_wanted else stages_of(lot, trades, entry["at_ms"], now_ms, zone)
     return await visit.page(
@@ -260,7 +283,7 @@ async def shown(
         here=view.path,
         thing=view,
         text=lot["text"],
-        standing=standing,
+        standing=status,
         is_over=lot["until_ms"] <= now_ms,
         can_stay=can_stay(lot, is_paused=bool(paused)),
         paused=paused,
@@ -270,15 +293,15 @@ async def shown(
         at_home=await visit.render_slot("own-offer", lot=lot),
         facts=list(facts_of(lot, now_ms, zone)),
         turn=turn,
-        asking=[one for one in asked_for if one is not turn],
+        asking=[other for other in open_trades if other is not turn],
         bids=[
             {
-                **named_price(one, lot["unit"]),
-                "who": one["author_name"] or _("a neighbour"),
-                "author": one["author"],
+                **named_price(bid, lot["unit"]),
+                "who": bid["author_name"] or _("a neighbour"),
+                "author": bid["author"],
             }
-            for one in _bids(visit, lot)
-            if not one["answered"]
+            for bid in _bids(visit, lot)
+            if not bid["answered"]
         ],
         shares=() if view.is_wanted else shares_of(lot, trades),
         stages=list(stages),
@@ -289,7 +312,7 @@ async def shown(
     )
 
 
-def _state(lot: dict[str, Any], paused: dict[str, Any] | None, now_ms: int, zone: Any) -> str:
+def _status_text(lot: dict[str, Any], paused: dict[str, Any] | None, now_ms: int, zone: Any) -> str:
     """Return a sentence that gives a listing's status: offered, requested, paused or ended."""
     if paused is not None:
         until_ms = paused["paused_until_ms"]
