@@ -1,4 +1,4 @@
-"""QR codes as one SVG path, which needs no inline style."""
+"""Render QR codes as a single SVG path, which needs no inline styles."""
 
 from __future__ import annotations
 
@@ -7,22 +7,22 @@ from typing import NamedTuple
 import segno
 
 _QUIET: int = 4
-"""Free squares around the code (ISO/IEC 18004, 9.1)."""
+"""Width of the quiet zone around a QR code, in modules (ISO/IEC 18004, 9.1)."""
 
 
 class QrCode(NamedTuple):
-    """Squares a side, and the path of the dark ones, a line for each run."""
+    """A QR code for SVG: its side length in modules, and a path with one line per dark run."""
 
     size: int
     path: str
 
 
 def drawn(text: str, *, error: str = "m") -> QrCode:
-    """Return the code of a text.
+    """Encode text as a QR code, and return its size and SVG path.
 
     Args:
-        text: as long as fits, some 2,000 characters.
-        error: the level of correction; banks ask for "m" (EPC069-12, section 2).
+        text: the content, up to about 2,000 characters.
+        error: the error correction level. Banks require "m" (EPC069-12, section 2).
     """
     code = segno.make(text, error=error, boost_error=False, micro=False, encoding="utf-8")
     path = ""
@@ -39,7 +39,7 @@ def drawn(text: str, *, error: str = "m") -> QrCode:
 
 
 def as_svg(text: str) -> str:
-    """Return the code of a text as a picture of its own."""
+    """Encode text as a QR code, and return it as a standalone SVG image."""
     code = drawn(text, error="l")
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {code.size} {code.size}">'

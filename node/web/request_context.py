@@ -1,4 +1,4 @@
-"""One request of a browser: what it says, what the node answers, and the page that shows it."""
+"""The context passed to each web app handler: request data, node access and page rendering."""
 
 from __future__ import annotations
 
@@ -32,11 +32,11 @@ from passby.node.web.session_scopes import may, node_for
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
-# Rows of the first page, which features may add to.
+# Row types of the home page. Features can contribute rows too.
 
 
 class HomeStep(NamedTuple):
-    """What can be said to a row: a button that sends a form."""
+    """A button on a home page row that submits a form: its path, label and whether it is primary."""
 
     path: str
     words: str
@@ -44,13 +44,13 @@ class HomeStep(NamedTuple):
 
 
 class HomeRow(NamedTuple):
-    """Something that waits for this person, or for which they wait.
+    """A home page row about something that needs the user's response or that they are waiting for.
 
     Attributes:
-        mark: what it is, in a word or two.
-        button: what leads to it.
-        steps: what can be answered right here.
-        is_open: it waits for this person, and so comes before messages.
+        mark: a badge of one or two words that names the kind of row.
+        button: the label of the link to `path`.
+        steps: buttons with which the user can respond directly in the row.
+        is_open: whether the row needs the user's response, and so is shown before messages.
     """
 
     mark: str
@@ -64,7 +64,7 @@ class HomeRow(NamedTuple):
 
 
 class SoonRow(NamedTuple):
-    """Something of the next days: a trade at the door, an own offer that ends, food that does."""
+    """A home page row for an upcoming event: a handover, an ending offer or expiring food."""
 
     at_ms: int
     name: str
@@ -77,20 +77,25 @@ class SoonRow(NamedTuple):
 _FORWARDED: Final = 'by=_passby;proto={scheme};host="{host}"'
 _BY_HOST: Final = re.compile(r'by=_passby;proto=(https?);host="([^"]+)"')
 _ID: Final = re.compile("([0-9a-f]{8})[0-9a-f]*")
-"""An id, and how it begins: those of sources and of what rules propose have no more digits."""
+"""Matches a hex ID and captures its first eight digits.
+
+The IDs of sensor sources and of rule proposals have only eight.
+"""
 _COMMAND: Final = re.compile(r"`| --|(?:^|: )passby ")
 _STATUS: Final = {Exit.USAGE: 422, Exit.REFUSED: 409, Exit.BAD_CONFIG: 409}
 
 
 class RequestContext:
-    """What a screen works with.
+    """One browser request, with access to the node and helpers for rendering the response.
 
     Args:
-        request: as the browser sent it.
-        sent: its form; of a field sent twice, the last.
-        seen: up to which event of `live` the page will show what has happened.
-        states: knows what keeps the node from its neighbours.
-        node: its parts and features are asked by plain calls.
+        templates: the Jinja environment.
+        request: the HTTP request.
+        sent: the submitted form. If a field was sent twice, the last value is used.
+        holder: the browser's session, whose scope limits access to the node.
+        seen: the ID of the latest live update event, which the rendered page will reflect.
+        states: the cached node status for the status bar.
+        node: the running node, whose API methods and features are called directly.
     """
 
     def __init__(
@@ -116,19 +121,19 @@ class RequestContext:
         self.node = node_for(holder.scope, node)
         self._whole_node = node
         self.refused: LocalError | None = None
-        """What was refused of the form; the page that is shown then says it there."""
+        """The error with which the form was rejected, which `page` shows inside that form."""
         self.sent_to = request.url.path
 
     def again(
         self, path: str, query: str, named: dict[str, str], error: LocalError
     ) -> RequestContext:
-        """Return the visit of the page on which the form was filled, and then refused.
+        """Return a GET context for re-rendering the page whose form was rejected.
 
         Args:
-            path: of that page.
-            query: of that page, as in its address.
-            named: the parts of the path by their names.
-            error: why it was refused.
+            path: the URL path of that page.
+            query: the query string of that page.
+            named: the path parameters of that page.
+            error: why the form was rejected.
         """
         scope = {
             **self.request.scope,
@@ -152,42 +157,46 @@ class RequestContext:
         return found
 
     def may(self, method: str, path: str) -> bool:
-        """Tell whether this browser's pass opens a page, or sends its form."""
+        """Return whether this session's scope allows an HTTP method on a path."""
         return may(self.holder.scope, method, path)
 
     @property
     def here(self) -> str:
-        """Where this page was asked for, and its regions are fetched again."""
+        """The path and query of this request, from which live regions of the page are refetched."""
         url = self.request.url
         return f"{url.path}?{url.query}" if url.query else url.path
 
     @property
     def query(self) -> Mapping[str, str]:
-        """What stands behind the question mark."""
+        """The query parameters of the request."""
         return self.request.query_params
 
     @property
     def typed(self) -> Mapping[str, str]:
-        """What stands in the form of the page: what was refused, or what the address says."""
+        """The values to prefill in the page's form: a rejected submission, or else the query."""
         return self.query if self.refused is None else self.form
 
     @property
     def key(self) -> str:
-        """What tells a form from all others, so that a second tap on its button does nothing.
+        """The idempotency key of the submitted form, so that a double tap has no effect.
 
-        Its page has given it a random field, `once`. A form that was corrected is another one.
+        The key covers the path and all fields, including the random field `once`, so a corrected
+        form gets a new key. It is "" if the form has no `once` field.
         """
         said = (self.request.url.path, sorted(self.form.items()))
         return repr(said) if self.form.get("once") else ""
 
     @property
     def once(self) -> str:
-        """A new value for the field `once`."""
+        """A fresh random value for a form's `once` field, which prevents duplicate submissions."""
         return token_hex(8)
 
     @property
     def proof(self) -> str:
-        """What the page can ask to know its node again, and the answer; "" behind a certificate."""
+        """A challenge URL and its expected response, with which the page can recognise this node.
+
+        The two are separated by a space. The value is "" over HTTPS and for hosted guests.
+        """
         host, asked = self.request.headers["host"], token_hex(8)
         if self.is_hosted or self.request.scope["scheme"] == "https":
             return ""
@@ -195,27 +204,33 @@ class RequestContext:
 
     @property
     def theme(self) -> str:
-        """How the pages look: "light", "dark", or as the "device" is set."""
+        """The colour theme setting: "light", "dark", or "device" to follow the device's preference."""
         return self._whole_node.settings.theme
 
     @property
     def is_owner(self) -> bool:
-        """Whether this browser may do everything."""
+        """Whether this session has full access."""
         return self.holder.scope == "whole"
 
     @property
     def is_guest(self) -> bool:
-        """Whether this browser may only look, and sees what any neighbour sees."""
+        """Whether this session is view-only, and so sees only what any neighbour can see.
+
+        This is unrelated to being a guest on a community node, for which see `is_hosted`.
+        """
         return self.holder.scope == "look"
 
     @property
     def is_hosted(self) -> bool:
-        """Whether the person has no machine, and this node runs on a neighbour's for them."""
+        """Whether the user is a guest whose node runs on someone else's community node."""
         return self.host_origin is not None
 
     @property
     def host_origin(self) -> str | None:
-        """Where a guest's browser has called, "https://elm-street.example"; None without a host."""
+        """The origin that a hosted guest's browser used, such as "https://elm-street.example".
+
+        None if this node is not hosted.
+        """
         return host_origin_in(self.request.headers)
 
     def part(self, name: str) -> str:
@@ -225,14 +240,14 @@ class RequestContext:
     async def page(
         self, template: str, status: int = 200, /, *, here: str = "", **values: Any
     ) -> Response:
-        """Return a page, without what this browser may not do.
+        """Render a full page, omitting the forms and links that this session may not use.
 
         Args:
-            template: the name of `templates/<template>.html`.
-            status: of HTTP; another one if a form was refused.
-            here: where its regions are fetched again, if that is not where it was asked for: a page
-                that says what is wrong with a form answers at the address of that form.
-            values: for the template.
+            template: the name of the template, as in `templates/<template>.html`.
+            status: the HTTP status. It is replaced by an error status if a form was rejected.
+            here: the URL from which the page's live regions are refetched, if it differs from the
+                request's URL. That happens when a page is rendered in response to a form.
+            values: the template variables.
         """
         me = self.node.health.identity()
         parts = self._templates.get_template(f"{template}.html").generate(
@@ -251,23 +266,23 @@ class RequestContext:
         return HTMLResponse(text if self.is_owner else without_forbidden(text, self.may), status)
 
     async def ask(self, ability: Callable[..., Any], *ids: str, **said: Any) -> Json:
-        """Return what a part of the node answers to what a form says.
+        """Validate form input and call one of the node's API methods with it. Return the result.
 
         Args:
-            ability: of that part; it has a route.
-            ids: of what it is about.
-            said: all else, checked as the body of a request is.
+            ability: an API method that is decorated with `route`.
+            ids: the values of the route's path parameters.
+            said: the other arguments, validated like the body of an API request.
 
         Raises:
-            LocalError: what it refuses; or, with the code DONE, that another device of the person
-                does it once it is awake.
+            LocalError: the method rejected the request. The exit code `DONE` means instead that
+                another of the user's devices will perform the action once it is online.
         """
         found = ability(**checked(ability, *ids, **said))
         answer: Json = await found if isawaitable(found) else found
         return answer
 
     async def do(self, ability: Callable[..., Any], *ids: str, **said: Any) -> Json:
-        """Have something done as `ask`, but once, however often the button is tapped."""
+        """Call an API method like `ask`, but only once if the same form is submitted repeatedly."""
 
         async def done() -> Json | LocalError:
             try:
@@ -284,20 +299,20 @@ class RequestContext:
         return found
 
     async def put_up(self, lot: Json) -> str:
-        """List a lot that a form describes, once; return its id."""
+        """Publish a listing, only once per form submission, and return its ID."""
         (result,) = (await self.do(self.node.lots.add, lots=[lot]))["results"]
         if error := result.get("error"):
             raise UsageError(error["message"], error["hint"])
         return str(result["id"])
 
     def own_place(self) -> str:
-        """Return where neighbours are told to come; "" if that is not set."""
+        """Return the user's pickup address (the `place` setting), or "" if it is not set."""
         rows = self.node.own_home.settings()["settings"]
         found: str = next((row["value"] for row in rows if row["key"] == "place"), "")
         return found
 
     async def tell_place(self) -> None:
-        """Keep where neighbours come to, as a form with a yes says it, if that is not set yet."""
+        """Save the form's `place` field as the user's pickup address, unless one is already set."""
         typed = self.form.get("place", "").strip()
         if typed and not self.own_place():
             await self.ask(self.node.own_home.change, key="place", value=typed)
@@ -319,7 +334,7 @@ class RequestContext:
     told = collect_slot
 
     def go(self, path: str) -> Response:
-        """Return the way to another page, after something was done."""
+        """Return a 303 redirect to `path`, for use after a form has been handled."""
         return RedirectResponse(quote(path, safe="/?&=#%"), 303)
 
 
@@ -327,35 +342,36 @@ Screen = Callable[[RequestContext], Awaitable[Response]]
 Slots = dict[Slot, Callable[..., Awaitable[Any]]]
 """A feature's content for other pages: the function that fills each slot."""
 Path = tuple[str, str, Screen]
-"""A method, a path, and the screen there."""
+"""A route of the web app: (HTTP method, path pattern, handler)."""
 
 
 def with_photos(screen: Screen) -> Screen:
-    """Mark the screen of a form that may bring photos: those of any other are not even read."""
+    """Mark a handler as accepting photo uploads. Files sent to other handlers are not read."""
     vars(screen)["has_photos"] = True
     return screen
 
 
 def forwarded(scheme: str, host: str) -> str:
-    """Return how a host says for whom it passes a request on (RFC 7239)."""
+    """Return the `Forwarded` header (RFC 7239) with which a host proxies a guest's request."""
     return _FORWARDED.format(scheme=scheme, host=host)
 
 
 def host_origin_in(headers: Mapping[str, str]) -> str | None:
-    """Return where a browser has called whose request a host passes on; None for any other."""
+    """Return the origin in a host's `Forwarded` header, or None if a host did not proxy it."""
     found = _BY_HOST.fullmatch(headers.get("forwarded", ""))
     return None if found is None else f"{found[1]}://{found[2]}"
 
 
 def status_of(error: LocalError) -> int:
-    """Return the HTTP status of a page that says what was refused."""
+    """Return the HTTP status code for a page that reports `error`."""
     return _STATUS.get(error.exit_code, 503)
 
 
 def without_ids(error: LocalError, ids: Collection[str]) -> LocalError:
-    """Return an error for people, who have typed none of the ids in a page's address.
+    """Replace an error that mentions one of the URL's `ids` with a generic "no longer exists".
 
-    A refusal that names one says that there is no such thing any more.
+    Web app users never type these IDs, so such an error means that the object is gone. Other errors
+    are returned unchanged.
     """
     begins = [found[1] for one in ids if (found := _ID.fullmatch(one))]
     if not any(begin in error.message for begin in begins):
@@ -365,34 +381,36 @@ def without_ids(error: LocalError, ids: Collection[str]) -> LocalError:
 
 
 def shown_error(error: LocalError) -> Json:
-    """Return what a template shows of an error, and a link in it that is to be sent back.
+    """Return the template values of an error: `message`, `hint` and any invite link (`back`).
 
-    A hint that names a command helps nobody here.
+    Hints that mention a CLI command are dropped, because they are of no use in the web app. An
+    invite link in the hint, which the user is meant to send back, is returned separately.
     """
     is_for_terminal = _COMMAND.search(error.hint) is not None
     link = Invite.link_in(error.hint)
     back = link if Invite.is_link(link) else ""
-    # What a part of the node has kept since it started is in English.
+    # Errors that a component has stored since startup are in English, so translate them here.
     hint = "" if is_for_terminal else _(error.hint).replace(back, "").strip()
     return {"message": _(error.message), "hint": hint, "back": back}
 
 
-# The bar at the top of each page: the gravest thing that keeps this node from its neighbours.
+# The status bar at the top of each page shows the most severe problem that cuts this node off from
+# its peers.
 
 STATE_KEPT_S: Final = 5
-"""For how long pages say how the node was: on a large ledger the answer takes a while."""
+"""Seconds for which the node status is cached, because it is slow to compute on a large ledger."""
 
 _LOOPBACK: Final = ("/ip4/127.", "/ip6/::1/")
 
 
 class State(NamedTuple):
-    """What is wrong, and what that means for the person.
+    """A problem shown in the status bar, with its consequence for the user.
 
     Attributes:
-        icon: its sign.
-        what: the state, a short sentence.
-        means: what follows from it, or "".
-        mend: what the link to "This node" is called, or "".
+        icon: the name of its icon.
+        what: a short sentence that states the problem.
+        means: the consequence for the user, or "".
+        mend: the label of a link to the "This node" page, or "" for no link.
     """
 
     icon: str
@@ -402,7 +420,7 @@ class State(NamedTuple):
 
 
 class States:
-    """Knows how the node is, without asking it for every page."""
+    """A short-lived cache of the node's status, so that not every page has to compute it."""
 
     def __init__(self, node: Service) -> None:
         self._node = node
@@ -410,11 +428,11 @@ class States:
         self._asked_s = float("-inf")
 
     def forget(self) -> None:
-        """Ask anew next time: something has changed."""
+        """Invalidate the cached status, so that the next page computes it again."""
         self._asked_s = float("-inf")
 
     async def gravest(self) -> State | None:
-        """Return what to show, or None if all is well."""
+        """Return the most severe problem to show in the status bar, or None if there is none."""
         if time.monotonic() > self._asked_s + STATE_KEPT_S:
             self._status = self._node.health.status()
             self._asked_s = time.monotonic()
@@ -422,7 +440,7 @@ class States:
 
 
 def state_in(status: dict[str, Any]) -> State | None:
-    """Return the gravest state in what `/v1/status` says."""
+    """Return the most severe problem in a `/v1/status` response, or None if there is none."""
     if status["read_only"]:
         return State("lock", _("Only to look at."), status["read_only"], _("See why"))
     if not status["clock"]["ok"]:
@@ -443,4 +461,4 @@ def state_in(status: dict[str, Any]) -> State | None:
         )
     if status["chains"] > 1:
         return State("moon", _("No neighbour can be reached."), "", _("See why"))
-    return None  # nobody has been here yet
+    return None  # a new node that has never had a peer

@@ -123,19 +123,19 @@ def _paths(scope: Scope, table: str) -> re.Pattern[str]:
 
 
 def may(scope: Scope, method: str, path: str) -> bool:
-    """Tell whether a pass of this scope opens a page, or sends its form."""
+    """Return whether a session with this scope may use an HTTP method on a path."""
     if scope == "whole":
         return True
     return _paths(scope, "sends" if method == "POST" else "opens").fullmatch(path) is not None
 
 
 def node_for(scope: Scope, node: Service) -> Service:
-    """Return the node as the pages of a browser with this pass may ask it."""
+    """Return `node` for a full-access session, or otherwise a proxy restricted to `scope`."""
     return node if scope == "whole" else cast("Service", _NodeForPhone(node, scope))
 
 
 class _NodeForPhone:
-    """Hands on the questions that the table names."""
+    """A proxy for the node that exposes only the API methods allowed for a limited scope."""
 
     def __init__(self, node: Service, scope: Scope) -> None:
         self._node = node
@@ -149,7 +149,11 @@ class _NodeForPhone:
 
 
 class _PartForPhone:
-    """A part of the node, or a feature."""
+    """A proxy for one API component or feature that enforces a scope's allowlist.
+
+    Allowed methods have private fields removed from their results. Other read-only methods return
+    empty results, and other methods that write raise `RefusedError`.
+    """
 
     def __init__(self, part: object, name: str, allowed: frozenset[str]) -> None:
         self._part = part
@@ -166,7 +170,7 @@ class _PartForPhone:
 
 
 def _with(ability: Callable[..., Any], change: Callable[[Any], Any]) -> Callable[..., Any]:
-    """Return an ability whose answer is changed."""
+    """Wrap a sync or async function so that its result is passed through a transformation."""
 
     async def later(answer: Awaitable[Any]) -> Any:
         return change(await answer)
@@ -180,7 +184,7 @@ def _with(ability: Callable[..., Any], change: Callable[[Any], Any]) -> Callable
 
 
 def _without_owners(answer: Any) -> Any:
-    """Return an answer without the fields that are the owner's, however deep they lie."""
+    """Return a copy of an API result with the owner's private fields set to None, at any depth."""
     if isinstance(answer, list):
         return [_without_owners(one) for one in answer]
     if isinstance(answer, dict):
@@ -191,7 +195,7 @@ def _without_owners(answer: Any) -> Any:
 
 
 def _nothing_of(answer: Any) -> Any:
-    """Return an answer of the same form in which nothing stands."""
+    """Return an empty value with the same type as an API result. A dict retains its keys."""
     if isinstance(answer, dict):
         return {key: type(one)() for key, one in answer.items()}
     return type(answer)()

@@ -1,7 +1,7 @@
-"""Begin: three questions in a browser, and there is a home.
+"""The first-run setup in the browser, which asks three questions and creates a data directory.
 
-The page stands where the node's own pages will be. Once the home is made, its node takes over the
-port, and the browser goes on there with its pass.
+The wizard is served on the port that the web app will use. Once the data directory exists, the node
+takes over the port, and the browser continues there with a session token.
 """
 
 from __future__ import annotations
@@ -59,24 +59,27 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import root_words
 
 BEGIN_WITHIN_S: Final = 3600
-"""Until a new home is made: time to look for pen and paper."""
+"""Seconds that the setup wizard waits to be completed. Leaves time to find pen and paper."""
 
 _COOKIE: Final = "passby-begin"
 _OTHERS: Final = 14
-"""Houses beside the new one, while its node starts."""
+"""Number of other houses drawn beside the user's avatar while the new node starts."""
 _LEAVE_AFTER_S: Final = 1.5
-"""The last page has its look by then. It asks for the node two seconds after it came."""
+"""Seconds that the wizard stays up after setup, so that its last page can load its assets.
+
+That page polls for the node two seconds after it loads.
+"""
 _LEAVE_WITHIN_S: Final = 0.2
 
 
 class SetupWizard:
-    """What answers browsers while there is no home.
+    """The web application that runs the first-time setup, before a data directory exists.
 
     Args:
-        path: where the home is to be.
-        given: settings that are not asked for, as `listen`.
-        passes: who may answer the questions.
-        keep: hears the link for whoever comes again, each time that one is used up.
+        path: where to create the data directory.
+        given: the settings that the wizard does not ask for, such as `listen`.
+        passes: the sessions that may use the wizard.
+        keep: called with a new sign-in link each time the previous link is used.
     """
 
     def __init__(
@@ -95,12 +98,12 @@ class SetupWizard:
         self.home: Home | None = None
         self._first_pass = ""
         self.invite = ""
-        """The link of a neighbour, whom the new node joins."""
+        """The invite link entered during setup, which the new node will redeem, or ""."""
         self._note = ""
-        """How the place was understood, where that needs saying."""
+        """A note on how the entered location was interpreted, or "" if none is needed."""
         self._made, self._goes_on = trio.Event(), trio.Event()
         self._back: dict[str, str] = {}
-        """What is told of the copy that the home was made of, if it was."""
+        """The template values that describe the restored backup, or empty if none was restored."""
 
     def app(self) -> ASGIApp:
         return WithHeaders(
@@ -114,7 +117,7 @@ class SetupWizard:
         )
 
     async def made(self) -> None:
-        """Return once there is a home, and the browser has been told."""
+        """Wait until the data directory exists and the browser has had time to load the last page."""
         await self._made.wait()
         with trio.move_on_after(_LEAVE_AFTER_S):
             await self._goes_on.wait()
@@ -126,10 +129,12 @@ class SetupWizard:
             if self.home is not None:
                 if request.url.path == "/street.svg":
                     return _street_with(self.home)
-                if request.url.path.startswith("/node/lost/"):  # that is for the node to answer
+                # the node serves this page, so let it start
+                if request.url.path.startswith("/node/lost/"):
                     self._goes_on.set()
                     return RedirectResponse(request.url.path, 307, {"Connection": "close"})
-                # Of two taps on the button, a browser heeds the answer to the second alone.
+                # After a double tap, the browser uses only the second response, so repeat the
+                # first.
                 return self._moving_in(self.home, request)
             if "key" in request.path_params:
                 return self._enter(request)
@@ -160,14 +165,15 @@ class SetupWizard:
         form: dict[str, str] = {}
         try:
             form = (await read_form(request)).fields
-            if self.home is not None:  # another tap came first, while this form was read
+            # a duplicate submission finished while this form was being read
+            if self.home is not None:
                 return self._moving_in(self.home, request)
             return self._begin_with(self._make(form), request)
         except LocalError as error:
             return self._questions(form, error)
 
     async def _restore(self, request: Request) -> Response:
-        """Ask for a copy and its words; or make the home of them."""
+        """Render the restore form on GET, or create the data directory from the uploaded backup."""
         if request.method == "GET":
             return self._page("begin_restore", typed={}, error=None)
         sent = SentForm({})
@@ -193,7 +199,7 @@ class SetupWizard:
         return self._moving_in(home, request)
 
     def _moving_in(self, home: Home, request: Request) -> Response:
-        """Answer that the node starts; whoever was let in here gets the pass to its pages."""
+        """Render the "node is starting" page, giving a signed-in browser a web app session token."""
         response = self._page("moving_in", path="/", note=self._note)
         if self._is_let_in(request):
             if self._back and request.url.path == RESTORE:
@@ -260,13 +266,13 @@ class SetupWizard:
 
 
 def _with_country(places: Sequence[Place]) -> list[str]:
-    """Return what tells the places apart, each with its country."""
+    """Return labels that distinguish same-named places, each ending with its country."""
     named = zip(told_apart(places), map(country_name, (one.country for one in places)), strict=True)
     return [name if name.endswith(country) else f"{name}, {country}" for name, country in named]
 
 
 def _street_with(home: Home) -> Response:
-    """Draw the new house, which is the only one with light, among others."""
+    """Serve an SVG row of houses in which only the new user's avatar is lit."""
     key = home.ledger_key().public.hex()[:16].encode()
     others = [bytes([number]) for number in range(_OTHERS)]
     row = [*others[: _OTHERS // 2], key, *others[_OTHERS // 2 :]]
@@ -278,7 +284,7 @@ def _around_here() -> Point | None:
 
 
 class _UnclearPlaceError(UsageError):
-    """A place that nobody knows, or that several are called."""
+    """The location entered during setup is unknown, or matches several places."""
 
     def __init__(self, place: str, error: UsageError) -> None:
         super().__init__(
@@ -295,26 +301,33 @@ async def ask_in_browser(
     tell: Callable[[str], None],
     keep: Callable[[str], None],
 ) -> tuple[Home, socket.socket, str]:
-    """Have the person make a home in a browser.
-
-    Return it, the port that it shall take over, and the link of a neighbour to join, or "".
+    """Serve the setup wizard until the user has created a data directory in the browser.
 
     Args:
-        path: where the home is to be.
-        address: of the page, "127.0.0.1:4480"; if the port is taken, one of the next ones.
-        given: settings that are not asked for.
-        tell: hears the link that opens the page.
-        keep: hears the link that opens it again; each time a new one, as each works once.
+        path: where to create the data directory.
+        address: the address to listen on, such as "127.0.0.1:4480". If the port is in use, one of
+            the next ports is used.
+        given: the settings that the wizard does not ask for.
+        tell: called with the sign-in link that opens the wizard.
+        keep: called with a link for reopening the wizard. Each link works once, so this is called
+            again whenever a link is used.
+
+    Returns:
+        The data directory, the listening socket for the node to take over, and the invite link to
+        redeem or "".
+
+    Raises:
+        LocalError: no port is free, or setup was not completed within `BEGIN_WITHIN_S`.
     """
     found = listen(address)
     if found is None:
         raise LocalError(_("No port from {address} on is free.", address=address))
-    # Its links last as long as the questions do, for whoever comes back to them within the hour.
+    # The clock is frozen so that links stay valid for as long as the wizard runs, up to an hour.
     passes = BrowserSessions(None, lambda: 0)
     passes.address = f"{address.rpartition(':')[0]}:{found.getsockname()[1]}"
     begin = SetupWizard(path, given, passes, keep)
     config = Config()
-    # The copy is closed with the server; who calls the port then waits for the node.
+    # The server closes only this duplicate, so later connections wait for the node.
     config.bind = [f"fd://{os.dup(found.fileno())}"]
     config.graceful_timeout = _LEAVE_WITHIN_S
     config.accesslog = None

@@ -1,7 +1,7 @@
-"""A trade as one line of steps, and the one thing to do next.
+"""View models for a trade: its progress line, its chain of custody and the user's next action.
 
-The local API says which steps are open to the person. A page asks for one at a time: of several,
-the first in `_ORDER` that others wait for.
+The API reports all the steps that the user can take. A page asks for only one at a time, and
+`_turn` decides which.
 """
 
 from __future__ import annotations
@@ -17,25 +17,25 @@ from passby.node.web.lot_view import picture_of
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
-# A thing that somebody brings: one picture for who gives it, who brings it and who gets it.
-# It says the same to all of them: who has it now, who is next, by when, and where.
+# The custody diagram of a trade with carriers. It shows the seller, the carriers and the buyer the
+# same information: who has the goods now, who is next, by when and where.
 
 _MOVING: Final = frozenset({"CONFIRMED", "IN_CUSTODY"})
-"""States in which somebody is to hand it on."""
+"""The trade states in which one party is expected to pass the goods on."""
 Way = Literal["", "done", "next", "ahead"]
 
 
 class Hand(NamedTuple):
-    """One who has, had or will have the thing in hand.
+    """One party in the custody diagram of a trade with carriers.
 
     Attributes:
-        author, name: who.
-        part: what they do: give, bring or get it.
-        when: since when they had it, or by when they will.
-        where: the town or quarter in which they take it.
-        has_it: it is here now.
-        is_bringing: they carry it to somebody else.
-        before, after: how it stands with the way to here, and from here on.
+        author, name: the party's key and display name.
+        part: their role as text: giving, carrying or receiving the goods.
+        when: when they received the goods, or the deadline for receiving them.
+        where: the town or district of the handover, if known.
+        has_it: whether they have the goods now.
+        is_bringing: whether they are a carrier.
+        before, after: the progress of the hop to this party, and of the hop to the next party.
     """
 
     author: str
@@ -50,7 +50,7 @@ class Hand(NamedTuple):
 
 
 class Hands(NamedTuple):
-    """The picture: who has the thing, in a sentence, and all hands in order."""
+    """The custody diagram: a sentence that says who has the goods, and all parties in order."""
 
     says: str
     row: tuple[Hand, ...]
@@ -64,7 +64,10 @@ class Party(NamedTuple):
 
 
 def hops_of(trade: dict[str, Any]) -> list[dict[str, Any]]:
-    """Return the legs by which the goods come to the taker, in order; one if nobody brings them."""
+    """Return the trade legs along which the goods reach the buyer, in order.
+
+    There is only one leg if the trade has no carrier.
+    """
     legs = trade["legs"]
     hops = [legs[0]]
     while hops[-1]["to"] and len(hops) < len(legs):
@@ -73,26 +76,26 @@ def hops_of(trade: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def is_carried(trade: dict[str, Any]) -> bool:
-    """Tell whether somebody brings the goods from the giver to the taker."""
+    """Return whether a carrier transports the goods from the seller to the buyer."""
     return any(leg["carries"] for leg in trade["legs"])
 
 
 def parties_of(trade: dict[str, Any]) -> list[Party]:
-    """Return through whose hands the goods go, from the giver to the taker."""
+    """Return the parties who handle the goods in order: the seller, any carriers, and the buyer."""
     listers = [Party(leg["lister"] or "", leg["lister_name"]) for leg in hops_of(trade)]
     found = [*listers, Party(trade["taker"], trade["taker_name"])]
     return [one._replace(name=one.name or _("a neighbour")) for one in found]
 
 
 def holder_at(trade: dict[str, Any]) -> int:
-    """Return which of the parties has the goods now."""
+    """Return the index in `parties_of(trade)` of the party who currently has the goods."""
     holder = trade["custody"][0]["holder"] if trade["custody"] else None
     keys = [one.author for one in parties_of(trade)]
     return keys.index(holder) if holder in keys else 0
 
 
 def partner_in(trade: dict[str, Any]) -> Party:
-    """Return with whom this person has to do next: who hands it on to them, or to whom they do."""
+    """Return the party whom the user deals with next: to receive the goods or to pass them on."""
     parties, at = parties_of(trade), holder_at(trade)
     if trade["role"] == "taker":
         return parties[-2]
@@ -103,7 +106,7 @@ def partner_in(trade: dict[str, Any]) -> Party:
 
 
 def hands_of(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> Hands | None:
-    """Return the picture of a trade in which somebody brings the goods; None of others."""
+    """Build the custody diagram of a trade, or return None if the trade has no carrier."""
     if not is_carried(trade):
         return None
     hops, parties, at = hops_of(trade), parties_of(trade), holder_at(trade)
@@ -114,7 +117,7 @@ def hands_of(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> Hands | None:
     last = len(parties) - 1
 
     def way(hop: int) -> Way:
-        """Return how it stands with the way from one party to the next."""
+        """Return the progress of the hop from party number `hop` to the next party."""
         if not 0 <= hop < last:
             return ""
         return "done" if hop < at else "next" if hop == at and is_moving else "ahead"
@@ -168,11 +171,11 @@ _BUTTONS: Final = lines_of(_TABLES["buttons"])
 
 
 _AT_THE_DOOR: Final = 2
-"""Which of the steps in the line is the hand-over."""
+"""The index of the handover in a trade's progress line."""
 
 
 class Station(NamedTuple):
-    """One of the steps in the line: what it is, when it was, and whether it is done or now."""
+    """One stage in a trade's progress line: its label, its time, and "done", "now" or ""."""
 
     name: str
     when: str
@@ -180,15 +183,15 @@ class Station(NamedTuple):
 
 
 class Turn(NamedTuple):
-    """What the person may do next.
+    """The next action that the user can take in a trade.
 
     Attributes:
-        kind: which form the page shows; see `templates/trade_turn.html`.
-        heading: the question, as a person would put it.
-        by: until when.
-        is_late: the other side has waited for it since that time.
-        why_not: why a yes would be refused now.
-        can_wait: whoever asks can be put in line.
+        kind: selects the form that the page shows. See `templates/trade_turn.html`.
+        heading: the question or prompt shown to the user.
+        by: the deadline, as display text.
+        is_late: whether the deadline has passed, so that the other party is waiting.
+        why_not: why accepting would currently fail, or "".
+        can_wait: whether the buyer can be put on the waiting list instead.
     """
 
     kind: str
@@ -200,7 +203,7 @@ class Turn(NamedTuple):
 
     @property
     def is_awaited(self) -> bool:
-        """Whether it is the person's turn now; what is lent may stay for as long as agreed."""
+        """Whether the user is expected to act now. A loan need not be returned before it is due."""
         return self.is_late or self.kind not in {"return", "return-words", "more"}
 
     @property
@@ -209,29 +212,29 @@ class Turn(NamedTuple):
 
 
 class Settling(NamedTuple):
-    """A sum that settles a trade of which less came: as much as that is worth, or all."""
+    """A possible payment after a short delivery, pro rata or in full: minor units and display text."""
 
     minor: int
     text: str
 
 
 class TradeView(NamedTuple):
-    """A trade as a page shows it.
+    """The data that templates need to display a trade from the user's point of view.
 
     Attributes:
-        is_back: what was lent has come back.
-        can_come_back: this person has words for whoever brings back what was lent.
-        is_out: it is lent out now.
-        others: all who take part besides this person, by name.
-        other_keys: and by their keys.
-        sums: what may have been paid, where less came than was handed over.
-        handed: how many pieces were handed over.
-        seen: what this shows, for the form of each step.
-        may_leave: it can still be called off.
-        owes: what this person has to pay, now or at the door; "" for nothing.
-        has_paid: they have said that it is paid.
-        beside: what they may do though it is their turn to pay: bring back what was lent.
-        asks_day: the other day that waits for this person's yes; "" for none.
+        is_back: whether the goods have been returned.
+        can_come_back: whether the user has a return code to give to the borrower.
+        is_out: whether the goods are currently on loan.
+        others: the names of all the other parties.
+        other_keys: the keys of all the other parties.
+        sums: the amounts that the buyer may have paid, if they reported a short delivery.
+        handed: the number of pieces that were handed over.
+        seen: the displayed terms, as the value of the hidden `seen` field of each step's form.
+        may_leave: whether the user can still cancel the trade.
+        owes: the amount that the user must pay, now or at the handover, or "" for nothing.
+        has_paid: whether the user has reported the payment.
+        beside: a secondary action while payment is due, such as returning a loan.
+        asks_day: a new handover time that is waiting for the user's agreement, or "".
     """
 
     id: str
@@ -265,7 +268,7 @@ class TradeView(NamedTuple):
 
 
 def trade_view(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> TradeView:
-    """Return what a page shows of a trade of the local API."""
+    """Build the view of a trade from its API JSON."""
     leg = trade["legs"][0]
     is_giver = trade["role"] in {"lister", "carrier"}
     other = trade["taker_name"] if is_giver else leg["lister_name"]
@@ -314,18 +317,18 @@ def trade_view(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> TradeView:
 
 
 def _debts(trade: dict[str, Any], *, to_you: bool) -> list[dict[str, Any]]:
-    """Return what is to be paid for the goods, to this person or by them."""
+    """Return the trade's debts that are owed to the user, or by the user, excluding refunds."""
     return [one for one in trade["debts"] if one["to_you"] == to_you and not one["refund"]]
 
 
 def _me(trade: dict[str, Any]) -> str:
-    """Return the key of this person's device in the trade."""
+    """Return the key of the user's device in a trade."""
     own = next((leg["lister"] for leg in trade["legs"] if leg["own"]), trade["taker"])
     return str(own)
 
 
 def _brought(trade: dict[str, Any], name: str) -> str:
-    """Return what a trade is called in which somebody brings the thing."""
+    """Return the title of a trade with a carrier, given the listing's `name`."""
     parties = parties_of(trade)
     if trade["role"] == "taker":
         return _("{thing}, from {who}", thing=name, who=parties[0].name)
@@ -335,12 +338,12 @@ def _brought(trade: dict[str, Any], name: str) -> str:
 
 
 def _is_less(leg: dict[str, Any]) -> bool:
-    """Tell whether the two do not agree how much came."""
+    """Return whether the seller and the buyer disagree about the quantity delivered."""
     return bool(leg["disputed"] and leg["handed_amount"] and leg["received_amount"] is not None)
 
 
 def _sums(leg: dict[str, Any]) -> tuple[Settling, ...]:
-    """Return what may have been paid for less; nothing if no money is awaited."""
+    """Return the pro rata and the full price of a short delivery, or () if no payment is due."""
     whole = leg["total_minor"] or 0
     if not whole or leg["paid"]:
         return ()
@@ -350,7 +353,7 @@ def _sums(leg: dict[str, Any]) -> tuple[Settling, ...]:
 
 
 def _is_out(trade: dict[str, Any], leg: dict[str, Any]) -> bool:
-    """Tell whether something is lent out now."""
+    """Return whether the goods of a leg are currently on loan."""
     is_there = trade["state"] in {"IN_CUSTODY", "DELIVERED", "SETTLED"}
     return is_there and bool(leg["lent_s"]) and not leg["returned"]
 
@@ -378,7 +381,7 @@ def _terms(trade: dict[str, Any], leg: dict[str, Any], now_ms: int, zone: tzinfo
     paid = formatting.money(minor, leg["currency"] or "EUR") if minor else _("for nothing")
     if (now_minor := leg["now_minor"]) is not None and now_minor != leg["total_minor"]:
         now = formatting.money(now_minor, leg["currency"]) if now_minor else _("for nothing")
-        # A yes is to the lower of the two.
+        # Accepting applies the lower of the proposed price and the current price.
         is_dearer = now_minor > leg["total_minor"]
         paid = _("{paid}, though it costs {now} today", paid=paid, now=now) if is_dearer else now
     until_ms = leg["handover_until_ms"]
@@ -390,7 +393,7 @@ def _terms(trade: dict[str, Any], leg: dict[str, Any], now_ms: int, zone: tzinfo
 def _stations(
     trade: dict[str, Any], leg: dict[str, Any], now_ms: int, zone: tzinfo
 ) -> tuple[Station, ...]:
-    """Return the line: asked, agreed, at the door, and what ends it."""
+    """Return the four stages of a trade's progress line: asked, agreed, handover and completion."""
     state = trade["state"]
     is_free = not any(each["total_minor"] for each in trade["legs"])
     paid = _("Paid") if state == "SETTLED" else _("Payment")
@@ -434,7 +437,7 @@ def _turn(
     now_ms: int,
     zone: tzinfo,
 ) -> Turn | None:
-    """Return the one thing that the page asks for, None if it is not the person's turn."""
+    """Return the one action that the trade page asks of the user, or None if there is none."""
     steps = {step["step"]: step for step in trade["your_turn"]}
     taker = trade["taker_name"] or other
     is_carrier = trade["role"] == "carrier"
@@ -465,7 +468,8 @@ def _turn(
         if why_not and not can_wait:
             heading = _("{who} cannot have it now.", who=taker)
         return turn("answer", heading, "reserve")._replace(why_not=why_not, can_wait=can_wait)
-    # Who gets it from a carrier needs the words only once the carrier has it.
+    # In a trade with carriers, the buyer needs the handover code only once the last carrier has the
+    # goods.
     is_near = is_carrier or not is_carried(trade) or holder_at(trade) == len(hops_of(trade)) - 1
     if (is_carrier or not is_giver) and trade["code"] and is_near and not leg["received"]:
         heading = _("Have you got it? Then show {who} your four words.", who=other)
@@ -474,7 +478,7 @@ def _turn(
     if "handover" in steps:
         heading = _("{who} has four words for you. How does each begin?", who=other)
         return turn("letters", heading, "handover")
-    # What was lent counts as received before it goes back; else nobody could rate it.
+    # A borrower acknowledges receipt before returning the goods, or the trade could not be rated.
     if "receipt" in steps and not is_giver:
         return turn("receive", _("Is all as you agreed?"), "receipt")
     if "return" in steps:

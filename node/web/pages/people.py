@@ -1,4 +1,4 @@
-"""People: whom one trusts and why, who comes well spoken of, who is new, who is hidden."""
+"""Pages about people: trusted, recommended, new and blocked people, profiles and invites."""
 
 from __future__ import annotations
 
@@ -20,19 +20,22 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 
 SHOWN_PEOPLE: Final = 12
-"""People of one kind on a page, such as the trusted ones: each is judged anew for it."""
-SHOWN_SIGNED: Final = 60
-"""Entries of a device on one page, each with the name of its thing; older ones have pages."""
+"""Maximum number of people in each section of the people page, such as the trusted people.
 
-# Said in somebody's name: what a device has signed, for its person and for everybody else.
-# Whoever lets a neighbour run their node sees here what was done with its key.
+Each person's reputation is computed again for every page load.
+"""
+SHOWN_SIGNED: Final = 60
+"""Number of entries per page of a device's log, each shown with the name of its listing."""
+
+# The log page lists the entries that a device has signed, for its owner and for everyone else. A
+# guest can check there what the host has done with the guest's key.
 
 _REFS_FOLLOWED: Final = 2
-"""From a step to its trade, and from there to the thing."""
+"""Maximum number of references followed to find a listing: from step to proposal to listing."""
 
 
 class SignedLine(NamedTuple):
-    """An entry in words: what was said, the person's own text, and when."""
+    """One entry of a device's log, as display text: a summary, the author's own text and the time."""
 
     heading: str
     text: str
@@ -40,7 +43,7 @@ class SignedLine(NamedTuple):
 
 
 async def said(visit: RequestContext) -> Response:
-    """Show what a device has signed, the newest first."""
+    """Render the log of the entries that a device has signed, newest first."""
     author, before = visit.part("author"), visit.query.get("before", "")
     log = visit.node.entries.log(
         author=author, before=int(before[:15]) if before.isdecimal() else None, limit=SHOWN_SIGNED
@@ -67,14 +70,14 @@ async def said(visit: RequestContext) -> Response:
 
 
 class SignedSubjects:
-    """Finds what an entry is about."""
+    """Looks up the names of the listings and people to which log entries refer."""
 
     def __init__(self, visit: RequestContext) -> None:
         self._visit = visit
         self._found: dict[str, Json] = {}
 
     async def thing(self, entry: Json) -> str:
-        """Return the name of the thing that an entry offers, wants, or is about."""
+        """Return the name of the listing that an entry creates or refers to, or a placeholder."""
         for __ in range(_REFS_FOLLOWED + 1):
             if name := (entry["payload"] or {}).get("name"):
                 return str(name)
@@ -94,7 +97,7 @@ class SignedSubjects:
         if entry not in self._found:
             try:
                 self._found[entry] = self._visit.node.entries.entry(entry)
-            except LocalError:  # it has not come here, or is gone
+            except LocalError:  # the entry was never received, or has been pruned
                 self._found[entry] = {"payload": None, "refs": []}
         return self._found[entry]
 
@@ -149,11 +152,11 @@ async def _heading(names: SignedSubjects, entry: Json) -> str:
 
 
 _HOUSE: Final = 16
-"""Digits of a key from which a house is drawn."""
+"""Number of leading hex digits of a key that determine its house avatar."""
 
 
 class KnownPerson(NamedTuple):
-    """Somebody in a list: the key, the name, and why they stand there."""
+    """A row in a list of people: the person's key, their name, and why they are in the list."""
 
     author: str
     name: str
@@ -161,7 +164,7 @@ class KnownPerson(NamedTuple):
 
 
 async def people(visit: RequestContext) -> Response:
-    """Show the people around."""
+    """Render the people page: trusted, recommended, newly seen and blocked people."""
     vouches = visit.node.people.vouches()
     heads = visit.node.entries.heads()["heads"]
     hidden = visit.node.peering.blocked()["blocked"]
@@ -195,14 +198,17 @@ async def people(visit: RequestContext) -> Response:
 
 
 async def seal(visit: RequestContext) -> Response:
-    """Take a seal that somebody shows, whose own host may hold it back."""
+    """Publish a device revocation that another person has pasted or shown to the user.
+
+    This lets a guest revoke a device even if their own host withholds the revocation.
+    """
     shown = shown_seal(visit.form.get("seal", ""))
     await visit.ask(visit.node.entries.state, statement=shown.raw.hex())
     return visit.go(f"/person/{shown.device.hex()}/said")
 
 
 async def person(visit: RequestContext) -> Response:
-    """Show somebody: how one comes to trust them, what they offer, what others say."""
+    """Render a person's profile: the trust path to them, their listings and their reputation."""
     try:
         known = visit.node.people.reputation(author=visit.part("author"))
     except LocalError:
@@ -236,7 +242,7 @@ async def person(visit: RequestContext) -> Response:
 
 
 async def change(visit: RequestContext) -> Response:
-    """Trust somebody or no longer, hide them or show them again."""
+    """Vouch for a person, withdraw the vouch, or block or unblock them, as the path specifies."""
     author, step = visit.part("author"), visit.part("step")
     match step:
         case "trust" | "distrust":
@@ -252,10 +258,10 @@ async def change(visit: RequestContext) -> Response:
 
 
 async def _hide(visit: RequestContext, author: str) -> None:
-    """Hear no more of somebody: no to what they have asked for, and no word for them to others."""
+    """Block a person, decline their pending proposals, and withdraw the user's vouches for them."""
     for trade in visit.node.trading.trades(state="open")["trades"]:
         if trade["taker"] == author and trade["state"] == "PROPOSED":
-            with suppress(LocalError):  # it has ended meanwhile, or another device sees to it
+            with suppress(LocalError):  # already ended, or handled by another device
                 await visit.ask(visit.node.trading.step, trade["id"], "cancel")
     hidden = await visit.ask(visit.node.peering.change, who=author)
     for device in hidden["vouched"]:
@@ -263,7 +269,7 @@ async def _hide(visit: RequestContext, author: str) -> None:
 
 
 def _halves(street: list[str]) -> list[str]:
-    """Return the two sides of a street; one, if few live there."""
+    """Split avatar keys into two comma-separated rows, or one row if there are only a few."""
     if len(street) < SHOWN_PEOPLE:
         return [",".join(street)]
     middle = (len(street) + 1) // 2
@@ -277,13 +283,13 @@ def _last_heard(visit: RequestContext, head: dict[str, Any]) -> str:
 def _person(visit: RequestContext, one: dict[str, Any]) -> KnownPerson:
     try:
         known = visit.node.people.reputation(author=one["author"])
-    except LocalError:  # a neighbour of this minute, whose record is still on its way
+    except LocalError:  # a new peer whose chain has not been synced yet
         return KnownPerson(one["author"], _("a neighbour"), _("has just come"))
     return KnownPerson(one["author"], known["name"] or _("a neighbour"), _why(known))
 
 
 def _why(known: dict[str, Any]) -> str:
-    """Return why somebody is trusted, in half a sentence."""
+    """Return a short phrase that explains why a person is trusted, or that they have cheated."""
     if known["frozen"]:
         return _("is proven to have cheated")
     with_you = sum(one["trades"] for one in known["partners"] if one["you"])
@@ -303,7 +309,7 @@ def _why(known: dict[str, Any]) -> str:
 
 
 def _mark(mark: dict[str, Any]) -> str:
-    """Return in words what did not go as agreed, and how often."""
+    """Describe a mark on a person's trades, such as late returns, with how often it occurred."""
     match mark["kind"]:
         case "late":
             said = gettext_plural(
@@ -324,11 +330,11 @@ def _mark(mark: dict[str, Any]) -> str:
     return said
 
 
-# Bring a neighbour in, or go where one has invited you; and the bar for the states.
+# Creating and redeeming invites, and the status bar.
 
 
 async def invite(visit: RequestContext) -> Response:
-    """Show a link and a code, each good for one neighbour."""
+    """Render a new single-use invite as a link and a QR code."""
     made = await _invitation(visit)
     peers = visit.node.peering.peers()["peers"]
     known = [peer for peer in peers if peer["author"]]
@@ -345,26 +351,26 @@ async def invite(visit: RequestContext) -> Response:
 
 
 async def code(visit: RequestContext) -> Response:
-    """Show the code alone, for pages that have no link."""
+    """Serve the QR code of a new invite as SVG, for pages that show no invite link."""
     made = await _invitation(visit)
     svg = qr_code.as_svg(made.get("scanned", made["link"]))
     return Response(svg, 200, {"Cache-Control": "no-store"}, "image/svg+xml")
 
 
 async def join(visit: RequestContext) -> Response:
-    """Go where somebody has invited this person."""
+    """Redeem the invite link in the submitted form, connecting the user to the inviter."""
     await visit.ask(visit.node.people.join, address=Invite.link_in(visit.form.get("address", "")))
     return visit.go("/people")
 
 
 async def state(visit: RequestContext) -> Response:
-    """Show the bar for the states alone."""
+    """Render only the status bar, with a freshly computed node status."""
     visit.states.forget()
     return await visit.page("states")
 
 
 async def _invitation(visit: RequestContext) -> dict[str, Any]:
-    """Return a new invite; as a feature makes it, it has a page and a message, too."""
+    """Create an invite. If a feature provides it, it also has a web page and a message to share."""
     return (
         next(iter(await visit.collect_slot("invite")), None) or await visit.node.people.new_invite()
     )

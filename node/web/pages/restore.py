@@ -1,4 +1,4 @@
-"""Bring a copy back; then block the computer that it is of, and go on with what that has left."""
+"""Pages for restoring a backup, revoking the lost device and taking over its listings."""
 
 from __future__ import annotations
 
@@ -24,27 +24,28 @@ from passby.protocol.keys import SigningKey, root_from_words
 from passby.protocol.root_statements import Revocation
 
 NEWEST_AWAITED_S: Final = 8
-"""For so long a page waits to hear from a neighbour what a lost device did last."""
+"""Seconds that the lost-device page waits for that device's latest entries to sync from a peer."""
 _LOOK_EVERY_S: Final = 0.1
 _RESTORING: Final = trio.Lock()
 
 
 async def ask_for_copy(visit: RequestContext) -> Response:
-    """Ask for a copy and its words, and say what becomes of this home."""
+    """Render the restore form, which asks for a backup file and the recovery phrase."""
     _refuse_for_guests(visit)
     return _not_kept(await visit.page("restore", has_words=bool(_kept_words(visit))))
 
 
 async def restore(visit: RequestContext) -> Response:
-    """Have the node begin anew as the home of a copy, and let this browser in there."""
+    """Restore the uploaded backup, restart the node with it, and keep this browser signed in."""
     _refuse_for_guests(visit)
     brought = await opened(visit.copy, visit.form, _kept_words(visit))
     home, back = Home(visit.node.home), brought.told(visit.now_ms)
     if is_same := _is_left_here(visit, brought):
         back["device"] = visit.node.health.identity()["author"]
-    # Made first: a home that is prepared takes this one's place at whichever start comes next.
+    # Render the page first: once the new data directory is prepared, it replaces this one at the
+    # next start, whatever causes that start.
     response = await visit.page("restored", back=back, is_same=is_same)
-    # The copy may be older than every neighbour.
+    # Add the currently known peers, because the backup may predate all of them.
     backup = replace(brought.backup, peers=(*brought.backup.peers, *to_call(home)))
     async with _RESTORING:
         new = await trio.to_thread.run_sync(
@@ -60,7 +61,7 @@ async def restore(visit: RequestContext) -> Response:
 
 
 def _is_left_here(visit: RequestContext, brought: UploadedBackup) -> bool:
-    """Tell whether offers and trades stay behind on this device, and not on that of the copy."""
+    """Return whether the offers and trades to take over are on this device, not the backup's."""
     node, of = visit.node.participant, brought.backup.device
     if brought.root.public.hex() != visit.node.health.identity()["root"]:
         return False
@@ -69,7 +70,7 @@ def _is_left_here(visit: RequestContext, brought: UploadedBackup) -> bool:
 
 
 def _refuse_if_hosted(visit: RequestContext) -> None:
-    """Ask no guest for the 24 words in a form: their host would read them."""
+    """Reject hosted guests, whose host could read a recovery phrase that is sent in a form."""
     if visit.is_hosted:
         raise UsageError(_("There is no such page here."))
 
@@ -84,14 +85,15 @@ def _refuse_for_guests(visit: RequestContext) -> None:
 
 
 async def lost(visit: RequestContext) -> Response:
-    """Show what another device of this person has left, and ask whether it is lost.
+    """Render the open listings and trades of another of the user's devices, and ask if it's lost.
 
-    Who has just restored a copy brings the words along, in the form alone.
+    Straight after a restore, the recovery phrase is passed along in the form and is not stored.
     """
     _refuse_if_hosted(visit)
     device = visit.part("device")
     with trio.move_on_after(NEWEST_AWAITED_S if visit.refused is None else 0):
-        while _may_hear_more(visit, device):  # noqa: ASYNC110 - many parts have a say in it
+        # depends on several components, so poll
+        while _may_hear_more(visit, device):  # noqa: ASYNC110
             await trio.sleep(_LOOK_EVERY_S)
     left = visit.node.losses.left(device)
     words = "" if visit.refused is not None else visit.form.get("words", "")
@@ -106,7 +108,7 @@ def _may_hear_more(visit: RequestContext, device: str) -> bool:
 
 
 async def take_over(visit: RequestContext) -> Response:
-    """Block a lost device as it was shown, and list again what it had on offer."""
+    """Revoke a lost device at the chain head shown to the user, and relist its open offers."""
     _refuse_if_hosted(visit)
     left = visit.node.losses.left(visit.part("device"))
     if not left["sealed"]:
@@ -134,13 +136,13 @@ def _own_root(visit: RequestContext) -> SigningKey:
 
 
 def _kept_words(visit: RequestContext) -> str:
-    """Return the 24 words if they are not on paper yet, and so are here; else ""."""
+    """Return the recovery phrase if it is still stored because it is not on paper yet, or ""."""
     own = visit.node.own_home
     return " ".join(own.show_words()["words"]) if own.words()["kept"] else ""
 
 
 def _not_kept(response: Response) -> Response:
-    """Have no browser keep a page in which the 24 words may stand."""
+    """Forbid caching of a response that may contain the recovery phrase."""
     response.headers["Cache-Control"] = "no-store"
     return response
 

@@ -1,4 +1,4 @@
-"""A trade, to its end: the answer, the door, the money, the stars; and what is said beside it."""
+"""The trade page and its forms: acceptance, handover, payment, rating and chat."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 DAYS_SHOWN: Final = 6
-"""Days to choose from for another hand-over: of each the name alone says which it is."""
+"""Number of upcoming days offered for rescheduling a handover, so each weekday name is unique."""
 
 _DONE: Final = {
     "yes": ("accept", ()),
@@ -45,21 +45,21 @@ _DONE: Final = {
     "rate": ("rate", ("stars", "text")),
     "place": ("place", ()),
 }
-"""What a form does, by the end of its path: the step of the local API, and its fields."""
+"""Maps the last path segment of each trade form to its API step and the form fields to pass."""
 _SAVED_SCALE: Final = 10
-"""Pixels for a square of a saved code: a gallery's scaling leaves it sharp."""
+"""Pixels per module in a downloadable QR code, so that it stays sharp when a gallery scales it."""
 _DIGITS_MAX: Final = 15
-"""No amount has more."""
+"""Maximum number of digits in a valid amount."""
 
 
 async def trade(visit: RequestContext) -> Response:
-    """Show a trade."""
+    """Render the page of a trade, with the user's next step, the chat and any payment details."""
     found = await visit.node.trading.agreed_trade(visit.part("id"))
     view = _view(visit, found)
     places = [one for one in found["talk"] if one["kind"] == "place"]
     mine = [one for one in found["ratings"] if one["author"] not in view.other_keys]
     hands = hands_of(found, visit.now_ms, visit.zone)
-    # Nobody can come before they know where. A carrier comes to who gives it, and to who gets it.
+    # A handover needs an address. A carrier needs the addresses of both the seller and the buyer.
     lacks_place = found["state"] in {"RESERVED", "CONFIRMED"} and not places
     lacks_place = lacks_place and (len(found["legs"]) == 1 or hands is not None)
     is_at_home = view.is_giver if hands is None else found["role"] != "carrier"
@@ -94,7 +94,11 @@ async def trade(visit: RequestContext) -> Response:
 
 
 async def words_page(visit: RequestContext) -> Response:
-    """Show the four words of the door: only while the button is held, or to who has no script."""
+    """Render the four-word handover code, or the return code of a loan.
+
+    The trade page fetches this only while its button is held down. Without JavaScript, it is a
+    separate page.
+    """
     found = await visit.node.trading.agreed_trade(visit.part("id"))
     code = (
         found["return_code"] if visit.request.url.path.endswith("/return-words") else found["code"]
@@ -104,7 +108,7 @@ async def words_page(visit: RequestContext) -> Response:
 
 
 async def step(visit: RequestContext) -> Response:
-    """Do what a form of the trade's page asks for, and show how it stands."""
+    """Perform the trade step that a form submits, then redirect to the trade's page."""
     if visit.part("step") not in _DONE:
         raise UsageError(_("There is no such page here."))
     taken, fields = _DONE[visit.part("step")]
@@ -122,19 +126,19 @@ async def step(visit: RequestContext) -> Response:
         await _another_day(visit, trade_id)
     else:
         after = await visit.do(visit.node.trading.step, trade_id, taken, **body)
-        trade_id = after["id"]  # a yes at a lower price makes another trade
+        trade_id = after["id"]  # accepting at a lower price creates a new trade
     return visit.go(f"/trade/{trade_id}")
 
 
 class Transfer(NamedTuple):
-    """How to pay somebody through a bank.
+    """The details needed to pay a party to a trade by bank transfer.
 
     Attributes:
-        name, amount, text: who gets how much, and what they say about it.
-        fields: what a bank's form asks for, to be copied: a label and a value each.
-        link: opens a banking app that knows `payto` (RFC 8905); "" without an account.
-        code, picture: what a banking app reads (EPC069-12), drawn and as a PNG in an address; the
-            standard has none but for euros.
+        name, amount, text: the payee, the formatted amount and the payee's note.
+        fields: (label, value) pairs to copy into a bank's transfer form.
+        link: a `payto` URI (RFC 8905) that opens a banking app, or "" if there is no account.
+        code, picture: the payment QR code (EPC069-12), as an SVG path and as a PNG data URI. The
+        standard supports only euros.
     """
 
     name: str
@@ -147,7 +151,7 @@ class Transfer(NamedTuple):
 
 
 def _transfer(told: dict[str, Any], trade_id: str) -> Transfer:
-    """Return what a page shows of one of a trade's `payments`."""
+    """Build the bank transfer details for one element of a trade's `payments`."""
     name, iban, money = told["name"], told["iban"], (told["total_minor"], told["currency"])
     found = Transfer(name, formatting.money(*money), told["text"] or "")
     if not iban:
@@ -171,14 +175,14 @@ def _transfer(told: dict[str, Any], trade_id: str) -> Transfer:
 
 
 def _whole(typed: str) -> int:
-    """Return a number that a form has sent."""
+    """Parse a non-negative integer from a form field, raising `UsageError` if it is invalid."""
     if not (typed.isascii() and typed.isdecimal() and len(typed) <= _DIGITS_MAX):
         raise UsageError(_("“{typed}” is no whole number.", typed=typed))
     return int(typed)
 
 
 async def _another_day(visit: RequestContext, trade_id: str) -> None:
-    """Ask for the moment that was typed, or say yes to the one that is asked for."""
+    """Propose the new handover time in the form, or agree to the other party's if it is empty."""
     body = trade_in(visit.form)
     if typed := visit.form.get("when", "").strip():
         body["until_ms"] = parse_until(typed, visit.now_ms, visit.zone)
@@ -186,13 +190,13 @@ async def _another_day(visit: RequestContext, trade_id: str) -> None:
 
 
 def _doors(found: dict[str, Any], places: list[dict[str, Any]]) -> list[dict[str, str]]:
-    """Return where to come, or who comes where: of each place the newest word, while it counts."""
+    """Return the newest pickup or delivery address per party, each with a caption."""
     is_brought, hands = is_carried(found), [one.author for one in parties_of(found)]
     newest = {(one["state"] == "in", one["other"]): one for one in places}
     shown = []
     for (is_heard, other), one in newest.items():
         if is_brought and one["author"] in hands[: holder_at(found)]:
-            continue  # the thing has left this place
+            continue  # the goods have already left this address
         who = one["other_name"] or _("a neighbour")
         if not is_heard:
             says = _("{who} comes to:", who=who)
@@ -209,7 +213,7 @@ def _doors(found: dict[str, Any], places: list[dict[str, Any]]) -> list[dict[str
 async def _lamp(
     visit: RequestContext, found: dict[str, Any], view: TradeView
 ) -> WitnessIndicator | None:
-    """Return the lamp for whoever still has to pay, or deals with somebody who has cheated."""
+    """Return the witness indicator for a buyer who has yet to pay or has been warned, or None."""
     goods = found["legs"][0]
     is_to_pay = bool(goods["total_minor"]) and not goods["paid"]
     if found["role"] != "taker" or not view.is_open or not (is_to_pay or found["warnings"]):
@@ -219,7 +223,10 @@ async def _lamp(
 
 
 async def talk_in(visit: RequestContext, found: dict[str, Any], view: TradeView) -> dict[str, Any]:
-    """Return all that both have said about the thing, which is read then."""
+    """Return the conversation with the other party about a trade's listing, marking it as read.
+
+    `found` is the trade's API JSON.
+    """
     lot = found["legs"][0]["first"]
     threads = visit.node.threads.all(text=lot, limit=SHOWN_THREADS)["threads"]
     ours = (one for one in threads if view.other_key == one["other"] or found["id"] == one["trade"])
@@ -235,7 +242,7 @@ async def talk_in(visit: RequestContext, found: dict[str, Any], view: TradeView)
 
 
 def _days(visit: RequestContext) -> list[dict[str, str]]:
-    """Return the next days, to choose another one by a tap."""
+    """Return the value and label of each upcoming day offered for rescheduling a handover."""
     now = datetime.fromtimestamp(visit.now_ms / 1000, visit.zone)
     days = [now + timedelta(days=number) for number in range(1, DAYS_SHOWN + 1)]
     return [{"value": f"{day:%Y-%m-%d}", "name": formatting.day(day, now)} for day in days]
