@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 import segno
 
-_QUIET: int = 4
+_QUIET_ZONE: int = 4
 """Width of the quiet zone around a QR code, in modules (ISO/IEC 18004, 9.1)."""
 
 
@@ -26,16 +26,16 @@ def drawn(text: str, *, error: str = "m") -> QrCode:
     """
     code = segno.make(text, error=error, boost_error=False, micro=False, encoding="utf-8")
     path = ""
-    for row, squares in enumerate(code.matrix):
+    for row, modules in enumerate(code.matrix):
         column = 0
-        while column < len(squares):
-            run = column
-            while run < len(squares) and squares[run]:
-                run += 1
-            if run > column:
-                path += f"M{column + _QUIET} {row + _QUIET}.5h{run - column}"
-            column = run + 1
-    return QrCode(len(code.matrix) + 2 * _QUIET, path)
+        while column < len(modules):
+            run_end = column
+            while run_end < len(modules) and modules[run_end]:
+                run_end += 1
+            if run_end > column:
+                path += f"M{column + _QUIET_ZONE} {row + _QUIET_ZONE}.5h{run_end - column}"
+            column = run_end + 1
+    return QrCode(len(code.matrix) + 2 * _QUIET_ZONE, path)
 
 
 def as_svg(text: str) -> str:

@@ -75,14 +75,14 @@ class SoonRow(NamedTuple):
 
 
 _FORWARDED: Final = 'by=_passby;proto={scheme};host="{host}"'
-_BY_HOST: Final = re.compile(r'by=_passby;proto=(https?);host="([^"]+)"')
+_FORWARDED_PATTERN: Final = re.compile(r'by=_passby;proto=(https?);host="([^"]+)"')
 _ID: Final = re.compile("([0-9a-f]{8})[0-9a-f]*")
 """Matches a hex ID and captures its first eight digits.
 
 The IDs of sensor sources and of rule proposals have only eight.
 """
 _COMMAND: Final = re.compile(r"`| --|(?:^|: )passby ")
-_STATUS: Final = {Exit.USAGE: 422, Exit.REFUSED: 409, Exit.BAD_CONFIG: 409}
+_HTTP_STATUS: Final = {Exit.USAGE: 422, Exit.REFUSED: 409, Exit.BAD_CONFIG: 409}
 
 
 class RequestContext:
@@ -144,7 +144,7 @@ class RequestContext:
             "path_params": named,
         }
         sent = SentForm(dict(self.form), self.refused_photo)
-        found = RequestContext(
+        context = RequestContext(
             self._templates,
             Request(scope),
             sent,
@@ -153,8 +153,8 @@ class RequestContext:
             self.states,
             self._whole_node,
         )
-        found.refused, found.sent_to = error, self.sent_to
-        return found
+        context.refused, context.sent_to = error, self.sent_to
+        return context
 
     def may(self, method: str, path: str) -> bool:
         """Return whether this session's scope allows an HTTP method on a path."""
@@ -183,8 +183,8 @@ class RequestContext:
         The key covers the path and all fields, including the random field `once`, so a corrected
         form gets a new key. It is "" if the form has no `once` field.
         """
-        said = (self.request.url.path, sorted(self.form.items()))
-        return repr(said) if self.form.get("once") else ""
+        submission = (self.request.url.path, sorted(self.form.items()))
+        return repr(submission) if self.form.get("once") else ""
 
     @property
     def once(self) -> str:
@@ -197,10 +197,10 @@ class RequestContext:
 
         The two are separated by a space. The value is "" over HTTPS and for hosted guests.
         """
-        host, asked = self.request.headers["host"], token_hex(8)
+        host, challenge = self.request.headers["host"], token_hex(8)
         if self.is_hosted or self.request.scope["scheme"] == "https":
             return ""
-        return f"/here/{self.holder.id}/{asked} {proof(self.holder, host, asked)}"
+        return f"/here/{self.holder.id}/{challenge} {proof(self.holder, host, challenge)}"
 
     @property
     def theme(self) -> str:
@@ -234,8 +234,8 @@ class RequestContext:
         return host_origin_in(self.request.headers)
 
     def part(self, name: str) -> str:
-        found: str = self.request.path_params[name]
-        return found
+        value: str = self.request.path_params[name]
+        return value
 
     async def page(
         self, template: str, status: int = 200, /, *, here: str = "", **values: Any
@@ -249,20 +249,20 @@ class RequestContext:
                 request's URL. That happens when a page is rendered in response to a form.
             values: the template variables.
         """
-        me = self.node.health.identity()
-        parts = self._templates.get_template(f"{template}.html").generate(
-            me=me,
+        identity = self.node.health.identity()
+        chunks = self._templates.get_template(f"{template}.html").generate(
+            me=identity,
             unread=self.node.threads.unread(),
             state=await self.states.gravest(),
             visit=self,
             here=here or self.here,
             **values,
         )
-        text = "".join(await in_pieces(parts))
+        text = "".join(await in_pieces(chunks))
         if self.refused is not None:
             status = status_of(self.refused)
-            refusal = self.piece("refusal", error=shown_error(self.refused))
-            text = typed_again(text, self.sent_to, self.form, refusal)
+            error_html = self.piece("refusal", error=shown_error(self.refused))
+            text = typed_again(text, self.sent_to, self.form, error_html)
         return HTMLResponse(text if self.is_owner else without_forbidden(text, self.may), status)
 
     async def ask(self, ability: Callable[..., Any], *ids: str, **said: Any) -> Json:
@@ -277,14 +277,14 @@ class RequestContext:
             LocalError: the method rejected the request. The exit code `DONE` means instead that
                 another of the user's devices will perform the action once it is online.
         """
-        found = ability(**checked(ability, *ids, **said))
-        answer: Json = await found if isawaitable(found) else found
-        return answer
+        result = ability(**checked(ability, *ids, **said))
+        response: Json = await result if isawaitable(result) else result
+        return response
 
     async def do(self, ability: Callable[..., Any], *ids: str, **said: Any) -> Json:
         """Call an API method like `ask`, but only once if the same form is submitted repeatedly."""
 
-        async def done() -> Json | LocalError:
+        async def call_once() -> Json | LocalError:
             try:
                 return await self.ask(ability, *ids, **said)
             except LocalError as error:
@@ -292,11 +292,11 @@ class RequestContext:
 
         if not self.key:
             return await self.ask(ability, *ids, **said)
-        told = f"{ability.__qualname__} {ids} {self.key}".encode("utf-8", "replace")
-        found = await self._whole_node.answers.once(sha256(told).hexdigest(), done)
-        if isinstance(found, LocalError):
-            raise found
-        return found
+        key_material = f"{ability.__qualname__} {ids} {self.key}".encode("utf-8", "replace")
+        outcome = await self._whole_node.answers.once(sha256(key_material).hexdigest(), call_once)
+        if isinstance(outcome, LocalError):
+            raise outcome
+        return outcome
 
     async def put_up(self, lot: Json) -> str:
         """Publish a listing, only once per form submission, and return its ID."""
@@ -308,8 +308,8 @@ class RequestContext:
     def own_place(self) -> str:
         """Return the user's pickup address (the `place` setting), or "" if it is not set."""
         rows = self.node.own_home.settings()["settings"]
-        found: str = next((row["value"] for row in rows if row["key"] == "place"), "")
-        return found
+        address: str = next((row["value"] for row in rows if row["key"] == "place"), "")
+        return address
 
     async def tell_place(self) -> None:
         """Save the form's `place` field as the user's pickup address, unless one is already set."""
@@ -358,13 +358,13 @@ def forwarded(scheme: str, host: str) -> str:
 
 def host_origin_in(headers: Mapping[str, str]) -> str | None:
     """Return the origin in a host's `Forwarded` header, or None if a host did not proxy it."""
-    found = _BY_HOST.fullmatch(headers.get("forwarded", ""))
-    return None if found is None else f"{found[1]}://{found[2]}"
+    header = _FORWARDED_PATTERN.fullmatch(headers.get("forwarded", ""))
+    return None if header is None else f"{header[1]}://{header[2]}"
 
 
 def status_of(error: LocalError) -> int:
     """Return the HTTP status code for a page that reports `error`."""
-    return _STATUS.get(error.exit_code, 503)
+    return _HTTP_STATUS.get(error.exit_code, 503)
 
 
 def without_ids(error: LocalError, ids: Collection[str]) -> LocalError:
@@ -373,8 +373,8 @@ def without_ids(error: LocalError, ids: Collection[str]) -> LocalError:
     Web app users never type these IDs, so such an error means that the object is gone. Other errors
     are returned unchanged.
     """
-    begins = [found[1] for one in ids if (found := _ID.fullmatch(one))]
-    if not any(begin in error.message for begin in begins):
+    prefixes = [id_match[1] for path_id in ids if (id_match := _ID.fullmatch(path_id))]
+    if not any(prefix in error.message for prefix in prefixes):
         return error
     hint = _("Something has happened since you opened the page.")
     return LocalError(_("This is not here any more."), hint, error.exit_code)
@@ -388,10 +388,10 @@ def shown_error(error: LocalError) -> Json:
     """
     is_for_terminal = _COMMAND.search(error.hint) is not None
     link = Invite.link_in(error.hint)
-    back = link if Invite.is_link(link) else ""
+    reply_link = link if Invite.is_link(link) else ""
     # Errors that a component has stored since startup are in English, so translate them here.
-    hint = "" if is_for_terminal else _(error.hint).replace(back, "").strip()
-    return {"message": _(error.message), "hint": hint, "back": back}
+    hint = "" if is_for_terminal else _(error.hint).replace(reply_link, "").strip()
+    return {"message": _(error.message), "hint": hint, "back": reply_link}
 
 
 # The status bar at the top of each page shows the most severe problem that cuts this node off from
@@ -425,17 +425,17 @@ class States:
     def __init__(self, node: Service) -> None:
         self._node = node
         self._status: dict[str, Any] = {}
-        self._asked_s = float("-inf")
+        self._fetched_at_s = float("-inf")
 
     def forget(self) -> None:
         """Invalidate the cached status, so that the next page computes it again."""
-        self._asked_s = float("-inf")
+        self._fetched_at_s = float("-inf")
 
     async def gravest(self) -> State | None:
         """Return the most severe problem to show in the status bar, or None if there is none."""
-        if time.monotonic() > self._asked_s + STATE_KEPT_S:
+        if time.monotonic() > self._fetched_at_s + STATE_KEPT_S:
             self._status = self._node.health.status()
-            self._asked_s = time.monotonic()
+            self._fetched_at_s = time.monotonic()
         return state_in(self._status)
 
 

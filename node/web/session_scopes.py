@@ -88,7 +88,7 @@ _DOOR: Final = Access(
     ),
 )
 _WHOLE: Final = Access(events=("things",))
-_OWNERS: Final = frozenset({"blocked", "fits_yours", "keep"})
+_PRIVATE_FIELDS: Final = frozenset({"blocked", "fits_yours", "keep"})
 """Response fields that are set to None for limited sessions."""
 
 
@@ -111,44 +111,48 @@ def rights(scope: Scope, table: str) -> frozenset[str]:
         "sends": [path for grant in grants for path in grant.forms],
         "hears": [event for grant in grants for event in grant.events],
         "asks": [method for grant in grants for method in grant.api_methods],
-        "owners": list(_OWNERS) if scope == "whole" else [],
+        "owners": list(_PRIVATE_FIELDS) if scope == "whole" else [],
     }
     return frozenset(allowlists[table])
 
 
 @cache
-def _paths(scope: Scope, table: str) -> re.Pattern[str]:
-    named = "|".join(re.escape(path) for path in rights(scope, table))
-    return re.compile(re.sub(r"\\{\w+\\}", "[^/]+", named))
+def _path_pattern(scope: Scope, table: str) -> re.Pattern[str]:
+    alternatives = "|".join(re.escape(path) for path in rights(scope, table))
+    return re.compile(re.sub(r"\\{\w+\\}", "[^/]+", alternatives))
 
 
 def may(scope: Scope, method: str, path: str) -> bool:
     """Return whether a session with this scope may use an HTTP method on a path."""
     if scope == "whole":
         return True
-    return _paths(scope, "sends" if method == "POST" else "opens").fullmatch(path) is not None
+    return (
+        _path_pattern(scope, "sends" if method == "POST" else "opens").fullmatch(path) is not None
+    )
 
 
 def node_for(scope: Scope, node: Service) -> Service:
     """Return `node` for a full-access session, or otherwise a proxy restricted to `scope`."""
-    return node if scope == "whole" else cast("Service", _NodeForPhone(node, scope))
+    return node if scope == "whole" else cast("Service", _RestrictedNode(node, scope))
 
 
-class _NodeForPhone:
+class _RestrictedNode:
     """A proxy for the node that exposes only the API methods allowed for a limited scope."""
 
     def __init__(self, node: Service, scope: Scope) -> None:
         self._node = node
         self._scope = scope
 
-    def __getattr__(self, name: str) -> _PartForPhone:
-        return _PartForPhone(getattr(self._node, name), name, rights(self._scope, "asks"))
+    def __getattr__(self, name: str) -> _RestrictedComponent:
+        return _RestrictedComponent(getattr(self._node, name), name, rights(self._scope, "asks"))
 
-    def feature(self, kind: type[Any]) -> _PartForPhone:
-        return _PartForPhone(self._node.feature(kind), kind.__name__, rights(self._scope, "asks"))
+    def feature(self, kind: type[Any]) -> _RestrictedComponent:
+        return _RestrictedComponent(
+            self._node.feature(kind), kind.__name__, rights(self._scope, "asks")
+        )
 
 
-class _PartForPhone:
+class _RestrictedComponent:
     """A proxy for one API component or feature that enforces a scope's allowlist.
 
     Allowed methods have private fields removed from their results. Other read-only methods return
@@ -156,46 +160,47 @@ class _PartForPhone:
     """
 
     def __init__(self, part: object, name: str, allowed: frozenset[str]) -> None:
-        self._part = part
+        self._component = part
         self._name = name
         self._allowed = allowed
 
     def __getattr__(self, name: str) -> Callable[..., Any]:
-        ability = getattr(self._part, name)
+        method = getattr(self._component, name)
         if f"{self._name}.{name}" in self._allowed:
-            return _with(ability, _without_owners)
-        if getattr(ability, "route", "GET").startswith("GET"):
-            return _with(ability, _nothing_of)
+            return _map_result(method, _redact_private_fields)
+        if getattr(method, "route", "GET").startswith("GET"):
+            return _map_result(method, _empty_like)
         raise RefusedError(_("This phone may not do that"))
 
 
-def _with(ability: Callable[..., Any], change: Callable[[Any], Any]) -> Callable[..., Any]:
+def _map_result(method: Callable[..., Any], transform: Callable[[Any], Any]) -> Callable[..., Any]:
     """Wrap a sync or async function so that its result is passed through a transformation."""
 
-    async def later(answer: Awaitable[Any]) -> Any:
-        return change(await answer)
+    async def transform_later(pending: Awaitable[Any]) -> Any:
+        return transform(await pending)
 
-    @wraps(ability)
+    @wraps(method)
     def ask(*asked: Any, **said: Any) -> Any:
-        answer = ability(*asked, **said)
-        return later(answer) if isawaitable(answer) else change(answer)
+        result = method(*asked, **said)
+        return transform_later(result) if isawaitable(result) else transform(result)
 
     return ask
 
 
-def _without_owners(answer: Any) -> Any:
+def _redact_private_fields(result: Any) -> Any:
     """Return a copy of an API result with the owner's private fields set to None, at any depth."""
-    if isinstance(answer, list):
-        return [_without_owners(one) for one in answer]
-    if isinstance(answer, dict):
+    if isinstance(result, list):
+        return [_redact_private_fields(value) for value in result]
+    if isinstance(result, dict):
         return {
-            key: None if key in _OWNERS else _without_owners(one) for key, one in answer.items()
+            key: None if key in _PRIVATE_FIELDS else _redact_private_fields(value)
+            for key, value in result.items()
         }
-    return answer
+    return result
 
 
-def _nothing_of(answer: Any) -> Any:
+def _empty_like(result: Any) -> Any:
     """Return an empty value with the same type as an API result. A dict retains its keys."""
-    if isinstance(answer, dict):
-        return {key: type(one)() for key, one in answer.items()}
-    return type(answer)()
+    if isinstance(result, dict):
+        return {key: type(value)() for key, value in result.items()}
+    return type(result)()

@@ -62,7 +62,7 @@ BEGIN_WITHIN_S: Final = 3600
 """Seconds that the setup wizard waits to be completed. Leaves time to find pen and paper."""
 
 _COOKIE: Final = "passby-begin"
-_OTHERS: Final = 14
+_OTHER_HOUSES: Final = 14
 """Number of other houses drawn beside the user's avatar while the new node starts."""
 _LEAVE_AFTER_S: Final = 1.5
 """Seconds that the wizard stays up after setup, so that its last page can load its assets.
@@ -90,19 +90,19 @@ class SetupWizard:
         keep: Callable[[str], None],
     ) -> None:
         self._path = path
-        self._given = given
-        self._passes = passes
-        self._keep = keep
+        self._preset_settings = given
+        self._sessions = passes
+        self._on_new_link = keep
         self._entropy = secrets.token_bytes(SEED_BYTES)
         self._templates = make_environment()
         self.home: Home | None = None
-        self._first_pass = ""
+        self._first_token = ""
         self.invite = ""
         """The invite link entered during setup, which the new node will redeem, or ""."""
         self._note = ""
         """A note on how the entered location was interpreted, or "" if none is needed."""
-        self._made, self._goes_on = trio.Event(), trio.Event()
-        self._back: dict[str, str] = {}
+        self._created, self._browser_ready = trio.Event(), trio.Event()
+        self._restored_summary: dict[str, str] = {}
         """The template values that describe the restored backup, or empty if none was restored."""
 
     def app(self) -> ASGIApp:
@@ -110,107 +110,113 @@ class SetupWizard:
             Starlette(
                 routes=[
                     Mount("/static", STATIC),
-                    Route("/enter/{key}", self._answer),
-                    Route("/{path:path}", self._answer, methods=["GET", "POST"]),
+                    Route("/enter/{key}", self._handle),
+                    Route("/{path:path}", self._handle, methods=["GET", "POST"]),
                 ]
             )
         )
 
     async def made(self) -> None:
         """Wait until the data directory exists and the browser has had time to load the last page."""
-        await self._made.wait()
+        await self._created.wait()
         with trio.move_on_after(_LEAVE_AFTER_S):
-            await self._goes_on.wait()
+            await self._browser_ready.wait()
 
-    async def _answer(self, request: Request) -> Response:
+    async def _handle(self, request: Request) -> Response:
         if is_foreign(request.method, request.headers, hosts_of(request.scope["server"])):
             return PlainTextResponse("This page is for the browser of this computer.\n", 403)
         with use_catalogue(catalogue(language_in(request.headers))):
             if self.home is not None:
                 if request.url.path == "/street.svg":
-                    return _street_with(self.home)
+                    return _avatar_row(self.home)
                 # the node serves this page, so let it start
                 if request.url.path.startswith("/node/lost/"):
-                    self._goes_on.set()
+                    self._browser_ready.set()
                     return RedirectResponse(request.url.path, 307, {"Connection": "close"})
                 # After a double tap, the browser uses only the second response, so repeat the
                 # first.
-                return self._moving_in(self.home, request)
+                return self._starting_page(self.home, request)
             if "key" in request.path_params:
-                return self._enter(request)
-            if not self._is_let_in(request):
+                return self._sign_in(request)
+            if not self._is_signed_in(request):
                 return self._page("no_pass", 401)
             if request.url.path == RESTORE:
                 return await self._restore(request)
             if request.method == "GET":
-                return self._questions({})
-            return await self._move_in(request)
+                return self._render_form({})
+            return await self._submit_setup(request)
 
-    def _enter(self, request: Request) -> Response:
-        if (answer := only_looks(request)) is not None:
-            return answer
+    def _sign_in(self, request: Request) -> Response:
+        if (early_response := only_looks(request)) is not None:
+            return early_response
         key = request.path_params["key"]
         remove_opening_page(self._path, key)
-        if self._is_let_in(request):  # the link was clicked twice
+        if self._is_signed_in(request):  # the link was clicked twice
             return RedirectResponse("/", 303)
-        value = self._passes.enter(key, user=user_of(request.scope))
-        if value is None:
+        token = self._sessions.enter(key, user=user_of(request.scope))
+        if token is None:
             return self._page("no_pass", 401)
-        self._keep(self._passes.link())
+        self._on_new_link(self._sessions.link())
         response = RedirectResponse("/", 303)
-        response.set_cookie(_COOKIE, value, httponly=True, samesite="strict")
+        response.set_cookie(_COOKIE, token, httponly=True, samesite="strict")
         return response
 
-    async def _move_in(self, request: Request) -> Response:
+    async def _submit_setup(self, request: Request) -> Response:
         form: dict[str, str] = {}
         try:
             form = (await read_form(request)).fields
             # a duplicate submission finished while this form was being read
             if self.home is not None:
-                return self._moving_in(self.home, request)
-            return self._begin_with(self._make(form), request)
+                return self._starting_page(self.home, request)
+            return self._finish_setup(self._make(form), request)
         except LocalError as error:
-            return self._questions(form, error)
+            return self._render_form(form, error)
 
     async def _restore(self, request: Request) -> Response:
         """Render the restore form on GET, or create the data directory from the uploaded backup."""
         if request.method == "GET":
             return self._page("begin_restore", typed={}, error=None)
-        sent = SentForm({})
+        form = SentForm({})
         try:
-            sent = await read_form(request)
-            brought = await opened(sent.copy, sent.fields)
+            form = await read_form(request)
+            uploaded = await opened(form.copy, form.fields)
             if self.home is not None:
-                return self._moving_in(self.home, request)
-            settings = {**msgspec.to_builtins(brought.backup.config), "page": PAGE, **self._given}
-            backup = replace(brought.backup, config=msgspec.convert(settings, Settings))
-            home, _ = backup.restore(self._path, brought.root, machine_clock(), brought.unwritten)
-            self._back = brought.told(machine_clock())
-            return self._begin_with(home, request)
+                return self._starting_page(self.home, request)
+            settings = {
+                **msgspec.to_builtins(uploaded.backup.config),
+                "page": PAGE,
+                **self._preset_settings,
+            }
+            backup = replace(uploaded.backup, config=msgspec.convert(settings, Settings))
+            home, _ = backup.restore(self._path, uploaded.root, machine_clock(), uploaded.unwritten)
+            self._restored_summary = uploaded.told(machine_clock())
+            return self._finish_setup(home, request)
         except LocalError as error:
-            said = shown_error(error)
-            return self._page("begin_restore", status_of(error), typed=sent.fields, error=said)
+            error_view = shown_error(error)
+            return self._page(
+                "begin_restore", status_of(error), typed=form.fields, error=error_view
+            )
 
-    def _begin_with(self, home: Home, request: Request) -> Response:
-        passes = BrowserSessions(home.passes_path, machine_clock)
-        self._first_pass = passes.give(user=user_of(request.scope))
+    def _finish_setup(self, home: Home, request: Request) -> Response:
+        sessions = BrowserSessions(home.passes_path, machine_clock)
+        self._first_token = sessions.give(user=user_of(request.scope))
         self.home = home
-        self._made.set()
-        return self._moving_in(home, request)
+        self._created.set()
+        return self._starting_page(home, request)
 
-    def _moving_in(self, home: Home, request: Request) -> Response:
+    def _starting_page(self, home: Home, request: Request) -> Response:
         """Render the "node is starting" page, giving a signed-in browser a web app session token."""
         response = self._page("moving_in", path="/", note=self._note)
-        if self._is_let_in(request):
-            if self._back and request.url.path == RESTORE:
-                response = self._page("restored", back=self._back)
-            keep_pass(response, home.ledger_key().public, self._first_pass)
+        if self._is_signed_in(request):
+            if self._restored_summary and request.url.path == RESTORE:
+                response = self._page("restored", back=self._restored_summary)
+            keep_pass(response, home.ledger_key().public, self._first_token)
         return response
 
-    def _is_let_in(self, request: Request) -> bool:
+    def _is_signed_in(self, request: Request) -> bool:
         user = user_of(request.scope)
-        held = self._passes.holder(request.cookies.get(_COOKIE, ""), user=user)
-        return held is not None and bool(self._passes.open_page(held, user))
+        session = self._sessions.holder(request.cookies.get(_COOKIE, ""), user=user)
+        return session is not None and bool(self._sessions.open_page(session, user))
 
     def _make(self, form: Mapping[str, str]) -> Home:
         name, place = form.get("name", "").strip(), form.get("place", "").strip()
@@ -218,7 +224,7 @@ class SetupWizard:
             raise UsageError(_("What do neighbours call you?"), _("A first name is enough."))
         chosen = form.get("at") if form.get("asked") == place else None
         try:
-            found = OwnPlaces(None, None, _around_here()).find(chosen or place)
+            location = OwnPlaces(None, None, _time_zone_location()).find(chosen or place)
         except UsageError as error:
             raise _UnclearPlaceError(place, error) from None
         if invite := Invite.link_in(form.get("invite", "")):
@@ -231,9 +237,9 @@ class SetupWizard:
         config = first_config(
             {
                 "name": name,
-                "cell": home_cell(found.cell),
+                "cell": home_cell(location.cell),
                 "language": current_language(),
-                **self._given,
+                **self._preset_settings,
             }
         )
         home, _words = create_home(
@@ -243,13 +249,13 @@ class SetupWizard:
             entropy=self._entropy,
             later=form["written"] == "later",
         )
-        self.invite, self._note = invite, found.note
+        self.invite, self._note = invite, location.note
         return home
 
-    def _questions(self, form: Mapping[str, str], error: LocalError | None = None) -> Response:
+    def _render_form(self, form: Mapping[str, str], error: LocalError | None = None) -> Response:
         choices: list[Place] = []
         if isinstance(error, _UnclearPlaceError) and error.place:
-            choices = search_places(error.place, _around_here(), PLACES_SHOWN)
+            choices = search_places(error.place, _time_zone_location(), PLACES_SHOWN)
         return self._page(
             "begin",
             200 if error is None else status_of(error),
@@ -267,19 +273,21 @@ class SetupWizard:
 
 def _with_country(places: Sequence[Place]) -> list[str]:
     """Return labels that distinguish same-named places, each ending with its country."""
-    named = zip(told_apart(places), map(country_name, (one.country for one in places)), strict=True)
-    return [name if name.endswith(country) else f"{name}, {country}" for name, country in named]
+    labelled = zip(
+        told_apart(places), map(country_name, (place.country for place in places)), strict=True
+    )
+    return [name if name.endswith(country) else f"{name}, {country}" for name, country in labelled]
 
 
-def _street_with(home: Home) -> Response:
+def _avatar_row(home: Home) -> Response:
     """Serve an SVG row of houses in which only the new user's avatar is lit."""
     key = home.ledger_key().public.hex()[:16].encode()
-    others = [bytes([number]) for number in range(_OTHERS)]
-    row = [*others[: _OTHERS // 2], key, *others[_OTHERS // 2 :]]
+    others = [bytes([number]) for number in range(_OTHER_HOUSES)]
+    row = [*others[: _OTHER_HOUSES // 2], key, *others[_OTHER_HOUSES // 2 :]]
     return Response(avatars.street(row, lit={key}), media_type="image/svg+xml")
 
 
-def _around_here() -> Point | None:
+def _time_zone_location() -> Point | None:
     return around_zone(zone_name(local_zone()))
 
 
@@ -319,25 +327,25 @@ async def ask_in_browser(
     Raises:
         LocalError: no port is free, or setup was not completed within `BEGIN_WITHIN_S`.
     """
-    found = listen(address)
-    if found is None:
+    listener = listen(address)
+    if listener is None:
         raise LocalError(_("No port from {address} on is free.", address=address))
     # The clock is frozen so that links stay valid for as long as the wizard runs, up to an hour.
-    passes = BrowserSessions(None, lambda: 0)
-    passes.address = f"{address.rpartition(':')[0]}:{found.getsockname()[1]}"
-    begin = SetupWizard(path, given, passes, keep)
+    sessions = BrowserSessions(None, lambda: 0)
+    sessions.address = f"{address.rpartition(':')[0]}:{listener.getsockname()[1]}"
+    wizard = SetupWizard(path, given, sessions, keep)
     config = Config()
     # The server closes only this duplicate, so later connections wait for the node.
-    config.bind = [f"fd://{os.dup(found.fileno())}"]
+    config.bind = [f"fd://{os.dup(listener.fileno())}"]
     config.graceful_timeout = _LEAVE_WITHIN_S
     config.accesslog = None
     config.errorlog = logging.getLogger("hypercorn.error")
-    keep(passes.link())
-    tell(passes.link())
+    keep(sessions.link())
+    tell(sessions.link())
     with trio.move_on_after(BEGIN_WITHIN_S):
-        app = cast("ASGIFramework", begin.app())
-        await serve(app, config, mode="asgi", shutdown_trigger=begin.made)
-    if begin.home is None:
-        found.close()
+        app = cast("ASGIFramework", wizard.app())
+        await serve(app, config, mode="asgi", shutdown_trigger=wizard.made)
+    if wizard.home is None:
+        listener.close()
         raise LocalError(_("Nobody has answered the questions."), "Begin again: `passby start`")
-    return begin.home, found, begin.invite
+    return wizard.home, listener, wizard.invite

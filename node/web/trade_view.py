@@ -1,7 +1,7 @@
 """View models for a trade: its progress line, its chain of custody and the user's next action.
 
 The API reports all the steps that the user can take. A page asks for only one at a time, and
-`_turn` decides which.
+`_next_action` decides which.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from passby.protocol.units import Unit
 # The custody diagram of a trade with carriers. It shows the seller, the carriers and the buyer the
 # same information: who has the goods now, who is next, by when and where.
 
-_MOVING: Final = frozenset({"CONFIRMED", "IN_CUSTODY"})
+_IN_TRANSIT_STATES: Final = frozenset({"CONFIRMED", "IN_CUSTODY"})
 """The trade states in which one party is expected to pass the goods on."""
 Way = Literal["", "done", "next", "ahead"]
 
@@ -83,94 +83,106 @@ def is_carried(trade: dict[str, Any]) -> bool:
 def parties_of(trade: dict[str, Any]) -> list[Party]:
     """Return the parties who handle the goods in order: the seller, any carriers, and the buyer."""
     listers = [Party(leg["lister"] or "", leg["lister_name"]) for leg in hops_of(trade)]
-    found = [*listers, Party(trade["taker"], trade["taker_name"])]
-    return [one._replace(name=one.name or _("a neighbour")) for one in found]
+    parties = [*listers, Party(trade["taker"], trade["taker_name"])]
+    return [party._replace(name=party.name or _("a neighbour")) for party in parties]
 
 
 def holder_at(trade: dict[str, Any]) -> int:
     """Return the index in `parties_of(trade)` of the party who currently has the goods."""
     holder = trade["custody"][0]["holder"] if trade["custody"] else None
-    keys = [one.author for one in parties_of(trade)]
+    keys = [party.author for party in parties_of(trade)]
     return keys.index(holder) if holder in keys else 0
 
 
 def partner_in(trade: dict[str, Any]) -> Party:
     """Return the party whom the user deals with next: to receive the goods or to pass them on."""
-    parties, at = parties_of(trade), holder_at(trade)
+    parties, holder_index = parties_of(trade), holder_at(trade)
     if trade["role"] == "taker":
         return parties[-2]
-    me = next((number for number, leg in enumerate(hops_of(trade)) if leg["own"]), 0)
-    if at < me:
-        return parties[me - 1]
-    return parties[me + 1] if at == me else parties[-1]
+    own_index = next((index for index, leg in enumerate(hops_of(trade)) if leg["own"]), 0)
+    if holder_index < own_index:
+        return parties[own_index - 1]
+    return parties[own_index + 1] if holder_index == own_index else parties[-1]
 
 
 def hands_of(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> Hands | None:
     """Build the custody diagram of a trade, or return None if the trade has no carrier."""
     if not is_carried(trade):
         return None
-    hops, parties, at = hops_of(trade), parties_of(trade), holder_at(trade)
-    is_moving = trade["state"] in _MOVING
-    came_ms = {
-        one["author"]: one["at_ms"] for one in trade.get("entries", ()) if one["type"] == "handover"
+    hops, parties, holder_index = hops_of(trade), parties_of(trade), holder_at(trade)
+    is_moving = trade["state"] in _IN_TRANSIT_STATES
+    handover_ms = {
+        entry["author"]: entry["at_ms"]
+        for entry in trade.get("entries", ())
+        if entry["type"] == "handover"
     }
     last = len(parties) - 1
 
-    def way(hop: int) -> Way:
+    def hop_progress(hop: int) -> Way:
         """Return the progress of the hop from party number `hop` to the next party."""
         if not 0 <= hop < last:
             return ""
-        return "done" if hop < at else "next" if hop == at and is_moving else "ahead"
+        return (
+            "done"
+            if hop < holder_index
+            else "next"
+            if hop == holder_index and is_moving
+            else "ahead"
+        )
 
-    def when(number: int) -> str:
-        if number == 0:
+    def time_text(index: int) -> str:
+        if index == 0:
             return ""
-        before = hops[number - 1]
-        if number <= at:
-            came = came_ms.get(before["lister"])
-            return formatting.ago(came, now_ms, zone) if came else ""
-        return formatting.due(before["handover_until_ms"], now_ms, zone)
+        previous_leg = hops[index - 1]
+        if index <= holder_index:
+            received_ms = handover_ms.get(previous_leg["lister"])
+            return formatting.ago(received_ms, now_ms, zone) if received_ms else ""
+        return formatting.due(previous_leg["handover_until_ms"], now_ms, zone)
 
-    def where(number: int) -> str:
-        if number == last:
+    def place_text(index: int) -> str:
+        if index == last:
             place = (hops[-1]["way"] or {}).get("to")
         else:
-            place = hops[0]["near"] if number == 0 else ""
+            place = hops[0]["near"] if index == 0 else ""
         return _("in {place}", place=place) if place else ""
 
-    def part(number: int) -> str:
-        if number == 0:
+    def role_text(index: int) -> str:
+        if index == 0:
             return _("gives it")
-        return _("gets it") if number == last else _("brings it")
+        return _("gets it") if index == last else _("brings it")
 
     row = tuple(
         Hand(
-            one.author,
-            one.name,
-            part(number),
-            when(number),
-            where(number),
-            number == at,
-            0 < number < last,
-            way(number - 1),
-            way(number),
+            party.author,
+            party.name,
+            role_text(index),
+            time_text(index),
+            place_text(index),
+            index == holder_index,
+            0 < index < last,
+            hop_progress(index - 1),
+            hop_progress(index),
         )
-        for number, one in enumerate(parties)
+        for index, party in enumerate(parties)
     )
-    who = parties[at].name
-    says = _("{who} has it.", who=who)
-    if is_moving and at < last:
-        says = _("{who} has it, and {other} is next.", who=who, other=parties[at + 1].name)
-    return Hands(says, row)
+    holder_name = parties[holder_index].name
+    caption = _("{who} has it.", who=holder_name)
+    if is_moving and holder_index < last:
+        caption = _(
+            "{who} has it, and {other} is next.",
+            who=holder_name,
+            other=parties[holder_index + 1].name,
+        )
+    return Hands(caption, row)
 
 
 _TABLES: Final = tables(__file__)
 
-_OVER: Final = lines_of(_TABLES["over"])
+_ENDED_TEXTS: Final = lines_of(_TABLES["over"])
 _BUTTONS: Final = lines_of(_TABLES["buttons"])
 
 
-_AT_THE_DOOR: Final = 2
+_HANDOVER_STAGE: Final = 2
 """The index of the handover in a trade's progress line."""
 
 
@@ -278,56 +290,63 @@ def trade_view(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> TradeView:
     others = [Party(other_key, other)]
     if is_carried(trade):
         other_key, other = partner_in(trade)
-        others = [one for one in parties_of(trade) if one.author != _me(trade)]
-    turn, beside = _turn(trade, leg, other, is_giver=is_giver, now_ms=now_ms, zone=zone), None
-    owed, day = _debts(trade, to_you=False), trade["day_asked"]
-    due = [one for one in owed if one["due"] and not one["said_paid_ms"]]
+        others = [party for party in parties_of(trade) if party.author != _own_key(trade)]
+    turn, secondary_turn = (
+        _next_action(trade, leg, other, is_giver=is_giver, now_ms=now_ms, zone=zone),
+        None,
+    )
+    owed, requested_day = _debts(trade, to_you=False), trade["day_asked"]
+    due = [debt for debt in owed if debt["due"] and not debt["said_paid_ms"]]
     if due and (turn is None or not turn.is_awaited):
-        turn, beside = Turn("pay", formatting.owing(due), ""), turn
+        turn, secondary_turn = Turn("pay", formatting.owing(due), ""), turn
     return TradeView(
         id=trade["id"],
         path=f"/trade/{trade['id']}",
         title=_title(trade, name, other, is_giver=is_giver),
         name=name,
         picture=picture_of(leg),
-        terms=_terms(trade, leg, now_ms, zone),
+        terms=_terms_text(trade, leg, now_ms, zone),
         other=other,
         other_key=other_key,
         is_giver=is_giver,
         is_loan=bool(leg["lent_s"]),
         is_open=trade["state"] in {"PROPOSED", "RESERVED", "CONFIRMED", "IN_CUSTODY", "DELIVERED"},
-        stations=_stations(trade, leg, now_ms, zone),
+        stations=_progress_stages(trade, leg, now_ms, zone),
         turn=turn,
-        waits=_waits(trade, other) if turn is None else "",
-        over="" if trade["state"] not in _OVER or _is_less(leg) else _(_OVER[trade["state"]]),
+        waits=_waiting_text(trade, other) if turn is None else "",
+        over=""
+        if trade["state"] not in _ENDED_TEXTS or _is_short_delivery(leg)
+        else _(_ENDED_TEXTS[trade["state"]]),
         is_back=trade["state"] == "RETURNED",
         can_come_back=is_giver and bool(trade["return_code"]),
-        is_out=_is_out(trade, leg),
-        others=_(" and ").join(one.name for one in others),
-        other_keys=frozenset(one.author for one in others),
-        sums=_sums(leg) if is_giver and _is_less(leg) else (),
+        is_out=_is_on_loan(trade, leg),
+        others=_(" and ").join(party.name for party in others),
+        other_keys=frozenset(party.author for party in others),
+        sums=_sums(leg) if is_giver and _is_short_delivery(leg) else (),
         handed=(leg["handed_amount"] or 0) if leg["unit"] == Unit.PIECE.value else 0,
         seen=shown_trade(trade),
         may_leave=trade["may_leave"],
         owes=formatting.sum_of(owed),
-        has_paid=any(one["said_paid_ms"] for one in owed),
-        beside=beside,
-        asks_day=formatting.due(day["until_ms"], now_ms, zone) if day and not day["said"] else "",
+        has_paid=any(debt["said_paid_ms"] for debt in owed),
+        beside=secondary_turn,
+        asks_day=formatting.due(requested_day["until_ms"], now_ms, zone)
+        if requested_day and not requested_day["said"]
+        else "",
     )
 
 
 def _debts(trade: dict[str, Any], *, to_you: bool) -> list[dict[str, Any]]:
     """Return the trade's debts that are owed to the user, or by the user, excluding refunds."""
-    return [one for one in trade["debts"] if one["to_you"] == to_you and not one["refund"]]
+    return [debt for debt in trade["debts"] if debt["to_you"] == to_you and not debt["refund"]]
 
 
-def _me(trade: dict[str, Any]) -> str:
+def _own_key(trade: dict[str, Any]) -> str:
     """Return the key of the user's device in a trade."""
     own = next((leg["lister"] for leg in trade["legs"] if leg["own"]), trade["taker"])
     return str(own)
 
 
-def _brought(trade: dict[str, Any], name: str) -> str:
+def _carried_title(trade: dict[str, Any], name: str) -> str:
     """Return the title of a trade with a carrier, given the listing's `name`."""
     parties = parties_of(trade)
     if trade["role"] == "taker":
@@ -337,30 +356,30 @@ def _brought(trade: dict[str, Any], name: str) -> str:
     return _("{thing}, for {who}", thing=name, who=parties[-1].name)
 
 
-def _is_less(leg: dict[str, Any]) -> bool:
+def _is_short_delivery(leg: dict[str, Any]) -> bool:
     """Return whether the seller and the buyer disagree about the quantity delivered."""
     return bool(leg["disputed"] and leg["handed_amount"] and leg["received_amount"] is not None)
 
 
 def _sums(leg: dict[str, Any]) -> tuple[Settling, ...]:
     """Return the pro rata and the full price of a short delivery, or () if no payment is due."""
-    whole = leg["total_minor"] or 0
-    if not whole or leg["paid"]:
+    total = leg["total_minor"] or 0
+    if not total or leg["paid"]:
         return ()
-    part = whole * leg["received_amount"] // leg["handed_amount"]
-    sums = dict.fromkeys((part, whole))
+    pro_rata = total * leg["received_amount"] // leg["handed_amount"]
+    sums = dict.fromkeys((pro_rata, total))
     return tuple(Settling(minor, formatting.money(minor, leg["currency"])) for minor in sums)
 
 
-def _is_out(trade: dict[str, Any], leg: dict[str, Any]) -> bool:
+def _is_on_loan(trade: dict[str, Any], leg: dict[str, Any]) -> bool:
     """Return whether the goods of a leg are currently on loan."""
-    is_there = trade["state"] in {"IN_CUSTODY", "DELIVERED", "SETTLED"}
-    return is_there and bool(leg["lent_s"]) and not leg["returned"]
+    is_handed_over = trade["state"] in {"IN_CUSTODY", "DELIVERED", "SETTLED"}
+    return is_handed_over and bool(leg["lent_s"]) and not leg["returned"]
 
 
 def _title(trade: dict[str, Any], name: str, other: str, *, is_giver: bool) -> str:
     if is_carried(trade):
-        return _brought(trade, name)
+        return _carried_title(trade, name)
     is_loan = bool(trade["legs"][0]["lent_s"])
     if trade["state"] == "PROPOSED" and is_giver:
         if is_loan:
@@ -369,66 +388,88 @@ def _title(trade: dict[str, Any], name: str, other: str, *, is_giver: bool) -> s
     return _("{thing}, with {who}", thing=name, who=other)
 
 
-def _terms(trade: dict[str, Any], leg: dict[str, Any], now_ms: int, zone: tzinfo) -> str:
-    minor = sum(each["total_minor"] or 0 for each in trade["legs"] if not each["own"])
+def _terms_text(trade: dict[str, Any], leg: dict[str, Any], now_ms: int, zone: tzinfo) -> str:
+    minor = sum(
+        trade_leg["total_minor"] or 0 for trade_leg in trade["legs"] if not trade_leg["own"]
+    )
     if trade["role"] in {"lister", "carrier"}:
-        minor = sum(each["total_minor"] or 0 for each in trade["legs"] if each["own"])
-    much = (
+        minor = sum(
+            trade_leg["total_minor"] or 0 for trade_leg in trade["legs"] if trade_leg["own"]
+        )
+    amount_text = (
         ""
         if leg["amount"] == 1 or not leg["unit"]
         else formatting.amount(leg["amount"], leg["unit"])
     )
-    paid = formatting.money(minor, leg["currency"] or "EUR") if minor else _("for nothing")
+    price_text = formatting.money(minor, leg["currency"] or "EUR") if minor else _("for nothing")
     if (now_minor := leg["now_minor"]) is not None and now_minor != leg["total_minor"]:
-        now = formatting.money(now_minor, leg["currency"]) if now_minor else _("for nothing")
+        current_price = (
+            formatting.money(now_minor, leg["currency"]) if now_minor else _("for nothing")
+        )
         # Accepting applies the lower of the proposed price and the current price.
         is_dearer = now_minor > leg["total_minor"]
-        paid = _("{paid}, though it costs {now} today", paid=paid, now=now) if is_dearer else now
+        price_text = (
+            _("{paid}, though it costs {now} today", paid=price_text, now=current_price)
+            if is_dearer
+            else current_price
+        )
     until_ms = leg["handover_until_ms"]
-    is_asked = trade["state"] == "PROPOSED" and until_ms and formatting.names_hour(until_ms, zone)
-    when = formatting.due(until_ms, now_ms, zone) if is_asked else ""
-    return ", ".join(part for part in (much, paid, when) if part)
+    has_proposed_time = (
+        trade["state"] == "PROPOSED" and until_ms and formatting.names_hour(until_ms, zone)
+    )
+    when = formatting.due(until_ms, now_ms, zone) if has_proposed_time else ""
+    return ", ".join(part for part in (amount_text, price_text, when) if part)
 
 
-def _stations(
+def _progress_stages(
     trade: dict[str, Any], leg: dict[str, Any], now_ms: int, zone: tzinfo
 ) -> tuple[Station, ...]:
     """Return the four stages of a trade's progress line: asked, agreed, handover and completion."""
     state = trade["state"]
-    is_free = not any(each["total_minor"] for each in trade["legs"])
+    is_free = not any(trade_leg["total_minor"] for trade_leg in trade["legs"])
     paid = _("Paid") if state == "SETTLED" else _("Payment")
     last = _("Back") if leg["lent_s"] else _("Done") if is_free else paid
     middle = _("On its way") if is_carried(trade) else _("At the door")
     names = (_("Asked"), _("Agreed"), middle, last)
-    done = {"PROPOSED": 0, "RESERVED": 1, "CONFIRMED": 2, "IN_CUSTODY": 3, "DELIVERED": 3}
-    if _is_less(leg):
-        done["DISPUTED"] = 3
-    at = done.get(state, 4 if trade["fulfilled"] or state in {"SETTLED", "RETURNED"} else 1)
-    if state == "SETTLED" and _is_out(trade, leg):
-        at = 3
+    stages_done = {"PROPOSED": 0, "RESERVED": 1, "CONFIRMED": 2, "IN_CUSTODY": 3, "DELIVERED": 3}
+    if _is_short_delivery(leg):
+        stages_done["DISPUTED"] = 3
+    current = stages_done.get(
+        state, 4 if trade["fulfilled"] or state in {"SETTLED", "RETURNED"} else 1
+    )
+    if state == "SETTLED" and _is_on_loan(trade, leg):
+        current = 3
     if state == "IN_CUSTODY" and holder_at(trade) < len(hops_of(trade)):
-        at = _AT_THE_DOOR
+        current = _HANDOVER_STAGE
     until_ms = trade["put_off_until_ms"] or leg["handover_until_ms"]
-    said = {one["type"]: one["at_ms"] for one in reversed(trade.get("entries", ()))}
-    past = {0: trade["at_ms"], 1: said.get("commit"), _AT_THE_DOOR: said.get("handover")}
-    times = {number: formatting.ago(at_ms, now_ms, zone) for number, at_ms in past.items() if at_ms}
-    if until_ms and at <= _AT_THE_DOOR:
-        times[_AT_THE_DOOR] = formatting.due(until_ms, now_ms, zone)
-    if leg["back_by_ms"] and at == 3:
+    entry_times = {entry["type"]: entry["at_ms"] for entry in reversed(trade.get("entries", ()))}
+    past = {
+        0: trade["at_ms"],
+        1: entry_times.get("commit"),
+        _HANDOVER_STAGE: entry_times.get("handover"),
+    }
+    times = {index: formatting.ago(at_ms, now_ms, zone) for index, at_ms in past.items() if at_ms}
+    if until_ms and current <= _HANDOVER_STAGE:
+        times[_HANDOVER_STAGE] = formatting.due(until_ms, now_ms, zone)
+    if leg["back_by_ms"] and current == 3:
         times[3] = formatting.back(leg["back_by_ms"], now_ms, zone)
     elif not leg["lent_s"]:
-        times[3] = formatting.sum_of(one for one in trade["debts"] if not one["refund"])
+        times[3] = formatting.sum_of(debt for debt in trade["debts"] if not debt["refund"])
     return tuple(
         Station(
             name,
-            times.get(number, ""),
-            "done" if number < at else "now" if number == at and state not in _OVER else "",
+            times.get(index, ""),
+            "done"
+            if index < current
+            else "now"
+            if index == current and state not in _ENDED_TEXTS
+            else "",
         )
-        for number, name in enumerate(names)
+        for index, name in enumerate(names)
     )
 
 
-def _turn(
+def _next_action(
     trade: dict[str, Any],
     leg: dict[str, Any],
     other: str,
@@ -446,14 +487,14 @@ def _turn(
         by_ms = steps[step]["by_ms"] if step in steps else None
         return Turn(kind, heading, formatting.until(by_ms, now_ms, zone) if by_ms else "")
 
-    if "receipt" in steps and _is_less(leg):
-        came, said = (
+    if "receipt" in steps and _is_short_delivery(leg):
+        received, handed = (
             formatting.amount(leg[key], leg["unit"]) for key in ("received_amount", "handed_amount")
         )
         if is_giver:
-            heading = _("{who} got {came} of {said}.", who=other, came=came, said=said)
+            heading = _("{who} got {came} of {said}.", who=other, came=received, said=handed)
             return turn("less", heading, "receipt")
-        heading = _("You said that {came} of {said} came.", came=came, said=said)
+        heading = _("You said that {came} of {said} came.", came=received, said=handed)
         return turn("more", heading)
     if "reserve" in steps and not trade.get("queued"):
         heading = (
@@ -463,15 +504,17 @@ def _turn(
             if is_carrier
             else _("Can {who} have it?", who=taker)
         )
-        asked = steps["reserve"]
-        why_not, can_wait = asked["why_not"] or "", "--queue" in asked["command"]
+        reserve_step = steps["reserve"]
+        why_not, can_wait = reserve_step["why_not"] or "", "--queue" in reserve_step["command"]
         if why_not and not can_wait:
             heading = _("{who} cannot have it now.", who=taker)
         return turn("answer", heading, "reserve")._replace(why_not=why_not, can_wait=can_wait)
     # In a trade with carriers, the buyer needs the handover code only once the last carrier has the
     # goods.
-    is_near = is_carrier or not is_carried(trade) or holder_at(trade) == len(hops_of(trade)) - 1
-    if (is_carrier or not is_giver) and trade["code"] and is_near and not leg["received"]:
+    is_next_recipient = (
+        is_carrier or not is_carried(trade) or holder_at(trade) == len(hops_of(trade)) - 1
+    )
+    if (is_carrier or not is_giver) and trade["code"] and is_next_recipient and not leg["received"]:
         heading = _("Have you got it? Then show {who} your four words.", who=other)
         until_ms = trade["put_off_until_ms"] or leg["handover_until_ms"]
         return Turn("words", heading, formatting.due(until_ms, now_ms, zone) if until_ms else "")
@@ -484,8 +527,8 @@ def _turn(
     if "return" in steps:
         heading = _("Bringing it back? {who} has four words for you.", who=other)
         back_ms = leg["back_by_ms"] or steps["return"]["by_ms"]
-        by = formatting.back(back_ms, now_ms, zone) if back_ms else ""
-        return Turn("return", heading, by, is_late=bool(back_ms) and back_ms < now_ms)
+        deadline = formatting.back(back_ms, now_ms, zone) if back_ms else ""
+        return Turn("return", heading, deadline, is_late=bool(back_ms) and back_ms < now_ms)
     if "adjust" in steps:
         return turn("put-back", _("Is it with you again?"), "adjust")
     if "receipt" in steps:
@@ -497,9 +540,9 @@ def _turn(
     return None
 
 
-def _waits(trade: dict[str, Any], other: str) -> str:
+def _waiting_text(trade: dict[str, Any], other: str) -> str:
     waiting, owed = trade["waiting_for"], _debts(trade, to_you=False)
-    if owed and all(one["due"] and one["said_paid_ms"] for one in owed):
+    if owed and all(debt["due"] and debt["said_paid_ms"] for debt in owed):
         return _("{paid}. You hear when it has come.", paid=formatting.owing(owed))
     if not waiting:
         return ""

@@ -49,17 +49,17 @@ async def said(visit: RequestContext) -> Response:
         author=author, before=int(before[:15]) if before.isdecimal() else None, limit=SHOWN_SIGNED
     )
     entries: list[dict[str, Any]] = log["entries"]
-    names = SignedSubjects(visit)
-    whose = entries[0]["author"] if entries else author
+    subjects = SignedSubjects(visit)
+    device = entries[0]["author"] if entries else author
     return await visit.page(
         "said",
-        author=whose,
+        author=device,
         name=(entries[0]["author_name"] if entries else None) or _("a neighbour"),
-        is_me=whose == visit.node.health.identity()["author"],
+        is_me=device == visit.node.health.identity()["author"],
         lines=[
             SignedLine(
-                await _heading(names, entry),
-                _text(entry),
+                await _entry_heading(subjects, entry),
+                _entry_text(entry),
                 moment(entry["at_ms"], visit.now_ms, visit.zone),
             )
             for entry in entries
@@ -74,7 +74,7 @@ class SignedSubjects:
 
     def __init__(self, visit: RequestContext) -> None:
         self._visit = visit
-        self._found: dict[str, Json] = {}
+        self._entries: dict[str, Json] = {}
 
     async def thing(self, entry: Json) -> str:
         """Return the name of the listing that an entry creates or refers to, or a placeholder."""
@@ -88,25 +88,25 @@ class SignedSubjects:
 
     async def person(self, author: str) -> str:
         try:
-            known = self._visit.node.entries.log(author=author, limit=1)
+            log = self._visit.node.entries.log(author=author, limit=1)
         except LocalError:
             return _("a neighbour")
-        return str(known["entries"][0]["author_name"] or _("a neighbour"))
+        return str(log["entries"][0]["author_name"] or _("a neighbour"))
 
     def _entry(self, entry: str) -> Json:
-        if entry not in self._found:
+        if entry not in self._entries:
             try:
-                self._found[entry] = self._visit.node.entries.entry(entry)
+                self._entries[entry] = self._visit.node.entries.entry(entry)
             except LocalError:  # the entry was never received, or has been pruned
-                self._found[entry] = {"payload": None, "refs": []}
-        return self._found[entry]
+                self._entries[entry] = {"payload": None, "refs": []}
+        return self._entries[entry]
 
 
-def _text(entry: Json) -> str:
+def _entry_text(entry: Json) -> str:
     return str((entry["payload"] or {}).get("text") or "")
 
 
-async def _heading(names: SignedSubjects, entry: Json) -> str:
+async def _entry_heading(subjects: SignedSubjects, entry: Json) -> str:
     facts = entry["facts"]
     match entry["type_name"]:
         case "genesis":
@@ -118,40 +118,44 @@ async def _heading(names: SignedSubjects, entry: Json) -> str:
         case "statement":
             return _("Said something of a device")
         case "vouch":
-            who = await names.person(facts[0])
-            return _("Trusts {who}", who=who) if facts[1] else _("No longer trusts {who}", who=who)
+            person_name = await subjects.person(facts[0])
+            return (
+                _("Trusts {who}", who=person_name)
+                if facts[1]
+                else _("No longer trusts {who}", who=person_name)
+            )
         case "thing" | "mint" | "maker_notice":
             return _("Said something of a thing")
-        case kind:
-            thing = await names.thing(entry)
-    if kind == "receipt":
-        is_money = facts[0] != 1
+        case entry_type:
+            listing_name = await subjects.thing(entry)
+    if entry_type == "receipt":
+        is_payment = facts[0] != 1
         return (
-            _("Got the money for {thing}", thing=thing)
-            if is_money
-            else _("Got {thing}", thing=thing)
+            _("Got the money for {thing}", thing=listing_name)
+            if is_payment
+            else _("Got {thing}", thing=listing_name)
         )
-    if kind == "rating":
-        return _("Rated {thing}: {stars} of 5 stars", thing=thing, stars=facts[0])
-    known = {
-        "offer": _("Offered {thing}", thing=thing),
-        "request": _("Looked for {thing}", thing=thing),
-        "adjust": _("Changed how much there is of {thing}", thing=thing),
-        "close": _("Took {thing} down", thing=thing),
-        "withdraw": _("Looked for {thing} no longer", thing=thing),
-        "propose": _("Asked for {thing}", thing=thing),
-        "reserve": _("Set {thing} aside", thing=thing),
-        "confirm": _("Settled when and how: {thing}", thing=thing),
-        "commit": _("Gave the last yes to {thing}", thing=thing),
-        "handover": _("Handed {thing} over", thing=thing),
-        "release": _("Set {thing} aside no longer", thing=thing),
-        "cancel": _("Called {thing} off", thing=thing),
-        "flag": _("Reported {thing}", thing=thing),
+    if entry_type == "rating":
+        return _("Rated {thing}: {stars} of 5 stars", thing=listing_name, stars=facts[0])
+    headings = {
+        "offer": _("Offered {thing}", thing=listing_name),
+        "request": _("Looked for {thing}", thing=listing_name),
+        "adjust": _("Changed how much there is of {thing}", thing=listing_name),
+        "close": _("Took {thing} down", thing=listing_name),
+        "withdraw": _("Looked for {thing} no longer", thing=listing_name),
+        "propose": _("Asked for {thing}", thing=listing_name),
+        "reserve": _("Set {thing} aside", thing=listing_name),
+        "confirm": _("Settled when and how: {thing}", thing=listing_name),
+        "commit": _("Gave the last yes to {thing}", thing=listing_name),
+        "handover": _("Handed {thing} over", thing=listing_name),
+        "release": _("Set {thing} aside no longer", thing=listing_name),
+        "cancel": _("Called {thing} off", thing=listing_name),
+        "flag": _("Reported {thing}", thing=listing_name),
     }
-    return known.get(kind, _("Said something that this version does not know"))
+    return headings.get(entry_type, _("Said something that this version does not know"))
 
 
-_HOUSE: Final = 16
+_AVATAR_KEY_DIGITS: Final = 16
 """Number of leading hex digits of a key that determine its house avatar."""
 
 
@@ -167,33 +171,38 @@ async def people(visit: RequestContext) -> Response:
     """Render the people page: trusted, recommended, newly seen and blocked people."""
     vouches = visit.node.people.vouches()
     heads = visit.node.entries.heads()["heads"]
-    hidden = visit.node.peering.blocked()["blocked"]
+    blocked = visit.node.peering.blocked()["blocked"]
     peers = visit.node.peering.peers()["peers"]
-    own = {one["device"] for one in visit.node.own_home.devices()["devices"]}
+    own_devices = {device["device"] for device in visit.node.own_home.devices()["devices"]}
     me = visit.node.health.identity()["author"]
-    gone = own | set(vouches["blocked"] or ())
-    there = {peer["author"] for peer in peers if peer["author"]} - gone
-    given = [one for one in vouches["given"] if one["author"] not in gone]
-    praised = [one for one in vouches["by_others"] if one["author"] not in gone]
-    known = gone | {one["author"] for one in (*given, *praised)}
-    fresh = [one for one in heads if one["author"] not in known and one["name"]]
-    fresh.sort(key=lambda one: (one["author"] not in there, -one["at_ms"]))
-    near = [one["author"] for one in (*given, *praised)]
-    near += [author for author in sorted(there) if author not in near]
-    street = [each[:_HOUSE] if each in there else f"-{each[:_HOUSE]}" for each in near]
+    excluded = own_devices | set(vouches["blocked"] or ())
+    online = {peer["author"] for peer in peers if peer["author"]} - excluded
+    vouched = [vouch for vouch in vouches["given"] if vouch["author"] not in excluded]
+    recommended = [vouch for vouch in vouches["by_others"] if vouch["author"] not in excluded]
+    listed = excluded | {vouch["author"] for vouch in (*vouched, *recommended)}
+    newcomers = [head for head in heads if head["author"] not in listed and head["name"]]
+    newcomers.sort(key=lambda head: (head["author"] not in online, -head["at_ms"]))
+    neighbours = [vouch["author"] for vouch in (*vouched, *recommended)]
+    neighbours += [author for author in sorted(online) if author not in neighbours]
+    avatar_keys = [
+        author_key[:_AVATAR_KEY_DIGITS]
+        if author_key in online
+        else f"-{author_key[:_AVATAR_KEY_DIGITS]}"
+        for author_key in neighbours
+    ]
     return await visit.page(
         "people",
         here="/people",
-        trusted=[_person(visit, one) for one in given[:SHOWN_PEOPLE]],
-        praised=[_person(visit, one) for one in praised[:SHOWN_PEOPLE]],
+        trusted=[_person_row(visit, vouch) for vouch in vouched[:SHOWN_PEOPLE]],
+        praised=[_person_row(visit, vouch) for vouch in recommended[:SHOWN_PEOPLE]],
         fresh=[
-            KnownPerson(one["author"], one["name"], _last_heard(visit, one))
-            for one in fresh[:SHOWN_PEOPLE]
+            KnownPerson(head["author"], head["name"], _last_seen_text(visit, head))
+            for head in newcomers[:SHOWN_PEOPLE]
         ],
-        hidden=hidden,
-        number=len(near),
-        asleep=len(near) - len(there),
-        streets=_halves([*street[: 2 * STREET_MAX - 1], me[:_HOUSE]]),
+        hidden=blocked,
+        number=len(neighbours),
+        asleep=len(neighbours) - len(online),
+        streets=_avatar_rows([*avatar_keys[: 2 * STREET_MAX - 1], me[:_AVATAR_KEY_DIGITS]]),
     )
 
 
@@ -202,22 +211,22 @@ async def seal(visit: RequestContext) -> Response:
 
     This lets a guest revoke a device even if their own host withholds the revocation.
     """
-    shown = shown_seal(visit.form.get("seal", ""))
-    await visit.ask(visit.node.entries.state, statement=shown.raw.hex())
-    return visit.go(f"/person/{shown.device.hex()}/said")
+    revocation = shown_seal(visit.form.get("seal", ""))
+    await visit.ask(visit.node.entries.state, statement=revocation.raw.hex())
+    return visit.go(f"/person/{revocation.device.hex()}/said")
 
 
 async def person(visit: RequestContext) -> Response:
     """Render a person's profile: the trust path to them, their listings and their reputation."""
     try:
-        known = visit.node.people.reputation(author=visit.part("author"))
+        reputation = visit.node.people.reputation(author=visit.part("author"))
     except LocalError:
         message = _("Nothing is known of this neighbour yet.")
         raise RefusedError(message, _("Look again in a minute.")) from None
-    author = known["author"]
-    me = visit.node.health.identity()
+    author = reputation["author"]
+    identity = visit.node.health.identity()
     vouches = visit.node.people.vouches()
-    is_me = author == me["author"]
+    is_me = author == identity["author"]
     lots: list[dict[str, Any]] = []
     for side in ("offer", "request"):
         book = await visit.node.lots.book(side=side, own=is_me, limit=SHOWN_NEAR)
@@ -228,16 +237,16 @@ async def person(visit: RequestContext) -> Response:
         "person",
         here=f"/person/{author}",
         author=author,
-        name=known["name"] or _("a neighbour"),
-        houses=trust_of(known, me["author"]),
-        judged=judged(known),
-        known=known,
-        marks=[_mark(one) for one in known["marks"]],
+        name=reputation["name"] or _("a neighbour"),
+        houses=trust_of(reputation, identity["author"]),
+        judged=judged(reputation),
+        known=reputation,
+        marks=[_describe_mark(mark) for mark in reputation["marks"]],
         is_me=is_me,
-        is_trusted=author in {one["author"] for one in vouches["given"]},
+        is_trusted=author in {vouch["author"] for vouch in vouches["given"]},
         is_there=author in {peer["author"] for peer in peers},
         things=[thing_view(lot, visit.now_ms, visit.zone) for lot in lots],
-        thread=next((one["id"] for one in threads if one["other"] == author), None),
+        thread=next((thread["id"] for thread in threads if thread["other"] == author), None),
     )
 
 
@@ -249,7 +258,7 @@ async def change(visit: RequestContext) -> Response:
             body = {"author": author, "stands": step == "trust"}
             await visit.ask(visit.node.people.vouch, **body)
         case "hide":
-            await _hide(visit, author)
+            await _block(visit, author)
         case "show":
             await visit.ask(visit.node.peering.change, who=author, blocks=False)
         case _:
@@ -257,50 +266,56 @@ async def change(visit: RequestContext) -> Response:
     return visit.go("/people" if step in {"hide", "show"} else f"/person/{author}")
 
 
-async def _hide(visit: RequestContext, author: str) -> None:
+async def _block(visit: RequestContext, author: str) -> None:
     """Block a person, decline their pending proposals, and withdraw the user's vouches for them."""
     for trade in visit.node.trading.trades(state="open")["trades"]:
         if trade["taker"] == author and trade["state"] == "PROPOSED":
             with suppress(LocalError):  # already ended, or handled by another device
                 await visit.ask(visit.node.trading.step, trade["id"], "cancel")
-    hidden = await visit.ask(visit.node.peering.change, who=author)
-    for device in hidden["vouched"]:
+    result = await visit.ask(visit.node.peering.change, who=author)
+    for device in result["vouched"]:
         await visit.ask(visit.node.people.vouch, author=device, stands=False)
 
 
-def _halves(street: list[str]) -> list[str]:
+def _avatar_rows(avatar_keys: list[str]) -> list[str]:
     """Split avatar keys into two comma-separated rows, or one row if there are only a few."""
-    if len(street) < SHOWN_PEOPLE:
-        return [",".join(street)]
-    middle = (len(street) + 1) // 2
-    return [",".join(street[:middle]), ",".join(street[middle:])]
+    if len(avatar_keys) < SHOWN_PEOPLE:
+        return [",".join(avatar_keys)]
+    middle = (len(avatar_keys) + 1) // 2
+    return [",".join(avatar_keys[:middle]), ",".join(avatar_keys[middle:])]
 
 
-def _last_heard(visit: RequestContext, head: dict[str, Any]) -> str:
+def _last_seen_text(visit: RequestContext, head: dict[str, Any]) -> str:
     return _("last heard of {when}", when=ago(head["at_ms"], visit.now_ms, visit.zone))
 
 
-def _person(visit: RequestContext, one: dict[str, Any]) -> KnownPerson:
+def _person_row(visit: RequestContext, vouch: dict[str, Any]) -> KnownPerson:
     try:
-        known = visit.node.people.reputation(author=one["author"])
+        reputation = visit.node.people.reputation(author=vouch["author"])
     except LocalError:  # a new peer whose chain has not been synced yet
-        return KnownPerson(one["author"], _("a neighbour"), _("has just come"))
-    return KnownPerson(one["author"], known["name"] or _("a neighbour"), _why(known))
+        return KnownPerson(vouch["author"], _("a neighbour"), _("has just come"))
+    return KnownPerson(
+        vouch["author"], reputation["name"] or _("a neighbour"), _trust_reason(reputation)
+    )
 
 
-def _why(known: dict[str, Any]) -> str:
+def _trust_reason(reputation: dict[str, Any]) -> str:
     """Return a short phrase that explains why a person is trusted, or that they have cheated."""
-    if known["frozen"]:
+    if reputation["frozen"]:
         return _("is proven to have cheated")
-    with_you = sum(one["trades"] for one in known["partners"] if one["you"])
+    with_you = sum(partner["trades"] for partner in reputation["partners"] if partner["you"])
     if with_you:
         return gettext_plural(with_you, "{number} trade with you", "{number} trades with you")
-    between = [one for one in known["through"] if one["author"] != known["author"]]
-    if not between:
+    intermediaries = [hop for hop in reputation["through"] if hop["author"] != reputation["author"]]
+    if not intermediaries:
         return _("you know each other")
-    friend = between[-1]
+    friend = intermediaries[-1]
     name = friend["name"] or _("a neighbour")
-    trades = sum(one["trades"] for one in known["partners"] if one["author"] == friend["author"])
+    trades = sum(
+        partner["trades"]
+        for partner in reputation["partners"]
+        if partner["author"] == friend["author"]
+    )
     if trades:
         return gettext_plural(
             trades, "{number} trade with {name}", "{number} trades with {name}", name=name
@@ -308,26 +323,26 @@ def _why(known: dict[str, Any]) -> str:
     return _("{name} trusts them", name=name)
 
 
-def _mark(mark: dict[str, Any]) -> str:
+def _describe_mark(mark: dict[str, Any]) -> str:
     """Describe a mark on a person's trades, such as late returns, with how often it occurred."""
     match mark["kind"]:
         case "late":
-            said = gettext_plural(
+            description = gettext_plural(
                 mark["count"], "{number} loan came back late", "{number} loans came back late"
             )
         case "nobody_came":
-            said = gettext_plural(
+            description = gettext_plural(
                 mark["count"], "{number} time nobody came", "{number} times nobody came"
             )
         case _:
-            said = gettext_plural(
+            description = gettext_plural(
                 mark["count"],
                 "{number} time less came than was said",
                 "{number} times less came than was said",
             )
     if mark["put_right"]:
-        return _("{said}; {number} put right since", said=said, number=mark["put_right"])
-    return said
+        return _("{said}; {number} put right since", said=description, number=mark["put_right"])
+    return description
 
 
 # Creating and redeeming invites, and the status bar.
@@ -335,16 +350,16 @@ def _mark(mark: dict[str, Any]) -> str:
 
 async def invite(visit: RequestContext) -> Response:
     """Render a new single-use invite as a link and a QR code."""
-    made = await _invitation(visit)
+    invitation = await _create_invite(visit)
     peers = visit.node.peering.peers()["peers"]
-    known = [peer for peer in peers if peer["author"]]
+    identified = [peer for peer in peers if peer["author"]]
     return await visit.page(
         "invite",
         here="/invite",
-        invite=made,
-        message=made.get("message", made["link"]),
-        code=qr_code.drawn(made.get("scanned", made["link"]), error="l"),
-        newest=max(known, key=lambda peer: peer["since_ms"], default=None),
+        invite=invitation,
+        message=invitation.get("message", invitation["link"]),
+        code=qr_code.drawn(invitation.get("scanned", invitation["link"]), error="l"),
+        newest=max(identified, key=lambda peer: peer["since_ms"], default=None),
         is_first=not peers,
         other_ways=await visit.render_slot("invite-ways"),
     )
@@ -352,8 +367,8 @@ async def invite(visit: RequestContext) -> Response:
 
 async def code(visit: RequestContext) -> Response:
     """Serve the QR code of a new invite as SVG, for pages that show no invite link."""
-    made = await _invitation(visit)
-    svg = qr_code.as_svg(made.get("scanned", made["link"]))
+    invitation = await _create_invite(visit)
+    svg = qr_code.as_svg(invitation.get("scanned", invitation["link"]))
     return Response(svg, 200, {"Cache-Control": "no-store"}, "image/svg+xml")
 
 
@@ -369,7 +384,7 @@ async def state(visit: RequestContext) -> Response:
     return await visit.page("states")
 
 
-async def _invitation(visit: RequestContext) -> dict[str, Any]:
+async def _create_invite(visit: RequestContext) -> dict[str, Any]:
     """Create an invite. If a feature provides it, it also has a web page and a message to share."""
     return (
         next(iter(await visit.collect_slot("invite")), None) or await visit.node.people.new_invite()

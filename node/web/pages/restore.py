@@ -25,48 +25,50 @@ from passby.protocol.root_statements import Revocation
 
 NEWEST_AWAITED_S: Final = 8
 """Seconds that the lost-device page waits for that device's latest entries to sync from a peer."""
-_LOOK_EVERY_S: Final = 0.1
-_RESTORING: Final = trio.Lock()
+_POLL_INTERVAL_S: Final = 0.1
+_RESTORE_LOCK: Final = trio.Lock()
 
 
 async def ask_for_copy(visit: RequestContext) -> Response:
     """Render the restore form, which asks for a backup file and the recovery phrase."""
     _refuse_for_guests(visit)
-    return _not_kept(await visit.page("restore", has_words=bool(_kept_words(visit))))
+    return _no_store(await visit.page("restore", has_words=bool(_stored_phrase(visit))))
 
 
 async def restore(visit: RequestContext) -> Response:
     """Restore the uploaded backup, restart the node with it, and keep this browser signed in."""
     _refuse_for_guests(visit)
-    brought = await opened(visit.copy, visit.form, _kept_words(visit))
-    home, back = Home(visit.node.home), brought.told(visit.now_ms)
-    if is_same := _is_left_here(visit, brought):
-        back["device"] = visit.node.health.identity()["author"]
+    uploaded = await opened(visit.copy, visit.form, _stored_phrase(visit))
+    home, summary = Home(visit.node.home), uploaded.told(visit.now_ms)
+    if is_same := _takes_over_this_device(visit, uploaded):
+        summary["device"] = visit.node.health.identity()["author"]
     # Render the page first: once the new data directory is prepared, it replaces this one at the
     # next start, whatever causes that start.
-    response = await visit.page("restored", back=back, is_same=is_same)
+    response = await visit.page("restored", back=summary, is_same=is_same)
     # Add the currently known peers, because the backup may predate all of them.
-    backup = replace(brought.backup, peers=(*brought.backup.peers, *to_call(home)))
-    async with _RESTORING:
-        new = await trio.to_thread.run_sync(
-            prepare, home, backup, brought.root, visit.now_ms, brought.unwritten
+    backup = replace(uploaded.backup, peers=(*uploaded.backup.peers, *to_call(home)))
+    async with _RESTORE_LOCK:
+        new_home = await trio.to_thread.run_sync(
+            prepare, home, backup, uploaded.root, visit.now_ms, uploaded.unwritten
         )
         visit.node.start_again()
-        given = BrowserSessions(new.passes_path, machine_clock).give(
+        token = BrowserSessions(new_home.passes_path, machine_clock).give(
             name=visit.holder.name, user=visit.holder.user
         )
         is_secure = visit.request.scope["scheme"] == "https"
-        keep_pass(response, new.ledger_key().public, given, is_secure=is_secure)
-    return _not_kept(response)
+        keep_pass(response, new_home.ledger_key().public, token, is_secure=is_secure)
+    return _no_store(response)
 
 
-def _is_left_here(visit: RequestContext, brought: UploadedBackup) -> bool:
+def _takes_over_this_device(visit: RequestContext, uploaded: UploadedBackup) -> bool:
     """Return whether the offers and trades to take over are on this device, not the backup's."""
-    node, of = visit.node.participant, brought.backup.device
-    if brought.root.public.hex() != visit.node.health.identity()["root"]:
+    node, backup_device = visit.node.participant, uploaded.backup.device
+    if uploaded.root.public.hex() != visit.node.health.identity()["root"]:
         return False
-    is_busy = bool(node.market.own(*Side) or node.desk.open_trades())
-    return of == node.chains.author or of in node.chains.sealed or is_busy
+    has_activity = bool(node.market.own(*Side) or node.desk.open_trades())
+    return (
+        backup_device == node.chains.author or backup_device in node.chains.sealed or has_activity
+    )
 
 
 def _refuse_if_hosted(visit: RequestContext) -> None:
@@ -93,55 +95,61 @@ async def lost(visit: RequestContext) -> Response:
     device = visit.part("device")
     with trio.move_on_after(NEWEST_AWAITED_S if visit.refused is None else 0):
         # depends on several components, so poll
-        while _may_hear_more(visit, device):  # noqa: ASYNC110
-            await trio.sleep(_LOOK_EVERY_S)
-    left = visit.node.losses.left(device)
-    words = "" if visit.refused is not None else visit.form.get("words", "")
-    asks = not (words or left["sealed"] or _kept_words(visit))
-    return _not_kept(await visit.page("lost", left=left, words=words, asks_for_words=asks))
+        while _is_sync_pending(visit, device):  # noqa: ASYNC110
+            await trio.sleep(_POLL_INTERVAL_S)
+    remains = visit.node.losses.left(device)
+    phrase = "" if visit.refused is not None else visit.form.get("words", "")
+    needs_phrase = not (phrase or remains["sealed"] or _stored_phrase(visit))
+    return _no_store(
+        await visit.page("lost", left=remains, words=phrase, asks_for_words=needs_phrase)
+    )
 
 
-def _may_hear_more(visit: RequestContext, device: str) -> bool:
-    left = visit.node.losses.left(device)
-    knows_anybody = visit.node.settings.bootstrap or visit.node.health.status()["peers"]
-    return bool(knows_anybody) and not (left["newest"] or left["sealed"])
+def _is_sync_pending(visit: RequestContext, device: str) -> bool:
+    remains = visit.node.losses.left(device)
+    has_peers = visit.node.settings.bootstrap or visit.node.health.status()["peers"]
+    return bool(has_peers) and not (remains["newest"] or remains["sealed"])
 
 
 async def take_over(visit: RequestContext) -> Response:
     """Revoke a lost device at the chain head shown to the user, and relist its open offers."""
     _refuse_if_hosted(visit)
-    left = visit.node.losses.left(visit.part("device"))
-    if not left["sealed"]:
-        root = _own_root(visit)
-        if visit.form.get("entries") != str(left["entries"]):
+    remains = visit.node.losses.left(visit.part("device"))
+    if not remains["sealed"]:
+        root = _verified_root_key(visit)
+        if visit.form.get("entries") != str(remains["entries"]):
             raise RefusedError(
                 _("That computer has done more than this page showed."),
                 _("Look at it again: is it really lost?"),
             )
-        last = visit.node.entries.log(author=left["device"], limit=1)["entries"]
+        last = visit.node.entries.log(author=remains["device"], limit=1)["entries"]
         if not last:
             raise RefusedError("That device has written nothing.", "There is nothing to take over.")
         seq, entry = last[0]["seq"], bytes.fromhex(last[0]["id"])
-        seal = Revocation.issue(root, bytes.fromhex(left["device"]), seq, entry, visit.now_ms)
-        await visit.ask(visit.node.entries.state, statement=seal.raw.hex())
-    done = await visit.ask(visit.node.losses.take_over, left["device"])
-    return await visit.page("taken_over", done=done)
+        revocation = Revocation.issue(
+            root, bytes.fromhex(remains["device"]), seq, entry, visit.now_ms
+        )
+        await visit.ask(visit.node.entries.state, statement=revocation.raw.hex())
+    result = await visit.ask(visit.node.losses.take_over, remains["device"])
+    return await visit.page("taken_over", done=result)
 
 
-def _own_root(visit: RequestContext) -> SigningKey:
-    root = root_from_words(typed_words(visit.form.get("words", "").strip() or _kept_words(visit)))
+def _verified_root_key(visit: RequestContext) -> SigningKey:
+    root = root_from_words(
+        typed_words(visit.form.get("words", "").strip() or _stored_phrase(visit))
+    )
     if root.public.hex() != visit.node.health.identity()["root"]:
         raise UsageError("These words are of another person than this device.")
     return root
 
 
-def _kept_words(visit: RequestContext) -> str:
+def _stored_phrase(visit: RequestContext) -> str:
     """Return the recovery phrase if it is still stored because it is not on paper yet, or ""."""
-    own = visit.node.own_home
-    return " ".join(own.show_words()["words"]) if own.words()["kept"] else ""
+    home_api = visit.node.own_home
+    return " ".join(home_api.show_words()["words"]) if home_api.words()["kept"] else ""
 
 
-def _not_kept(response: Response) -> Response:
+def _no_store(response: Response) -> Response:
     """Forbid caching of a response that may contain the recovery phrase."""
     response.headers["Cache-Control"] = "no-store"
     return response

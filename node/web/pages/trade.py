@@ -30,7 +30,7 @@ from passby.protocol.i18n import gettext as _
 DAYS_SHOWN: Final = 6
 """Number of upcoming days offered for rescheduling a handover, so each weekday name is unique."""
 
-_DONE: Final = {
+_FORM_STEPS: Final = {
     "yes": ("accept", ()),
     "no": ("cancel", ()),
     "in-line": ("queue", ()),
@@ -46,7 +46,7 @@ _DONE: Final = {
     "place": ("place", ()),
 }
 """Maps the last path segment of each trade form to its API step and the form fields to pass."""
-_SAVED_SCALE: Final = 10
+_PNG_SCALE: Final = 10
 """Pixels per module in a downloadable QR code, so that it stays sharp when a gallery scales it."""
 _DIGITS_MAX: Final = 15
 """Maximum number of digits in a valid amount."""
@@ -54,42 +54,48 @@ _DIGITS_MAX: Final = 15
 
 async def trade(visit: RequestContext) -> Response:
     """Render the page of a trade, with the user's next step, the chat and any payment details."""
-    found = await visit.node.trading.agreed_trade(visit.part("id"))
-    view = _view(visit, found)
-    places = [one for one in found["talk"] if one["kind"] == "place"]
-    mine = [one for one in found["ratings"] if one["author"] not in view.other_keys]
-    hands = hands_of(found, visit.now_ms, visit.zone)
+    trade_json = await visit.node.trading.agreed_trade(visit.part("id"))
+    view = _view(visit, trade_json)
+    places = [message for message in trade_json["talk"] if message["kind"] == "place"]
+    own_ratings = [
+        rating for rating in trade_json["ratings"] if rating["author"] not in view.other_keys
+    ]
+    custody = hands_of(trade_json, visit.now_ms, visit.zone)
     # A handover needs an address. A carrier needs the addresses of both the seller and the buyer.
-    lacks_place = found["state"] in {"RESERVED", "CONFIRMED"} and not places
-    lacks_place = lacks_place and (len(found["legs"]) == 1 or hands is not None)
-    is_at_home = view.is_giver if hands is None else found["role"] != "carrier"
-    has_come = hands is None and all(leg["received"] and not leg["lent_s"] for leg in found["legs"])
+    lacks_place = trade_json["state"] in {"RESERVED", "CONFIRMED"} and not places
+    lacks_place = lacks_place and (len(trade_json["legs"]) == 1 or custody is not None)
+    is_at_own_address = view.is_giver if custody is None else trade_json["role"] != "carrier"
+    has_arrived = custody is None and all(
+        leg["received"] and not leg["lent_s"] for leg in trade_json["legs"]
+    )
     return await visit.page(
         "trade",
         here=view.path,
         trade=view,
-        got=await visit.render_slot("trade", trade=found),
-        lamp=await _lamp(visit, found, view),
-        talk=await talk_of(visit, await talk_in(visit, found, view)),
-        doors=_doors(found, places) if view.is_out or (view.is_open and not has_come) else [],
-        hands=hands,
-        is_told_where=lacks_place and not is_at_home,
-        tells_where=lacks_place and is_at_home and not visit.own_place(),
+        got=await visit.render_slot("trade", trade=trade_json),
+        lamp=await _witness_indicator(visit, trade_json, view),
+        talk=await talk_of(visit, await talk_in(visit, trade_json, view)),
+        doors=_addresses(trade_json, places)
+        if view.is_out or (view.is_open and not has_arrived)
+        else [],
+        hands=custody,
+        is_told_where=lacks_place and not is_at_own_address,
+        tells_where=lacks_place and is_at_own_address and not visit.own_place(),
         asks_place=view.turn is not None
         and view.turn.kind == "answer"
-        and is_at_home
+        and is_at_own_address
         and not visit.own_place(),
-        days=_days(visit) if found["can_ask_later"] else [],
-        can_ask_later=found["can_ask_later"],
+        days=_day_options(visit) if trade_json["can_ask_later"] else [],
+        can_ask_later=trade_json["can_ask_later"],
         is_day_open=visit.query.get("ask") == "day",
-        transfers=[_transfer(one, found["id"]) for one in found["payments"]],
+        transfers=[_transfer(payment, trade_json["id"]) for payment in trade_json["payments"]],
         lacks_account=view.turn is not None
         and view.turn.kind == "paid"
-        and not any(one["kind"] == "payment" for one in found["talk"]),
-        brought=await visit.render_slot("trade-end", trade=found),
-        can_rate=found["fulfilled"] and not mine,
-        mine=mine[0] if mine else None,
-        theirs=[one for one in found["ratings"] if one["author"] in view.other_keys],
+        and not any(message["kind"] == "payment" for message in trade_json["talk"]),
+        brought=await visit.render_slot("trade-end", trade=trade_json),
+        can_rate=trade_json["fulfilled"] and not own_ratings,
+        mine=own_ratings[0] if own_ratings else None,
+        theirs=[rating for rating in trade_json["ratings"] if rating["author"] in view.other_keys],
     )
 
 
@@ -99,34 +105,36 @@ async def words_page(visit: RequestContext) -> Response:
     The trade page fetches this only while its button is held down. Without JavaScript, it is a
     separate page.
     """
-    found = await visit.node.trading.agreed_trade(visit.part("id"))
+    trade_json = await visit.node.trading.agreed_trade(visit.part("id"))
     code = (
-        found["return_code"] if visit.request.url.path.endswith("/return-words") else found["code"]
+        trade_json["return_code"]
+        if visit.request.url.path.endswith("/return-words")
+        else trade_json["code"]
     )
-    shown = (code or "").split()
-    return await visit.page("trade_words", shown=shown, trade=_view(visit, found))
+    code_words = (code or "").split()
+    return await visit.page("trade_words", shown=code_words, trade=_view(visit, trade_json))
 
 
 async def step(visit: RequestContext) -> Response:
     """Perform the trade step that a form submits, then redirect to the trade's page."""
-    if visit.part("step") not in _DONE:
+    if visit.part("step") not in _FORM_STEPS:
         raise UsageError(_("There is no such page here."))
-    taken, fields = _DONE[visit.part("step")]
+    api_step, fields = _FORM_STEPS[visit.part("step")]
     body: dict[str, Any] = {key: visit.form[key] for key in fields if visit.form.get(key)}
     trade_id = visit.part("id")
-    if taken in COMPARED:
+    if api_step in COMPARED:
         body |= trade_in(visit.form)
     for key in {"stars", "amount", "amount_minor"} & body.keys():
-        body[key] = _whole(body[key])
-    if taken in {"accept", "place"}:
+        body[key] = _parse_int(body[key])
+    if api_step in {"accept", "place"}:
         await visit.tell_place()
-    if taken == "place":
+    if api_step == "place":
         return visit.go(f"/trade/{trade_id}")
-    if taken == "later":
-        await _another_day(visit, trade_id)
+    if api_step == "later":
+        await _reschedule(visit, trade_id)
     else:
-        after = await visit.do(visit.node.trading.step, trade_id, taken, **body)
-        trade_id = after["id"]  # accepting at a lower price creates a new trade
+        updated = await visit.do(visit.node.trading.step, trade_id, api_step, **body)
+        trade_id = updated["id"]  # accepting at a lower price creates a new trade
     return visit.go(f"/trade/{trade_id}")
 
 
@@ -150,38 +158,42 @@ class Transfer(NamedTuple):
     picture: str = ""
 
 
-def _transfer(told: dict[str, Any], trade_id: str) -> Transfer:
+def _transfer(payment: dict[str, Any], trade_id: str) -> Transfer:
     """Build the bank transfer details for one element of a trade's `payments`."""
-    name, iban, money = told["name"], told["iban"], (told["total_minor"], told["currency"])
-    found = Transfer(name, formatting.money(*money), told["text"] or "")
+    name, iban, money = (
+        payment["name"],
+        payment["iban"],
+        (payment["total_minor"], payment["currency"]),
+    )
+    transfer = Transfer(name, formatting.money(*money), payment["text"] or "")
     if not iban:
-        return found
+        return transfer
     reference = f"passby {trade_id[:12]}"
-    amount = f"{told['currency']}:{formatting.plain_money(*money, point='.')}"
-    asked = urlencode({"receiver-name": name, "message": reference}, quote_via=quote)
-    found = found._replace(
+    amount = f"{payment['currency']}:{formatting.plain_money(*money, point='.')}"
+    query = urlencode({"receiver-name": name, "message": reference}, quote_via=quote)
+    transfer = transfer._replace(
         fields=(
             (_("Account"), iban),
             (_("Sum"), formatting.plain_money(*money)),
             (_("Name"), name),
             (_("Reference"), reference),
         ),
-        link=f"payto://iban/{iban}?amount={amount}&{asked}",
+        link=f"payto://iban/{iban}?amount={amount}&{query}",
     )
-    if not told["epc"]:
-        return found
-    picture = epc_picture(told["epc"]).png_data_uri(scale=_SAVED_SCALE)
-    return found._replace(code=qr_code.drawn(told["epc"]), picture=picture)
+    if not payment["epc"]:
+        return transfer
+    picture = epc_picture(payment["epc"]).png_data_uri(scale=_PNG_SCALE)
+    return transfer._replace(code=qr_code.drawn(payment["epc"]), picture=picture)
 
 
-def _whole(typed: str) -> int:
+def _parse_int(typed: str) -> int:
     """Parse a non-negative integer from a form field, raising `UsageError` if it is invalid."""
     if not (typed.isascii() and typed.isdecimal() and len(typed) <= _DIGITS_MAX):
         raise UsageError(_("“{typed}” is no whole number.", typed=typed))
     return int(typed)
 
 
-async def _another_day(visit: RequestContext, trade_id: str) -> None:
+async def _reschedule(visit: RequestContext, trade_id: str) -> None:
     """Propose the new handover time in the form, or agree to the other party's if it is empty."""
     body = trade_in(visit.form)
     if typed := visit.form.get("when", "").strip():
@@ -189,37 +201,44 @@ async def _another_day(visit: RequestContext, trade_id: str) -> None:
     await visit.do(visit.node.trading.step, trade_id, "later", **body)
 
 
-def _doors(found: dict[str, Any], places: list[dict[str, Any]]) -> list[dict[str, str]]:
+def _addresses(trade_json: dict[str, Any], places: list[dict[str, Any]]) -> list[dict[str, str]]:
     """Return the newest pickup or delivery address per party, each with a caption."""
-    is_brought, hands = is_carried(found), [one.author for one in parties_of(found)]
-    newest = {(one["state"] == "in", one["other"]): one for one in places}
-    shown = []
-    for (is_heard, other), one in newest.items():
-        if is_brought and one["author"] in hands[: holder_at(found)]:
+    has_carrier, party_keys = (
+        is_carried(trade_json),
+        [message.author for message in parties_of(trade_json)],
+    )
+    newest = {(party["state"] == "in", party["other"]): party for party in places}
+    addresses = []
+    for (is_incoming, other), message in newest.items():
+        if has_carrier and message["author"] in party_keys[: holder_at(trade_json)]:
             continue  # the goods have already left this address
-        who = one["other_name"] or _("a neighbour")
-        if not is_heard:
-            says = _("{who} comes to:", who=who)
-        elif not is_brought:
-            says = _("Come to:")
-        elif other == found["taker"]:
-            says = _("Bring it to {who}:", who=who)
+        name = message["other_name"] or _("a neighbour")
+        if not is_incoming:
+            caption = _("{who} comes to:", who=name)
+        elif not has_carrier:
+            caption = _("Come to:")
+        elif other == trade_json["taker"]:
+            caption = _("Bring it to {who}:", who=name)
         else:
-            says = _("Fetch it from {who}:", who=who)
-        shown.append({"says": says, "text": one["text"]})
-    return shown
+            caption = _("Fetch it from {who}:", who=name)
+        addresses.append({"says": caption, "text": message["text"]})
+    return addresses
 
 
-async def _lamp(
-    visit: RequestContext, found: dict[str, Any], view: TradeView
+async def _witness_indicator(
+    visit: RequestContext, trade_json: dict[str, Any], view: TradeView
 ) -> WitnessIndicator | None:
     """Return the witness indicator for a buyer who has yet to pay or has been warned, or None."""
-    goods = found["legs"][0]
-    is_to_pay = bool(goods["total_minor"]) and not goods["paid"]
-    if found["role"] != "taker" or not view.is_open or not (is_to_pay or found["warnings"]):
+    goods = trade_json["legs"][0]
+    is_unpaid = bool(goods["total_minor"]) and not goods["paid"]
+    if (
+        trade_json["role"] != "taker"
+        or not view.is_open
+        or not (is_unpaid or trade_json["warnings"])
+    ):
         return None
     name = goods["lister_name"] or _("a neighbour")
-    return await lamp_for(visit, found["id"], goods["lister"], name)
+    return await lamp_for(visit, trade_json["id"], goods["lister"], name)
 
 
 async def talk_in(visit: RequestContext, found: dict[str, Any], view: TradeView) -> dict[str, Any]:
@@ -229,10 +248,18 @@ async def talk_in(visit: RequestContext, found: dict[str, Any], view: TradeView)
     """
     lot = found["legs"][0]["first"]
     threads = visit.node.threads.all(text=lot, limit=SHOWN_THREADS)["threads"]
-    ours = (one for one in threads if view.other_key == one["other"] or found["id"] == one["trade"])
-    if (thread := next(ours, None)) is not None:
-        said = visit.node.threads
-        return await said.read(thread["id"]) if thread["unread"] else said.one(thread["id"])
+    matching = (
+        candidate
+        for candidate in threads
+        if view.other_key == candidate["other"] or found["id"] == candidate["trade"]
+    )
+    if (thread := next(matching, None)) is not None:
+        threads_api = visit.node.threads
+        return (
+            await threads_api.read(thread["id"])
+            if thread["unread"]
+            else threads_api.one(thread["id"])
+        )
     return {
         "messages": found["talk"],
         "other_name": view.other,
@@ -241,7 +268,7 @@ async def talk_in(visit: RequestContext, found: dict[str, Any], view: TradeView)
     }
 
 
-def _days(visit: RequestContext) -> list[dict[str, str]]:
+def _day_options(visit: RequestContext) -> list[dict[str, str]]:
     """Return the value and label of each upcoming day offered for rescheduling a handover."""
     now = datetime.fromtimestamp(visit.now_ms / 1000, visit.zone)
     days = [now + timedelta(days=number) for number in range(1, DAYS_SHOWN + 1)]
