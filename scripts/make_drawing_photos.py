@@ -1,8 +1,10 @@
-"""Write each drawing of the pages as a JPEG, and the mark as PNG: chats and phones show no SVG.
+"""Render the web app's product drawings as JPEGs, and its logo as PNG icons.
+
+Link previews in chat apps and icons on phones cannot use SVG.
 
     python scripts/make_drawing_photos.py
 
-It needs Chromium and playwright, as `make browser` installs them.
+Requires Chromium and Playwright, which `make browser` installs.
 """
 
 from __future__ import annotations
@@ -18,7 +20,7 @@ WIDTH, HEIGHT = 600, 450
 
 
 def main() -> None:
-    """Draw them all."""
+    """Render every product drawing and both icon sizes into `node/web/static/drawn/`."""
     folder = STATIC / "drawn"
     folder.mkdir(exist_ok=True)
     with sync_playwright() as playwright:
@@ -29,14 +31,14 @@ def main() -> None:
         for drawing in sorted((STATIC / "art").glob("*.svg")):
             text = drawing.read_text(encoding="utf-8")
             if 'viewBox="0 0 400 300"' not in text:
-                continue  # no picture of a thing
+                continue  # not a product drawing
             page.set_content(f"<style>*{{margin:0}}svg{{width:100vw;display:block}}</style>{text}")
             picture = Image.open(BytesIO(page.screenshot())).convert("RGB")
             picture.save(folder / f"{drawing.stem}.jpg", quality=75, optimize=True)
         mark = (STATIC / "art" / "mark.svg").read_text(encoding="utf-8")
         for size in (192, 512):
             page.set_viewport_size({"width": size, "height": size})
-            # Phones cut the corners off, or a circle out.
+            # Leave a margin, because phones crop icons to a rounded square or a circle.
             style = "body{margin:0;background:#fbfaf7}svg{width:64vw;margin:18vw;display:block}"
             page.set_content(f"<style>{style}</style>{mark}")
             icon = Image.open(BytesIO(page.screenshot())).quantize(32)

@@ -1,10 +1,11 @@
-"""Write the vectors of the listed things, by which photos are named.
+"""Compute the text embeddings of all product types, which photo recognition matches against.
 
     pip install huggingface_hub sentencepiece
     python scripts/make_photo_names.py WORK_FOLDER
 
-Run it when things were added to `geo/lexicon/things/`: photos show only those that have a vector.
-All take a quarter of an hour of one core. What is done stays in WORK_FOLDER, and is not done again.
+Run this after adding product types to `geo/lexicon/things/`, because only product types with an
+embedding can be recognised. A full run takes about 15 minutes on one core. Embeddings are cached in
+WORK_FOLDER and are not computed again.
 """
 
 from __future__ import annotations
@@ -26,19 +27,19 @@ from passby.node.features.photo_recognition.image_encoder import Floats, Siglip,
 from passby.node.features.photo_recognition.name_matching import STEP, VECTORS
 
 UNSEEN = ("rides", "services")
-"""Categories of which there are no photos."""
+"""The categories that are excluded from photo recognition because they cannot be photographed."""
 NO_THINGS = (
     *("a person", "a selfie", "a group of people", "a child", "a hand", "a dog", "a cat", "a bird"),
     *("a landscape", "a street", "a building", "the sky", "the sea", "an empty room"),
     *("an empty wall", "an empty floor", "darkness", "a blur", "noise", "a plain colour"),
     *("a screenshot", "a page of text", "a bar code"),
 )
-"""What else photos show. Where one of these fits best, nothing is said."""
+"""Captions for photos that show no product. If one of these matches best, no name is suggested."""
 VAGUE = re.compile(
     r"\b(clothes|clothing|outfit|sportswear|food|fruit|vegetables|groceries|drinks|snacks|leftovers"
     r"|toys|things|parts|equipment|accessories|gear|supplies)$"
 )
-"""Names that fit many photos, and say little."""
+"""Matches generic product names, which fit many photos but are uninformative."""
 TOKENS, PADDING = 64, 1
 ALIKE = (
     (43, 18, 22, 36, 39, 48, 49, 52, 57, 58, 62),
@@ -48,30 +49,36 @@ ALIKE = (
     (37, 28, 31, 38, 54, 55, 60),
     (25, 46),
 )
-"""Places at which padding comes to nearly the same. The first stands for all, which halves the
-work; the cosine with the exact vector is about 0.99."""
+"""Groups of token positions at which padding has nearly the same effect on the embedding.
+
+The first position of each group stands in for the others, which halves the work. The cosine
+similarity to the exact embedding is about 0.99.
+"""
 
 
 def described() -> list[tuple[str, str]]:
-    """Return each thing, and the words for a photo of it; "" is no thing."""
+    """Return a (product type, photo caption) pair for each class. "" means no product."""
     found = [("", words) for words in NO_THINGS]
     for category in sorted(set(listed_categories()) - set(UNSEEN)):
         for line in read_lines(listed_text(category), category):
             first = line.ways[0][0]
-            # One word may mean anything: "top", "rocket", "trainers".
+            # Single words are ambiguous ("top", "rocket", "trainers"), so add a synonym.
             found.append((line.thing, first if " " in first else " or ".join(line.ways[0][:2])))
-    # The model has learnt from small letters without punctuation.
+    # The model was trained on lower-case text without punctuation.
     return [(one, re.sub(r"[^\w ]", "", f"a photo of {words.lower()}")) for one, words in found]
 
 
 def prior(thing: str) -> float:
-    """Return what is added to a thing's logit: more people have jeans than maternity jeans."""
+    """Return the bias added to a product type's logit, favouring short and specific names.
+
+    For example, more people own jeans than maternity jeans.
+    """
     name = called(thing, "en") or ""
     return 1.5 * (" " not in name) - 2.5 * bool(VAGUE.search(name))
 
 
 def vectors_of(network: Siglip, texts: list[list[int]]) -> Floats:
-    """Return the vectors of texts with the same number of tokens."""
+    """Return the unit-length embeddings of a batch of tokenised texts of equal length."""
     length = len(texts[0])
     times = np.ones(TOKENS, np.float32)
     for group in ALIKE:
@@ -86,7 +93,7 @@ def vectors_of(network: Siglip, texts: list[list[int]]) -> Floats:
 
 
 def main(work: Path) -> None:
-    """Make the vectors that `work` lacks, and write all."""
+    """Compute the embeddings that are not yet cached in `work`, then write the combined file."""
     model, pieces = (
         hf_hub_download(HUB.name, file, revision=HUB.revision)
         for file in ("model.safetensors", "spiece.model")

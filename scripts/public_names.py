@@ -1,11 +1,14 @@
-"""List what a checkout offers to those who import it: a line for each module, with its names.
+"""Print the public names of this checkout, with one line per module.
 
     python scripts/public_names.py > tests/public_names/$(git rev-parse --short HEAD).txt
 
-With `--calls` and into a file `.calls`: a line for each function, method and record, with its
-parameters; `*` stands before those that are given by name, `?` behind those with a default.
-Names are classes, functions, type aliases and bounds that a module defines, or names in `__all__`;
-of a folder also what it imports from passby, as that is the place people import it from.
+With `--calls`, print one line per function, method and record class instead, with its parameters.
+Save that output in a `.calls` file. `*` precedes keyword-only parameters, and `?` follows
+parameters that have a default.
+
+Public names are the classes, functions, type aliases and constants that a module defines or lists
+in `__all__`. For a package, they also include the names that it imports from passby, because users
+import those from the package.
 """
 
 from __future__ import annotations
@@ -19,9 +22,10 @@ PACKAGES = ("protocol", "ledger", "geo", "node")
 
 
 def names_of(tree: ast.Module, folder: str | None) -> set[str]:
-    """Return the public names that a module defines at its top, and those that a folder hands on.
+    """Return the public top-level names of a module, including a package's re-exports.
 
-    `folder` is its path for an import, None for any other module. Its own modules are no names.
+    `folder` is the dotted path of a package, or None for a plain module. A package's own submodules
+    do not count as names.
     """
     names = set()
     for node in tree.body:
@@ -44,7 +48,7 @@ def names_of(tree: ast.Module, folder: str | None) -> set[str]:
 
 
 def calls_of(body: list[ast.stmt], within: str = "") -> Iterator[str]:
-    """Yield each public function, method and record with its parameters."""
+    """Yield one line per public function, method and record class, with its parameters."""
     for node in body:
         name = getattr(node, "name", "_")
         if name.startswith("_") and name != "__init__":
@@ -71,7 +75,7 @@ def calls_of(body: list[ast.stmt], within: str = "") -> Iterator[str]:
 
 
 def main() -> None:
-    """Print the list of the checkout that this script lies in."""
+    """Print the public names, or with `--calls` the signatures, of this checkout."""
     root = Path(__file__).resolve().parent.parent
     for path in sorted(path for package in PACKAGES for path in (root / package).rglob("*.py")):
         module = ".".join(path.relative_to(root).with_suffix("").parts).removesuffix(".__init__")

@@ -1,12 +1,13 @@
-"""Build packages that need no compiler where they are installed.
+"""Build release packages that can be installed without a compiler.
 
-    python scripts/release.py [FOLDER]          all of them, with SHA256SUMS; by default in dist/
+    python scripts/release.py [FOLDER]          all packages and SHA256SUMS, by default in dist/
     python scripts/release.py --here [FOLDER]   only the Debian package for this machine
 
-A Debian package for each Python of DISTROS and each processor, and for other Linux and for macOS
-one file that installs itself (`self_install.py`). They are put together from wheels in the versions
-of constraints.txt, so any machine builds them all. What has no wheel for a system is named, and the
-exit code stays 0: run this script on that system, and it compiles them.
+This builds a Debian package for each architecture and each Python version in `DISTROS`, and a
+self-installing archive (`self_install.py`) for other Linux systems and for macOS. Packages are
+assembled from wheels at the versions in constraints.txt, so any machine can build all of them. If a
+dependency has no wheel for a system, the script reports it and still exits with 0. Run the script
+on that system to compile the missing wheels.
 """
 
 from __future__ import annotations
@@ -34,9 +35,12 @@ from packaging.utils import canonicalize_name, parse_wheel_filename
 
 ROOT: Final = Path(__file__).resolve().parent.parent
 WHEELS: Final = ROOT / "build" / "wheels"
-"""Kept from one run to the next."""
+"""The directory in which downloaded and compiled wheels are cached between runs."""
 DISTROS: Final = {11: "debian12", 12: "ubuntu24.04", 13: "debian13", 14: "ubuntu26.04"}
-"""By the minor version of their Python. Raspberry Pi OS of 64 bits is Debian."""
+"""The target distributions, keyed by their Python minor version.
+
+64-bit Raspberry Pi OS counts as Debian.
+"""
 ARCHITECTURES: Final = {"x86_64": "amd64", "aarch64": "arm64"}
 SYSTEMS: Final = (
     ("linux", "x86_64"),
@@ -46,58 +50,61 @@ SYSTEMS: Final = (
 )
 GLIBC_MINOR: Final = 28
 MACOS: Final = (14, 0)
-"""The oldest systems that the packages run on; `self_install.py` has the same."""
+"""The oldest supported macOS version. This and `GLIBC_MINOR` must match `self_install.py`."""
 
 NOT_CALLED: Final = {
     *("fastecdsa", "grpcio", "lru-dict", "markdown-it-py", "mypy-protobuf", "pip", "pygments"),
     *("miniupnpc", "rpcudp", "types-requests"),
 }
-"""What libraries ask for, for parts that passby never loads. The first has no wheels."""
+"""Transitive dependencies that are left out because passby never loads the code that needs them.
+
+`fastecdsa` also has no wheels.
+"""
 WAL_FAULT: Final = (
     "It uses the system's SQLite, which up to 3.51.2 can in rare cases\n"
     "damage a database: see sqlite.org/wal.html, on the WAL-reset bug."
 )
-"""What a package says of itself that brings no SQLite."""
+"""The warning shown for a package that does not bundle its own SQLite."""
 OPTIONAL: Final = {
     "coincurve": "peers with secp256k1 keys cannot connect; no node of passby has one",
     "pysqlite3": WAL_FAULT,
 }
-"""Left out where there is no wheel, and what that means."""
+"""Dependencies that are omitted if a target has no wheel for them, each with the consequence."""
 NOT_PACKED: Final = re.compile(
     r"(docs|examples|interop|newsfragments|stubs|[^/]*-stubs|[^/]*\.data)/"
     r"|(numpy|trio|psutil)/(.*/)?_?tests/|numpy/(f2py|distutils|_core/include|.*/lib)/"
     r"|Crypto/SelfTest/|netaddr/eui/.*\.(txt|idx)$|.*\.(pyi|pxd|pyx|c|h|a)$"
 )
-"""Of wheels: what only programmers need, and the makers of all network cards."""
+"""Matches wheel contents to leave out: development files and netaddr's MAC vendor database."""
 WITH_SYMBOLS: Final = ("cryptography", "msgpack", "pycryptodome", "pynacl", "pysqlite3")
-"""Wheels with megabytes of symbols for debuggers."""
+"""The wheels that contain megabytes of debug symbols, which are stripped."""
 NOT_COMPILED: Final = (
     "/(aioquic|Crypto|dateutil|dns|httpx|OpenSSL|packaging|requests|rich|urllib3|stdnum/..)/"
     "|/libp2p/(bitswap|discovery|kad_dht|peer/persistent|security/tls|transport/web)"
     "|/numpy/(polynomial|testing)/|/passby/node/lab/(bench|simulate)/"
 )
-"""Hardly ever imported, so no bytecode is kept of them."""
+"""Matches the paths of rarely imported modules, for which no bytecode is precompiled."""
 
 
 class Target(NamedTuple):
-    """Where a package is to run."""
+    """A platform to build for: operating system, CPU architecture and Python minor version."""
 
     system: str
     machine: str
     minor: int
 
     def platforms(self) -> list[str]:
-        """Return the platform tags of wheels that run there, the best first."""
+        """Return the wheel platform tags that this target supports, most preferred first."""
         if self.system == "darwin":
             found = list(tags.mac_platforms(MACOS, self.machine))
         else:
             named = [f"manylinux_2_{minor}" for minor in range(GLIBC_MINOR, 4, -1)]
             found = [f"{one}_{self.machine}" for one in (*named, "manylinux2014")]
-        # What is compiled here is for this very system.
+        # Wheels compiled on this machine carry its own platform tags.
         return [*found, *tags.platform_tags()] if self == HERE else found
 
     def needs(self) -> set[str]:
-        """Return the packages that passby needs there, by what those installed here ask for."""
+        """Return passby's transitive dependencies on this target, based on installed metadata."""
         there = {
             "sys_platform": self.system,
             "platform_system": self.system.title(),
@@ -118,7 +125,7 @@ class Target(NamedTuple):
         return {name for name, _ in seen} - {"passby"}
 
     def wheels(self) -> dict[str, Path | None]:
-        """Return the best wheel of WHEELS for each package that is needed; None without one."""
+        """Map each dependency to its best cached wheel for this target, or None if there is none."""
         python, platforms = (3, self.minor), self.platforms()
         fitting = [
             *tags.cpython_tags(python, [f"cp3{self.minor}"], platforms),
@@ -141,30 +148,32 @@ HERE: Final = Target(sys.platform, platform.machine(), sys.version_info.minor)
 
 
 def _asked_by(name: str) -> list[str]:
-    if name == "passby":  # what is installed may be older than the declaration
+    if name == "passby":  # the installed metadata may be older than pyproject.toml
         return tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
     try:
         return metadata.requires(name) or []
-    except metadata.PackageNotFoundError:  # for other systems only, as pysqlite3 on a Mac
+    # only needed on other systems, like pysqlite3 when on a Mac
+    except metadata.PackageNotFoundError:
         return []
 
 
 def pinned() -> dict[str, str]:
-    """Return the version of each package."""
+    """Return the version of each package that is pinned in constraints.txt."""
     rows = (line.partition("==") for line in (ROOT / "constraints.txt").read_text().splitlines())
     return {canonicalize_name(name): version for name, equals, version in rows if equals}
 
 
-# --- wheels ------------------------------------------------------------------------------
+# --- Wheels ------------------------------------------------------------------------------
 
 
 def _pip(*words: str | Path) -> subprocess.CompletedProcess[str]:
     pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check", "--no-input"]
-    return subprocess.run([*pip, *words], capture_output=True, text=True, check=False)  # noqa: S603 - ours
+    # trusted arguments
+    return subprocess.run([*pip, *words], capture_output=True, text=True, check=False)  # noqa: S603
 
 
 def _build(folder: Path, *wanted: str | Path) -> None:
-    """Fetch or compile wheels for this machine."""
+    """Download or compile wheels for this machine into `folder`."""
     pins = ROOT / "constraints.txt"
     done = _pip("wheel", "--no-deps", "--build-constraint", pins, "-w", folder, *wanted)
     if done.returncode:
@@ -176,13 +185,13 @@ def _lacking(target: Target) -> list[str]:
 
 
 def fetch(target: Target) -> list[str]:
-    """Fetch the wheels that a target lacks; return the packages of which there is none."""
+    """Download a target's missing wheels, and return the packages for which no wheel exists."""
     there = ["--python-version", f"3.{target.minor}", "--only-binary", ":all:", "-d", WHEELS]
     there += [f"--platform={one}" for one in target.platforms()]
     wanted = _lacking(target)
     while wanted and (done := _pip("download", "--no-deps", *there, *wanted)).returncode:
         none = re.search(r"No matching distribution found for (\S+)", done.stderr)
-        # pip says the same of a registry that it cannot reach, after its last try.
+        # pip gives the same message after its last retry when the index is unreachable.
         if none is None or "Retry(total=0" in done.stderr:
             sys.exit(f"release: pip failed:\n{done.stderr}")
         wanted.remove(none[1])
@@ -190,7 +199,7 @@ def fetch(target: Target) -> list[str]:
 
 
 def unpacked(wheel: Path, scratch: Path) -> Path:
-    """Return a folder with what is needed of a wheel."""
+    """Extract the needed files of a wheel under `scratch`, and return their directory."""
     folder = scratch / wheel.stem
     if not folder.exists():
         with zipfile.ZipFile(wheel) as packed:
@@ -199,13 +208,14 @@ def unpacked(wheel: Path, scratch: Path) -> Path:
             packed.extractall(folder, names)
         strip = shutil.which("llvm-strip") or shutil.which("strip")
         if strip and wheel.name.lower().startswith(WITH_SYMBOLS) and "linux" in wheel.name:
-            # That of binutils refuses files for other processors, which then stay as they are.
+            # The binutils `strip` rejects files for other architectures, which stay unstripped.
             words = [strip, "--strip-unneeded", *folder.rglob("*.so")]
-            subprocess.run(words, check=False, capture_output=True)  # noqa: S603 - ours
+            # trusted arguments
+            subprocess.run(words, check=False, capture_output=True)  # noqa: S603
     return folder
 
 
-# --- packages ----------------------------------------------------------------------------
+# --- Packages ----------------------------------------------------------------------------
 
 _HOME: Final = "/usr/lib/passby"
 _CONTROL: Final = """\
@@ -224,7 +234,7 @@ Description: buy, sell, lend and give in your neighbourhood, with nobody in the 
 {remark}"""
 _SCRIPTS: Final = {
     "usr/bin/passby": f'exec {_HOME}/bin/python3 -P -m passby.node.cli "$@"',
-    # Whoever runs passby cannot write there, and would compile it all anew at each start.
+    # Precompile, because users cannot write bytecode there and would recompile at every start.
     "DEBIAN/postinst": f"{_HOME}/bin/python3 -I -m compileall -qq -j 0 -x '{NOT_COMPILED}'"
     f" {_HOME}/lib || true",
     "DEBIAN/prerm": f"find {_HOME} -name __pycache__ -type d -prune -exec rm -rf {{}} +",
@@ -232,12 +242,12 @@ _SCRIPTS: Final = {
 
 
 def remark(parts: Iterable[Path]) -> str:
-    """Return the lines that whoever installs these unpacked wheels must be told."""
+    """Return the warning to show when these unpacked wheels are installed, or "" if none."""
     return "" if any(part.name.startswith("pysqlite3-") for part in parts) else f"{WAL_FAULT}\n"
 
 
 def debian_package(target: Target, parts: list[Path], version: str, out: Path) -> Path:
-    """Build a package of unpacked wheels: a virtual environment of the system's Python."""
+    """Build a .deb that installs unpacked wheels as a virtual environment of the system Python."""
     architecture = ARCHITECTURES[target.machine]
     path = out / f"passby_{version}_{DISTROS[target.minor]}_{architecture}.deb"
     with tempfile.TemporaryDirectory() as scratch:
@@ -271,7 +281,8 @@ def debian_package(target: Target, parts: list[Path], version: str, out: Path) -
             (root / name).write_text(text, encoding="utf-8")
             (root / name).chmod(0o755 if name in _SCRIPTS else 0o644)
         words = ["dpkg-deb", "--root-owner-group", "-Zzstd", "--build", root, path]
-        subprocess.run(words, check=True, stdout=subprocess.DEVNULL)  # noqa: S603 - ours
+        # trusted arguments
+        subprocess.run(words, check=True, stdout=subprocess.DEVNULL)  # noqa: S603
     return path
 
 
@@ -280,7 +291,10 @@ def _read(name: str) -> str:
 
 
 def self_installing(parts: dict[Target, list[Path]], version: str, out: Path) -> Path:
-    """Build one file for all Pythons of a system; `self_install.py` says what is in it."""
+    """Build one self-installing .pyz for all Python versions of a system and architecture.
+
+    `self_install.py` describes its layout.
+    """
     system, machine, _ = next(iter(parts))
     path = out / f"passby_{version}_{system.replace('darwin', 'macos')}_{machine}.pyz"
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as packed:
@@ -296,17 +310,17 @@ def self_installing(parts: dict[Target, list[Path]], version: str, out: Path) ->
 
 
 def packages(out: Path, *, only_here: bool) -> Iterator[Path]:
-    """Yield each package once it is built; print what is not, and why."""
+    """Build the packages and yield each one's path. Print which are skipped, and why."""
     targets = [HERE] if only_here else [Target(*one, minor) for one in SYSTEMS for minor in DISTROS]
     has_dpkg = shutil.which("dpkg-deb") is not None
     if not has_dpkg:
         print("not built: Debian packages need dpkg-deb")
-    # This also makes wheels of what comes as source alone, for all systems if it is pure Python.
+    # This also builds wheels for source-only dependencies. Pure Python wheels serve all targets.
     if lacking := [one for one in fetch(HERE) if one not in OPTIONAL]:
         _build(WHEELS, *(f"{name}=={pinned()[name]}" for name in lacking))
     with tempfile.TemporaryDirectory() as name:
         scratch = Path(name)
-        shutil.rmtree(ROOT / "build/lib", ignore_errors=True)  # it would be packed, too
+        shutil.rmtree(ROOT / "build/lib", ignore_errors=True)  # stale files would be packaged too
         _build(scratch, ROOT)
         (own,) = scratch.glob("*.whl")
         version = str(parse_wheel_filename(own.name)[1])
@@ -329,12 +343,12 @@ def packages(out: Path, *, only_here: bool) -> Iterator[Path]:
 
 
 def main() -> None:
-    """Build what the arguments ask for."""
+    """Parse the command line, build the packages and write SHA256SUMS."""
     parser = argparse.ArgumentParser(description="Build packages that need no compiler.")
     parser.add_argument("--here", action="store_true", help="only this machine's Debian package")
     parser.add_argument("folder", nargs="?", type=Path, default=ROOT / "dist")
     asked = parser.parse_args()
-    os.umask(0o022)  # everybody runs what is packed
+    os.umask(0o022)  # packaged files must be readable by all users
     for folder in (WHEELS, asked.folder):
         folder.mkdir(parents=True, exist_ok=True)
     path = None
@@ -342,7 +356,7 @@ def main() -> None:
         print(f"{path}  {path.stat().st_size / 1e6:.0f} MB", flush=True)
     if path is None:
         sys.exit(1)
-    there = sorted(asked.folder.glob("passby_*"))  # those of an earlier run keep their sums
+    there = sorted(asked.folder.glob("passby_*"))  # include packages from earlier runs
     sums = (f"{hashlib.sha256(one.read_bytes()).hexdigest()}  {one.name}\n" for one in there)
     (asked.folder / "SHA256SUMS").write_text("".join(sums))
 

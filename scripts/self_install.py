@@ -1,9 +1,12 @@
-"""Install passby for this user, and start it: `python3 passby_VERSION_SYSTEM_MACHINE.pyz`.
+"""Install passby for the current user and start it: `python3 passby_VERSION_SYSTEM_MACHINE.pyz`.
 
-This is the `__main__.py` of that file. Beside it lie a folder for each library, a list of folders
-and a remark for each Python ("3.12"), and "about": version, system, machine, and what is not
-compiled. It goes to ~/.local/lib/passby, the command to ~/.local/bin/passby: all there is of it.
-Arguments go on to passby. It runs on Python 3.9, too, which macOS brings, to say what it needs.
+This script is the `__main__.py` of that archive. The archive also contains a directory for each
+library, a list of those directories and an installation notice for each Python version ("3.12"),
+and a file "about" with the version, system, machine and the pattern of files not to compile.
+
+It installs the program in ~/.local/lib/passby and the command as ~/.local/bin/passby, and nothing
+else. Arguments are passed on to passby. The script also runs on Python 3.9, which macOS ships, so
+that it can report which version it needs.
 """
 
 from __future__ import annotations
@@ -22,7 +25,7 @@ OLDEST = {"linux": ("glibc", (2, 28)), "darwin": ("macOS", (14,))}
 
 
 def refuse_other_systems(system: str, machine: str) -> None:
-    """End with a message if what is packed cannot run here."""
+    """Exit with a message if this archive cannot run on the current system."""
     if (sys.platform, platform.machine()) != (system, machine) or sys.maxsize < 2**32:
         sys.exit(f"This file is for {system} on {machine} with 64 bits. Take the one for yours.")
     name, oldest = OLDEST[system]
@@ -32,7 +35,7 @@ def refuse_other_systems(system: str, machine: str) -> None:
 
 
 def install(packed: zipfile.ZipFile, python: str, home: Path, not_compiled: str) -> None:
-    """Make a virtual environment beside `home`, and put it in its place once it is whole."""
+    """Build a virtual environment next to `home`, and move it into place once it is complete."""
     new, old = home.with_name("passby.new"), home.with_name("passby.old")
     for left in (new, old):
         shutil.rmtree(left, ignore_errors=True)
@@ -45,7 +48,7 @@ def install(packed: zipfile.ZipFile, python: str, home: Path, not_compiled: str)
             (packages / within).parent.mkdir(parents=True, exist_ok=True)
             (packages / within).write_bytes(packed.read(name))
     words = [sys.executable, "-I", "-m", "compileall", "-qq", "-j", "0", "-x", not_compiled, "."]
-    subprocess.run(words, cwd=packages, check=False)  # noqa: S603 - our own words
+    subprocess.run(words, cwd=packages, check=False)  # noqa: S603 - trusted arguments
     if home.exists():
         home.rename(old)
     new.rename(home)
@@ -53,7 +56,7 @@ def install(packed: zipfile.ZipFile, python: str, home: Path, not_compiled: str)
 
 
 def main() -> None:
-    """Install what is not installed yet, and become passby."""
+    """Install passby if this version is not installed yet, then replace this process with it."""
     packed = zipfile.ZipFile(sys.argv[0])
     version, system, machine, not_compiled = packed.read("about").decode().split("\n")
     refuse_other_systems(system, machine)
@@ -71,12 +74,13 @@ def main() -> None:
             sys.stderr.write(packed.read(f"remark-{python}").decode())
             print(f"From now on, type: {command}", file=sys.stderr, flush=True)
         command.parent.mkdir(parents=True, exist_ok=True)
-        command.unlink(missing_ok=True)  # it may be a link to another program's file
+        command.unlink(missing_ok=True)  # it may be a symlink to another program's file
         command.write_text(f'#!/bin/sh\nexec {shlex.join(runs)} "$@"\n')
         command.chmod(0o755)
     except OSError as error:
         sys.exit(f"passby could not be installed: {error}")
-    os.execv(runs[0], [*runs, *(sys.argv[1:] or ["start"])])  # noqa: S606 - what was installed
+    # runs the program just installed
+    os.execv(runs[0], [*runs, *(sys.argv[1:] or ["start"])])  # noqa: S606
 
 
 if __name__ == "__main__":
