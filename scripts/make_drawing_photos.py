@@ -35,12 +35,12 @@ def main() -> None:
             page.set_content(f"<style>*{{margin:0}}svg{{width:100vw;display:block}}</style>{text}")
             picture = Image.open(BytesIO(page.screenshot())).convert("RGB")
             picture.save(folder / f"{drawing.stem}.jpg", quality=75, optimize=True)
-        mark = (STATIC / "art" / "mark.svg").read_text(encoding="utf-8")
+        logo = (STATIC / "art" / "mark.svg").read_text(encoding="utf-8")
         for size in (192, 512):
             page.set_viewport_size({"width": size, "height": size})
             # Leave a margin, because phones crop icons to a rounded square or a circle.
             style = "body{margin:0;background:#fbfaf7}svg{width:64vw;margin:18vw;display:block}"
-            page.set_content(f"<style>{style}</style>{mark}")
+            page.set_content(f"<style>{style}</style>{logo}")
             icon = Image.open(BytesIO(page.screenshot())).quantize(32)
             icon.save(folder / f"mark-{size}.png", optimize=True)
         browser.close()

@@ -58,14 +58,16 @@ similarity to the exact embedding is about 0.99.
 
 def described() -> list[tuple[str, str]]:
     """Return a (product type, photo caption) pair for each class. "" means no product."""
-    found = [("", words) for words in NO_THINGS]
+    captions = [("", words) for words in NO_THINGS]
     for category in sorted(set(listed_categories()) - set(UNSEEN)):
         for line in read_lines(listed_text(category), category):
             first = line.ways[0][0]
             # Single words are ambiguous ("top", "rocket", "trainers"), so add a synonym.
-            found.append((line.thing, first if " " in first else " or ".join(line.ways[0][:2])))
+            captions.append((line.thing, first if " " in first else " or ".join(line.ways[0][:2])))
     # The model was trained on lower-case text without punctuation.
-    return [(one, re.sub(r"[^\w ]", "", f"a photo of {words.lower()}")) for one, words in found]
+    return [
+        (thing, re.sub(r"[^\w ]", "", f"a photo of {words.lower()}")) for thing, words in captions
+    ]
 
 
 def prior(thing: str) -> float:
@@ -80,34 +82,45 @@ def prior(thing: str) -> float:
 def vectors_of(network: Siglip, texts: list[list[int]]) -> Floats:
     """Return the unit-length embeddings of a batch of tokenised texts of equal length."""
     length = len(texts[0])
-    times = np.ones(TOKENS, np.float32)
+    weights = np.ones(TOKENS, np.float32)
     for group in ALIKE:
-        if padded := [at for at in group if at > length]:
-            times[padded] = 0
-            times[padded[0]] = len(padded)
-    (kept,) = times.nonzero()
-    tokens = np.pad(texts, ((0, 0), (0, TOKENS - length)), constant_values=PADDING)[:, kept]
+        if padded := [position for position in group if position > length]:
+            weights[padded] = 0
+            weights[padded[0]] = len(padded)
+    (positions,) = weights.nonzero()
+    tokens = np.pad(texts, ((0, 0), (0, TOKENS - length)), constant_values=PADDING)[:, positions]
     x = network["embeddings.token_embedding.weight"][tokens]
-    x = network.encoded(x + network["embeddings.position_embedding.weight"][kept], times[kept])
+    x = network.encoded(
+        x + network["embeddings.position_embedding.weight"][positions], weights[positions]
+    )
     return unit(network.linear(network.norm(x[:, -1], "final_layer_norm."), "head."))
 
 
 def main(work: Path) -> None:
     """Compute the embeddings that are not yet cached in `work`, then write the combined file."""
-    model, pieces = (
+    model, tokenizer_file = (
         hf_hub_download(HUB.name, file, revision=HUB.revision)
         for file in ("model.safetensors", "spiece.model")
     )
     data = np.asarray(np.memmap(model, np.uint8, "r"))
-    head = json.loads(data[8 : HUB.head_end].tobytes())
-    network, reader = Siglip(tensors(head, data, "text_model.")), SentencePieceProcessor(pieces)
+    header = json.loads(data[8 : HUB.head_end].tobytes())
+    network, tokenizer = (
+        Siglip(tensors(header, data, "text_model.")),
+        SentencePieceProcessor(tokenizer_file),
+    )
     work.mkdir(exist_ok=True)
     things, texts = zip(*described(), strict=True)
-    left = [(reader.encode(one), one) for one in set(texts) if not (work / f"{one}.npy").exists()]
-    for _, group in groupby(sorted(left, key=lambda one: len(one[0])), lambda one: len(one[0])):
-        same = list(group)
-        for at in range(0, len(same), 24):
-            tokens, names = zip(*same[at : at + 24], strict=True)
+    missing = [
+        (tokenizer.encode(caption), caption)
+        for caption in set(texts)
+        if not (work / f"{caption}.npy").exists()
+    ]
+    for _, group in groupby(
+        sorted(missing, key=lambda encoded: len(encoded[0])), lambda encoded: len(encoded[0])
+    ):
+        same_length = list(group)
+        for start in range(0, len(same_length), 24):
+            tokens, names = zip(*same_length[start : start + 24], strict=True)
             for name, vector in zip(names, vectors_of(network, list(tokens)), strict=True):
                 np.save(work / f"{name}.npy", vector)
     vectors = np.stack([np.load(work / f"{text}.npy") for text in texts])

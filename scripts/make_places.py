@@ -66,44 +66,53 @@ def located(
     codes: list[dict[str, Any]], places: list[dict[str, Any]]
 ) -> list[tuple[str, float, float]]:
     """Return (code, latitude, longitude) for each postcode whose location can be determined."""
-    named = defaultdict(list)
+    points_by_name = defaultdict(list)
     for place in places:
-        named[plain(place["name"])].append((place["latitude"], place["longitude"]))
-    found: dict[str, list[list[tuple[float, float]]]] = defaultdict(list)
+        points_by_name[plain(place["name"])].append((place["latitude"], place["longitude"]))
+    candidates: dict[str, list[list[tuple[float, float]]]] = defaultdict(list)
     for code in codes:
         if code["latitude"] is not None:
-            found[code["code"]].insert(0, [(float(code["latitude"]), float(code["longitude"]))])
+            candidates[code["code"]].insert(
+                0, [(float(code["latitude"]), float(code["longitude"]))]
+            )
             continue
         # Find the part that names a place in "Wien, Leopoldstadt", "Winkel (Eifel)", "Kappel SO" or
         # "LYON 02".
         locality = (code["localityName"] or "").split("(")[0]
         parts = [*reversed(locality.split(",")), locality.rsplit(" ", 1)[0]]
-        spots = next((named[plain(part)] for part in parts if plain(part) in named), [])
-        if spots:
-            found[code["code"]].append(spots)
-    alike = defaultdict(list)
-    for code, choices in found.items():
-        for spots in choices:
-            if len(spots) == 1:
-                for size in range(1, len(code)):
-                    alike[code[:size]].append(spots[0])
-    rows = []
-    for code, choices in sorted(found.items()):
-        begin = next(
-            (code[:size] for size in range(len(code) - 1, 0, -1) if len(alike[code[:size]]) > 2), ""
+        points = next(
+            (points_by_name[plain(part)] for part in parts if plain(part) in points_by_name), []
         )
-        if not alike[begin]:
-            spots = choices[0]
+        if points:
+            candidates[code["code"]].append(points)
+    points_by_prefix = defaultdict(list)
+    for code, choices in candidates.items():
+        for points in choices:
+            if len(points) == 1:
+                for size in range(1, len(code)):
+                    points_by_prefix[code[:size]].append(points[0])
+    rows = []
+    for code, choices in sorted(candidates.items()):
+        prefix = next(
+            (
+                code[:size]
+                for size in range(len(code) - 1, 0, -1)
+                if len(points_by_prefix[code[:size]]) > 2
+            ),
+            "",
+        )
+        if not points_by_prefix[prefix]:
+            points = choices[0]
         else:
-            middle = [median(spot[axis] for spot in alike[begin]) for axis in (0, 1)]
-            spots = sorted(
-                (spot for choice in choices for spot in choice),
-                key=lambda spot: (spot[0] - middle[0]) ** 2 + (spot[1] - middle[1]) ** 2,
+            centre = [median(point[axis] for point in points_by_prefix[prefix]) for axis in (0, 1)]
+            points = sorted(
+                (point for choice in choices for point in choice),
+                key=lambda point: (point[0] - centre[0]) ** 2 + (point[1] - centre[1]) ** 2,
             )
-            wide_deg = NEAR_DEG if len(begin) > 1 else 3 * NEAR_DEG
-            if max(abs(spots[0][axis] - middle[axis]) for axis in (0, 1)) > wide_deg:
+            tolerance_deg = NEAR_DEG if len(prefix) > 1 else 3 * NEAR_DEG
+            if max(abs(points[0][axis] - centre[axis]) for axis in (0, 1)) > tolerance_deg:
                 continue
-        rows.append((code, round(spots[0][0], 3), round(spots[0][1], 3)))
+        rows.append((code, round(points[0][0], 3), round(points[0][1], 3)))
     return rows
 
 
@@ -113,16 +122,16 @@ def finer(rows: list[tuple[str, float, float]], text: str) -> list[tuple[str, fl
     GeoNames lacks those areas. If a code has several lines, the most accurate ones are used. The
     columns are documented at https://download.geonames.org/export/zip/readme.txt.
     """
-    spots = defaultdict(list)
+    points_by_code = defaultdict(list)
     for line in text.splitlines():
-        _, code, *_, latitude, longitude, exact = line.split("\t")
-        spots[code].append((int(exact or 0), float(latitude), float(longitude)))
-    found = {row[0]: row for row in rows if row[0].isalpha()}
-    for code, told in spots.items():
-        best = [spot for spot in told if spot[0] == max(told)[0]]
-        north, east = (round(median(spot[axis] for spot in best), 3) for axis in (1, 2))
-        found[code] = (code, north, east)
-    return sorted(found.values())
+        _, code, *_, latitude, longitude, accuracy = line.split("\t")
+        points_by_code[code].append((int(accuracy or 0), float(latitude), float(longitude)))
+    by_code = {row[0]: row for row in rows if row[0].isalpha()}
+    for code, points in points_by_code.items():
+        best = [point for point in points if point[0] == max(points)[0]]
+        north, east = (round(median(point[axis] for point in best), 3) for axis in (1, 2))
+        by_code[code] = (code, north, east)
+    return sorted(by_code.values())
 
 
 def main() -> None:
@@ -157,7 +166,7 @@ def main() -> None:
     total += write("world", sorted(world, key=lambda row: (-row[3], row[0])))
     total += write(
         "countries",
-        [(*square, ",".join(sorted(found))) for square, found in sorted(squares.items())],
+        [(*square, ",".join(sorted(countries))) for square, countries in sorted(squares.items())],
     )
     print(f"{len(by_country)} countries, {total / 1e6:.1f} MB")
 

@@ -30,10 +30,10 @@ def names_of(tree: ast.Module, folder: str | None) -> set[str]:
     names = set()
     for node in tree.body:
         match node:
-            case ast.ImportFrom(module=str(place)) if folder not in (None, place):
-                if not place.startswith("passby."):
+            case ast.ImportFrom(module=str(source)) if folder not in (None, source):
+                if not source.startswith("passby."):
                     continue
-                names |= {one.asname or one.name for one in node.names}
+                names |= {alias.asname or alias.name for alias in node.names}
             case ast.ClassDef(name=name) | ast.FunctionDef(name=name):
                 names.add(name)
             case ast.AsyncFunctionDef(name=name) | ast.AnnAssign(target=ast.Name(id=name)):
@@ -54,24 +54,34 @@ def calls_of(body: list[ast.stmt], within: str = "") -> Iterator[str]:
         if name.startswith("_") and name != "__init__":
             continue
         if isinstance(node, ast.ClassDef):
-            kinds = ast.unparse(ast.Tuple([*node.bases, *node.decorator_list]))
-            if "Protocol" not in kinds:
+            markers = ast.unparse(ast.Tuple([*node.bases, *node.decorator_list]))
+            if "Protocol" not in markers:
                 yield from calls_of(node.body, f"{name}.")
-            is_whole = not any(ast.unparse(one)[0] == "_" for one in node.bases)
-            if is_whole and any(kind in kinds for kind in ("dataclass", "NamedTuple", "Struct")):
-                fields = [one for one in node.body if isinstance(one, ast.AnnAssign)]
-                fields = [one for one in fields if "init=False" not in ast.unparse(one)]
-                said = [ast.unparse(one.target) + "?" * bool(one.value) for one in fields]
-                said = ["*"] * any(one.arg == "kw_only" for one in node.keywords) + said
-                yield " ".join([name, *("*" if one == "_" else one for one in said)])
+            has_all_fields = not any(ast.unparse(base)[0] == "_" for base in node.bases)
+            if has_all_fields and any(
+                marker in markers for marker in ("dataclass", "NamedTuple", "Struct")
+            ):
+                fields = [
+                    statement for statement in node.body if isinstance(statement, ast.AnnAssign)
+                ]
+                fields = [field for field in fields if "init=False" not in ast.unparse(field)]
+                params = [ast.unparse(field.target) + "?" * bool(field.value) for field in fields]
+                params = ["*"] * any(keyword.arg == "kw_only" for keyword in node.keywords) + params
+                yield " ".join([name, *("*" if param == "_" else param for param in params)])
         elif isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-            has = node.args
-            placed = [one.arg for one in (*has.posonlyargs, *has.args)]
-            needed = len(placed) - len(has.defaults)
-            said = [one + "?" * (at >= needed) for at, one in enumerate(placed)]
-            named = zip(has.kwonlyargs, has.kw_defaults, strict=True)
-            said += ["*"] * bool(has.kwonlyargs) + [one.arg + "?" * bool(to) for one, to in named]
-            yield " ".join([within + name, *(one for one in said if one not in ("self", "cls"))])
+            arguments = node.args
+            positional = [arg.arg for arg in (*arguments.posonlyargs, *arguments.args)]
+            required = len(positional) - len(arguments.defaults)
+            params = [
+                arg_name + "?" * (index >= required) for index, arg_name in enumerate(positional)
+            ]
+            keyword_only = zip(arguments.kwonlyargs, arguments.kw_defaults, strict=True)
+            params += ["*"] * bool(arguments.kwonlyargs) + [
+                arg.arg + "?" * bool(default) for arg, default in keyword_only
+            ]
+            yield " ".join(
+                [within + name, *(param for param in params if param not in ("self", "cls"))]
+            )
 
 
 def main() -> None:

@@ -96,16 +96,16 @@ class Target(NamedTuple):
     def platforms(self) -> list[str]:
         """Return the wheel platform tags that this target supports, most preferred first."""
         if self.system == "darwin":
-            found = list(tags.mac_platforms(MACOS, self.machine))
+            supported = list(tags.mac_platforms(MACOS, self.machine))
         else:
-            named = [f"manylinux_2_{minor}" for minor in range(GLIBC_MINOR, 4, -1)]
-            found = [f"{one}_{self.machine}" for one in (*named, "manylinux2014")]
+            manylinux = [f"manylinux_2_{minor}" for minor in range(GLIBC_MINOR, 4, -1)]
+            supported = [f"{prefix}_{self.machine}" for prefix in (*manylinux, "manylinux2014")]
         # Wheels compiled on this machine carry its own platform tags.
-        return [*found, *tags.platform_tags()] if self == HERE else found
+        return [*supported, *tags.platform_tags()] if self == HERE else supported
 
     def needs(self) -> set[str]:
         """Return passby's transitive dependencies on this target, based on installed metadata."""
-        there = {
+        environment = {
             "sys_platform": self.system,
             "platform_system": self.system.title(),
             "platform_machine": self.machine,
@@ -113,33 +113,40 @@ class Target(NamedTuple):
             "python_full_version": f"3.{self.minor}.0",
         }
         seen: set[tuple[str, str]] = set()
-        waiting = [("passby", "")]
-        while waiting:
-            name, extra = one = waiting.pop()
-            if one in seen or name in NOT_CALLED:
+        pending = [("passby", "")]
+        while pending:
+            name, extra = dependency = pending.pop()
+            if dependency in seen or name in NOT_CALLED:
                 continue
-            seen.add(one)
-            for asked in map(Requirement, _asked_by(name)):
-                if asked.marker is None or asked.marker.evaluate({**there, "extra": extra}):
-                    waiting += [(canonicalize_name(asked.name), e) for e in ("", *asked.extras)]
+            seen.add(dependency)
+            for requirement in map(Requirement, _requirements_of(name)):
+                if requirement.marker is None or requirement.marker.evaluate(
+                    {**environment, "extra": extra}
+                ):
+                    pending += [
+                        (canonicalize_name(requirement.name), e) for e in ("", *requirement.extras)
+                    ]
         return {name for name, _ in seen} - {"passby"}
 
     def wheels(self) -> dict[str, Path | None]:
         """Map each dependency to its best cached wheel for this target, or None if there is none."""
         python, platforms = (3, self.minor), self.platforms()
-        fitting = [
+        supported_tags = [
             *tags.cpython_tags(python, [f"cp3{self.minor}"], platforms),
             *tags.compatible_tags(python, f"cp3{self.minor}", platforms),
         ]
-        there = {
+        available = {
             (name, str(version), tag): path
             for path in WHEELS.glob("*.whl")
-            for name, version, _, its in [parse_wheel_filename(path.name)]
-            for tag in its
+            for name, version, _, wheel_tags in [parse_wheel_filename(path.name)]
+            for tag in wheel_tags
         }
         pins = pinned()
         return {
-            name: next(filter(None, (there.get((name, pins[name], tag)) for tag in fitting)), None)
+            name: next(
+                filter(None, (available.get((name, pins[name], tag)) for tag in supported_tags)),
+                None,
+            )
             for name in sorted(self.needs())
         }
 
@@ -147,7 +154,7 @@ class Target(NamedTuple):
 HERE: Final = Target(sys.platform, platform.machine(), sys.version_info.minor)
 
 
-def _asked_by(name: str) -> list[str]:
+def _requirements_of(name: str) -> list[str]:
     if name == "passby":  # the installed metadata may be older than pyproject.toml
         return tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
     try:
@@ -166,35 +173,35 @@ def pinned() -> dict[str, str]:
 # --- Wheels ------------------------------------------------------------------------------
 
 
-def _pip(*words: str | Path) -> subprocess.CompletedProcess[str]:
+def _pip(*args: str | Path) -> subprocess.CompletedProcess[str]:
     pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check", "--no-input"]
     # trusted arguments
-    return subprocess.run([*pip, *words], capture_output=True, text=True, check=False)  # noqa: S603
+    return subprocess.run([*pip, *args], capture_output=True, text=True, check=False)  # noqa: S603
 
 
-def _build(folder: Path, *wanted: str | Path) -> None:
+def _build(folder: Path, *requirements: str | Path) -> None:
     """Download or compile wheels for this machine into `folder`."""
     pins = ROOT / "constraints.txt"
-    done = _pip("wheel", "--no-deps", "--build-constraint", pins, "-w", folder, *wanted)
-    if done.returncode:
-        sys.exit(f"release: pip failed:\n{done.stderr}")
+    result = _pip("wheel", "--no-deps", "--build-constraint", pins, "-w", folder, *requirements)
+    if result.returncode:
+        sys.exit(f"release: pip failed:\n{result.stderr}")
 
 
-def _lacking(target: Target) -> list[str]:
+def _missing_pins(target: Target) -> list[str]:
     return [f"{name}=={pinned()[name]}" for name, path in target.wheels().items() if path is None]
 
 
 def fetch(target: Target) -> list[str]:
     """Download a target's missing wheels, and return the packages for which no wheel exists."""
-    there = ["--python-version", f"3.{target.minor}", "--only-binary", ":all:", "-d", WHEELS]
-    there += [f"--platform={one}" for one in target.platforms()]
-    wanted = _lacking(target)
-    while wanted and (done := _pip("download", "--no-deps", *there, *wanted)).returncode:
-        none = re.search(r"No matching distribution found for (\S+)", done.stderr)
+    options = ["--python-version", f"3.{target.minor}", "--only-binary", ":all:", "-d", WHEELS]
+    options += [f"--platform={platform_tag}" for platform_tag in target.platforms()]
+    missing = _missing_pins(target)
+    while missing and (result := _pip("download", "--no-deps", *options, *missing)).returncode:
+        unavailable = re.search(r"No matching distribution found for (\S+)", result.stderr)
         # pip gives the same message after its last retry when the index is unreachable.
-        if none is None or "Retry(total=0" in done.stderr:
-            sys.exit(f"release: pip failed:\n{done.stderr}")
-        wanted.remove(none[1])
+        if unavailable is None or "Retry(total=0" in result.stderr:
+            sys.exit(f"release: pip failed:\n{result.stderr}")
+        missing.remove(unavailable[1])
     return [name for name, path in target.wheels().items() if path is None]
 
 
@@ -202,22 +209,22 @@ def unpacked(wheel: Path, scratch: Path) -> Path:
     """Extract the needed files of a wheel under `scratch`, and return their directory."""
     folder = scratch / wheel.stem
     if not folder.exists():
-        with zipfile.ZipFile(wheel) as packed:
+        with zipfile.ZipFile(wheel) as archive:
             is_own = wheel.name.startswith("passby-")
-            names = [name for name in packed.namelist() if is_own or not NOT_PACKED.match(name)]
-            packed.extractall(folder, names)
+            names = [name for name in archive.namelist() if is_own or not NOT_PACKED.match(name)]
+            archive.extractall(folder, names)
         strip = shutil.which("llvm-strip") or shutil.which("strip")
         if strip and wheel.name.lower().startswith(WITH_SYMBOLS) and "linux" in wheel.name:
             # The binutils `strip` rejects files for other architectures, which stay unstripped.
-            words = [strip, "--strip-unneeded", *folder.rglob("*.so")]
+            command = [strip, "--strip-unneeded", *folder.rglob("*.so")]
             # trusted arguments
-            subprocess.run(words, check=False, capture_output=True)  # noqa: S603
+            subprocess.run(command, check=False, capture_output=True)  # noqa: S603
     return folder
 
 
 # --- Packages ----------------------------------------------------------------------------
 
-_HOME: Final = "/usr/lib/passby"
+_INSTALL_DIR: Final = "/usr/lib/passby"
 _CONTROL: Final = """\
 Package: passby
 Version: {version}
@@ -233,11 +240,11 @@ Description: buy, sell, lend and give in your neighbourhood, with nobody in the 
  opens in the browser.
 {remark}"""
 _SCRIPTS: Final = {
-    "usr/bin/passby": f'exec {_HOME}/bin/python3 -P -m passby.node.cli "$@"',
+    "usr/bin/passby": f'exec {_INSTALL_DIR}/bin/python3 -P -m passby.node.cli "$@"',
     # Precompile, because users cannot write bytecode there and would recompile at every start.
-    "DEBIAN/postinst": f"{_HOME}/bin/python3 -I -m compileall -qq -j 0 -x '{NOT_COMPILED}'"
-    f" {_HOME}/lib || true",
-    "DEBIAN/prerm": f"find {_HOME} -name __pycache__ -type d -prune -exec rm -rf {{}} +",
+    "DEBIAN/postinst": f"{_INSTALL_DIR}/bin/python3 -I -m compileall -qq -j 0 -x '{NOT_COMPILED}'"
+    f" {_INSTALL_DIR}/lib || true",
+    "DEBIAN/prerm": f"find {_INSTALL_DIR} -name __pycache__ -type d -prune -exec rm -rf {{}} +",
 }
 
 
@@ -252,14 +259,14 @@ def debian_package(target: Target, parts: list[Path], version: str, out: Path) -
     path = out / f"passby_{version}_{DISTROS[target.minor]}_{architecture}.deb"
     with tempfile.TemporaryDirectory() as scratch:
         root = Path(scratch) / "root"
-        home = root / _HOME[1:]
+        install_dir = root / _INSTALL_DIR[1:]
         for part in parts:
-            packages = home / f"lib/python3.{target.minor}/site-packages"
+            packages = install_dir / f"lib/python3.{target.minor}/site-packages"
             shutil.copytree(part, packages, dirs_exist_ok=True, copy_function=os.link)
-        (home / "bin").mkdir()
-        (home / "bin/python3").symlink_to("/usr/bin/python3")
+        (install_dir / "bin").mkdir()
+        (install_dir / "bin/python3").symlink_to("/usr/bin/python3")
         texts = {
-            f"{_HOME[1:]}/pyvenv.cfg": "home = /usr/bin\ninclude-system-site-packages = false\n",
+            f"{_INSTALL_DIR[1:]}/pyvenv.cfg": "home = /usr/bin\ninclude-system-site-packages = false\n",
             "usr/share/applications/passby.desktop": _read("scripts/passby.desktop"),
             "usr/share/doc/passby/CHANGELOG.md": _read("CHANGELOG.md"),
             "usr/share/doc/passby/copyright": _read("LICENSE") + _read("NOTICE"),
@@ -269,7 +276,7 @@ def debian_package(target: Target, parts: list[Path], version: str, out: Path) -
             "DEBIAN/control": _CONTROL.format(
                 version=version,
                 architecture=architecture,
-                kib=sum(file.lstat().st_size for file in home.rglob("*")) // 1024,
+                kib=sum(file.lstat().st_size for file in install_dir.rglob("*")) // 1024,
                 minor=target.minor,
                 later=target.minor + 1,
                 remark=textwrap.indent(remark(parts), " "),
@@ -280,9 +287,9 @@ def debian_package(target: Target, parts: list[Path], version: str, out: Path) -
             (root / name).parent.mkdir(parents=True, exist_ok=True)
             (root / name).write_text(text, encoding="utf-8")
             (root / name).chmod(0o755 if name in _SCRIPTS else 0o644)
-        words = ["dpkg-deb", "--root-owner-group", "-Zzstd", "--build", root, path]
+        command = ["dpkg-deb", "--root-owner-group", "-Zzstd", "--build", root, path]
         # trusted arguments
-        subprocess.run(words, check=True, stdout=subprocess.DEVNULL)  # noqa: S603
+        subprocess.run(command, check=True, stdout=subprocess.DEVNULL)  # noqa: S603
     return path
 
 
@@ -297,43 +304,45 @@ def self_installing(parts: dict[Target, list[Path]], version: str, out: Path) ->
     """
     system, machine, _ = next(iter(parts))
     path = out / f"passby_{version}_{system.replace('darwin', 'macos')}_{machine}.pyz"
-    with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as packed:
-        packed.write(ROOT / "scripts/self_install.py", "__main__.py")
-        packed.writestr("about", f"{version}\n{system}\n{machine}\n{NOT_COMPILED}")
+    with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as archive:
+        archive.write(ROOT / "scripts/self_install.py", "__main__.py")
+        archive.writestr("about", f"{version}\n{system}\n{machine}\n{NOT_COMPILED}")
         for target, folders in parts.items():
-            packed.writestr(f"3.{target.minor}", "\n".join(folder.name for folder in folders))
-            packed.writestr(f"remark-3.{target.minor}", remark(folders))
+            archive.writestr(f"3.{target.minor}", "\n".join(folder.name for folder in folders))
+            archive.writestr(f"remark-3.{target.minor}", remark(folders))
         for folder in sorted({folder for folders in parts.values() for folder in folders}):
             for file in sorted(filter(Path.is_file, folder.rglob("*"))):
-                packed.write(file, file.relative_to(folder.parent))
+                archive.write(file, file.relative_to(folder.parent))
     return path
 
 
 def packages(out: Path, *, only_here: bool) -> Iterator[Path]:
     """Build the packages and yield each one's path. Print which are skipped, and why."""
-    targets = [HERE] if only_here else [Target(*one, minor) for one in SYSTEMS for minor in DISTROS]
+    targets = (
+        [HERE] if only_here else [Target(*system, minor) for system in SYSTEMS for minor in DISTROS]
+    )
     has_dpkg = shutil.which("dpkg-deb") is not None
     if not has_dpkg:
         print("not built: Debian packages need dpkg-deb")
     # This also builds wheels for source-only dependencies. Pure Python wheels serve all targets.
-    if lacking := [one for one in fetch(HERE) if one not in OPTIONAL]:
-        _build(WHEELS, *(f"{name}=={pinned()[name]}" for name in lacking))
+    if missing := [package for package in fetch(HERE) if package not in OPTIONAL]:
+        _build(WHEELS, *(f"{name}=={pinned()[name]}" for name in missing))
     with tempfile.TemporaryDirectory() as name:
         scratch = Path(name)
         shutil.rmtree(ROOT / "build/lib", ignore_errors=True)  # stale files would be packaged too
         _build(scratch, ROOT)
-        (own,) = scratch.glob("*.whl")
-        version = str(parse_wheel_filename(own.name)[1])
+        (passby_wheel,) = scratch.glob("*.whl")
+        version = str(parse_wheel_filename(passby_wheel.name)[1])
         ready: dict[tuple[str, str], dict[Target, list[Path]]] = {}
         for target in targets:
-            where = f"{target.system} {target.machine} with Python 3.{target.minor}"
-            lacking = fetch(target)
-            if needed := ", ".join(one for one in lacking if one not in OPTIONAL):
-                print(f"not built: {where} must compile {needed}; run `make release` there")
+            label = f"{target.system} {target.machine} with Python 3.{target.minor}"
+            missing = fetch(target)
+            if required := ", ".join(package for package in missing if package not in OPTIONAL):
+                print(f"not built: {label} must compile {required}; run `make release` there")
                 continue
-            for one in lacking:
-                print(f"{where} goes without {one}: {' '.join(OPTIONAL[one].split())}")
-            wheels = (own, *filter(None, target.wheels().values()))
+            for skipped in missing:
+                print(f"{label} goes without {skipped}: {' '.join(OPTIONAL[skipped].split())}")
+            wheels = (passby_wheel, *filter(None, target.wheels().values()))
             parts = [unpacked(wheel, scratch) for wheel in wheels]
             ready.setdefault(target[:2], {})[target] = parts
             if has_dpkg and target.machine in ARCHITECTURES and target.system == "linux":
@@ -347,18 +356,20 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="Build packages that need no compiler.")
     parser.add_argument("--here", action="store_true", help="only this machine's Debian package")
     parser.add_argument("folder", nargs="?", type=Path, default=ROOT / "dist")
-    asked = parser.parse_args()
+    args = parser.parse_args()
     os.umask(0o022)  # packaged files must be readable by all users
-    for folder in (WHEELS, asked.folder):
+    for folder in (WHEELS, args.folder):
         folder.mkdir(parents=True, exist_ok=True)
     path = None
-    for path in packages(asked.folder, only_here=asked.here):
+    for path in packages(args.folder, only_here=args.here):
         print(f"{path}  {path.stat().st_size / 1e6:.0f} MB", flush=True)
     if path is None:
         sys.exit(1)
-    there = sorted(asked.folder.glob("passby_*"))  # include packages from earlier runs
-    sums = (f"{hashlib.sha256(one.read_bytes()).hexdigest()}  {one.name}\n" for one in there)
-    (asked.folder / "SHA256SUMS").write_text("".join(sums))
+    built = sorted(args.folder.glob("passby_*"))  # include packages from earlier runs
+    sums = (
+        f"{hashlib.sha256(package.read_bytes()).hexdigest()}  {package.name}\n" for package in built
+    )
+    (args.folder / "SHA256SUMS").write_text("".join(sums))
 
 
 if __name__ == "__main__":

@@ -29,26 +29,26 @@ def refuse_other_systems(system: str, machine: str) -> None:
     if (sys.platform, platform.machine()) != (system, machine) or sys.maxsize < 2**32:
         sys.exit(f"This file is for {system} on {machine} with 64 bits. Take the one for yours.")
     name, oldest = OLDEST[system]
-    here = platform.mac_ver()[0] if system == "darwin" else platform.libc_ver()[1]
-    if tuple(int(part) for part in here.split(".") if part.isdigit()) < oldest:
+    current = platform.mac_ver()[0] if system == "darwin" else platform.libc_ver()[1]
+    if tuple(int(part) for part in current.split(".") if part.isdigit()) < oldest:
         sys.exit(f"passby needs {name} {'.'.join(map(str, oldest))} or newer.")
 
 
 def install(packed: zipfile.ZipFile, python: str, home: Path, not_compiled: str) -> None:
     """Build a virtual environment next to `home`, and move it into place once it is complete."""
     new, old = home.with_name("passby.new"), home.with_name("passby.old")
-    for left in (new, old):
-        shutil.rmtree(left, ignore_errors=True)
+    for leftover in (new, old):
+        shutil.rmtree(leftover, ignore_errors=True)
     venv.create(new, symlinks=True)
     packages = new / f"lib/python{python}/site-packages"
     folders = packed.read(python).decode().split()
     for name in packed.namelist():
-        folder, _, within = name.partition("/")
+        folder, _, relative_path = name.partition("/")
         if folder in folders:
-            (packages / within).parent.mkdir(parents=True, exist_ok=True)
-            (packages / within).write_bytes(packed.read(name))
-    words = [sys.executable, "-I", "-m", "compileall", "-qq", "-j", "0", "-x", not_compiled, "."]
-    subprocess.run(words, cwd=packages, check=False)  # noqa: S603 - trusted arguments
+            (packages / relative_path).parent.mkdir(parents=True, exist_ok=True)
+            (packages / relative_path).write_bytes(packed.read(name))
+    command = [sys.executable, "-I", "-m", "compileall", "-qq", "-j", "0", "-x", not_compiled, "."]
+    subprocess.run(command, cwd=packages, check=False)  # noqa: S603 - trusted arguments
     if home.exists():
         home.rename(old)
     new.rename(home)
@@ -57,30 +57,30 @@ def install(packed: zipfile.ZipFile, python: str, home: Path, not_compiled: str)
 
 def main() -> None:
     """Install passby if this version is not installed yet, then replace this process with it."""
-    packed = zipfile.ZipFile(sys.argv[0])
-    version, system, machine, not_compiled = packed.read("about").decode().split("\n")
+    archive = zipfile.ZipFile(sys.argv[0])
+    version, system, machine, not_compiled = archive.read("about").decode().split("\n")
     refuse_other_systems(system, machine)
     python = f"{sys.version_info[0]}.{sys.version_info[1]}"
-    pythons = [name for name in packed.namelist() if name.startswith("3.")]
+    pythons = [name for name in archive.namelist() if name.startswith("3.")]
     if python not in pythons:
         sys.exit(f"This is Python {python}. Run this file with one of {', '.join(pythons)}.")
-    home, command = Path.home() / ".local/lib/passby", Path.home() / ".local/bin/passby"
-    runs = [str(home / "bin/python3"), "-P", "-m", "passby.node.cli"]
-    there = home / f"lib/python{python}/site-packages/passby-{version}.dist-info"
+    install_dir, command = Path.home() / ".local/lib/passby", Path.home() / ".local/bin/passby"
+    argv = [str(install_dir / "bin/python3"), "-P", "-m", "passby.node.cli"]
+    dist_info = install_dir / f"lib/python{python}/site-packages/passby-{version}.dist-info"
     try:
-        if not (there.exists() and Path(runs[0]).exists()):
-            print(f"Installing passby {version} in {home} ...", file=sys.stderr, flush=True)
-            install(packed, python, home, not_compiled)
-            sys.stderr.write(packed.read(f"remark-{python}").decode())
+        if not (dist_info.exists() and Path(argv[0]).exists()):
+            print(f"Installing passby {version} in {install_dir} ...", file=sys.stderr, flush=True)
+            install(archive, python, install_dir, not_compiled)
+            sys.stderr.write(archive.read(f"remark-{python}").decode())
             print(f"From now on, type: {command}", file=sys.stderr, flush=True)
         command.parent.mkdir(parents=True, exist_ok=True)
         command.unlink(missing_ok=True)  # it may be a symlink to another program's file
-        command.write_text(f'#!/bin/sh\nexec {shlex.join(runs)} "$@"\n')
+        command.write_text(f'#!/bin/sh\nexec {shlex.join(argv)} "$@"\n')
         command.chmod(0o755)
     except OSError as error:
         sys.exit(f"passby could not be installed: {error}")
     # runs the program just installed
-    os.execv(runs[0], [*runs, *(sys.argv[1:] or ["start"])])  # noqa: S606
+    os.execv(argv[0], [*argv, *(sys.argv[1:] or ["start"])])  # noqa: S606
 
 
 if __name__ == "__main__":
