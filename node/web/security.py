@@ -1,8 +1,9 @@
-"""What a request must bring, and what each answer forbids the browser.
+"""Request checks and response headers that protect the web app.
 
-The pages are served on a port that every program of the machine can reach, and every web page that
-the person opens can try. So a request must name this node as its host (else a foreign name could be
-made to point here), must come from these pages if it changes something, and must bring a pass.
+Any program on the machine can reach the web app's port, and any website that the user opens can
+send requests to it. A request must therefore name this node in its `Host` header (against DNS
+rebinding), must come from the app's own origin if it changes anything (against CSRF), and must
+carry a session token.
 """
 
 from __future__ import annotations
@@ -33,46 +34,54 @@ HEADERS: Final = {
     "Referrer-Policy": "same-origin",
     "X-Content-Type-Options": "nosniff",
 }
-"""On every answer. Without `unsafe-inline`, no script runs that a neighbour's text brings."""
+"""The security headers of every response.
+
+The Content Security Policy omits `unsafe-inline`, so a script injected through a peer's text cannot
+run.
+"""
 _KEPT_S: Final = 365 * 24 * 3600
-"""A browser keeps its pass for a year, and is given it anew when that is noted."""
+"""Lifetime of the session cookie: one year. The cookie is set again when the session is renewed."""
 _LOOPBACK: Final = ("127.0.0.1", "localhost", "[::1]")
 _ELSEWHERE: Final = frozenset({"cross-site", "same-site"})
-"""Another port of this machine is the "same-site", and gets the cookie."""
+"""The `Sec-Fetch-Site` values of requests from another origin.
+
+Another port on this machine counts as "same-site", and its requests carry the cookie.
+"""
 _COME_AGAIN: Final = '<!doctype html><title>passby</title><a href="?here">passby</a>'
-"""For a browser that goes nowhere by itself."""
+"""A page with a link to continue signing in, for browsers that ignore the `Refresh` header."""
 _PREVIEW: Final = re.compile("facebookexternalhit|Twitterbot")
-"""What iMessage calls itself, which looks at a link with a whole browser."""
+"""Matches the user agent of iMessage, which uses a full browser to fetch link previews."""
 
 
 def is_here(server: tuple[str, int]) -> bool:
-    """Tell whether a browser that calls this address of ours runs on this machine."""
+    """Return whether a listening address is loopback, meaning that its clients are local."""
     return ip_address(server[0]).is_loopback
 
 
 def hosts_of(server: tuple[str, int]) -> frozenset[str]:
-    """Return the hosts by which a browser may call this address of ours, "127.0.0.1" and 4480."""
+    """Return the valid `Host` header values for a listening address such as ("127.0.0.1", 4480)."""
     host, port = server
     names = _LOOPBACK if is_here(server) else (f"[{host}]" if ":" in host else host,)
     return frozenset(f"{name}:{port}" for name in names)
 
 
 class PageNames(NamedTuple):
-    """By which names, besides its own addresses, a node's pages are called by HTTPS.
+    """The HTTPS host names of the web app, in addition to the node's own IP addresses.
 
     Attributes:
-        link: the host of a server with a certificate that leads here; "" for none.
-        certificate: the node's own; None for none.
+        link: the host name of a TLS reverse proxy in front of the node, or "" if there is none.
+        certificate: the node's own TLS certificate, or None if it has none.
     """
 
     link: str = ""
     certificate: PageCertificate | None = None
 
     def as_sent(self, called: MutableMapping[str, Any]) -> None:
-        """Give a request back the host that its browser has named, where a server put another.
+        """Undo a reverse proxy's rewriting of the `Host` header, modifying the ASGI scope in place.
 
-        nginx names where it leads to unless told otherwise, and `$host` has no port. A page of
-        another site can set none of what tells such a server here, and no browser speaks HTTP/1.0.
+        By default, nginx sends the upstream's address as the host, and its `$host` variable omits
+        the port. The proxy is recognised by signs that another website cannot forge: it cannot set
+        these headers, and no browser uses HTTP/1.0.
         """
         if not self.link or not is_plain(called):
             return
@@ -83,16 +92,20 @@ class PageNames(NamedTuple):
         if (is_ours and is_led) or host == re.sub(r":\d+$", "", self.link):
             headers["host"] = self.link
         elif is_ours and is_linked:
-            # Only its forms tell such a server, and they must bring the pass that its pages got.
+            # This proxy can be recognised only by the origin of its form submissions, which must
+            # still carry the session token that its pages received.
             headers["origin"] = f"http://{host}"
 
     def scheme(self, called: Mapping[str, Any], host: str) -> str:
-        """Return how a browser calls that names this host, as ASGI's scope says it."""
+        """Return the scheme that the browser used, "https" or "http", allowing for a reverse proxy.
+
+        `called` is the ASGI scope, and `host` is the request's `Host` header.
+        """
         is_led = bool(self.link) and host == self.link
         return "https" if is_led or called["scheme"] == "https" else "http"
 
     def hosts(self, called: Mapping[str, Any]) -> frozenset[str]:
-        """Return the hosts that a browser may name there."""
+        """Return the allowed `Host` header values for a request, given its ASGI scope."""
         found = hosts_of(called["server"]) | ({self.link} if self.link else set())
         if called["scheme"] != "https" or self.certificate is None:
             return found
@@ -100,25 +113,26 @@ class PageNames(NamedTuple):
 
 
 def is_plain(called: Mapping[str, Any]) -> bool:
-    """Tell whether a browser itself has called, and not by HTTPS."""
+    """Return whether a request came by plain HTTP and has no `Forwarded` header."""
     return called["scheme"] == "http" and b"forwarded" not in dict(called["headers"])
 
 
 def cookie_of(author: bytes) -> str:
-    """Return the name of a node's cookie: two nodes on one machine share its cookies."""
+    """Return the name of a node's session cookie, which is unique because ports share cookies."""
     return f"passby-{author.hex()[:8]}"
 
 
 def only_looks(request: Request) -> Response | None:
-    """Return the answer to whatever does not open a link that gives a pass; None if it does.
+    """Return an interim response if a request should not redeem a sign-in link yet, else None.
 
-    Chats look where a link leads. And a page from elsewhere, as the one by which `passby open`
-    starts a browser, has it leave its cookies behind: asked for again from here, it brings them.
+    HEAD requests and the link previews of chat apps get an empty page. A navigation from another
+    origin, such as the page with which `passby open` starts the browser, arrives without cookies.
+    It is sent to the same URL again from this origin, so that the browser includes them.
     """
     headers = request.headers
     if request.method == "HEAD" or _PREVIEW.search(headers.get("user-agent", "")):
         return Response(media_type="text/html")
-    # By plain HTTP over a network, no browser says where it has found a link.
+    # Browsers omit `Sec-Fetch-Site` over plain HTTP on a network, so assume another origin.
     is_silent = is_plain(request.scope) and "text/html" in headers.get("accept", "")
     site = headers.get("sec-fetch-site", "cross-site" if is_silent else "none")
     if site in _ELSEWHERE and "here" not in request.query_params:
@@ -127,7 +141,7 @@ def only_looks(request: Request) -> Response | None:
 
 
 def keep_pass(response: Response, author: bytes, value: str, *, is_secure: bool = False) -> None:
-    """Have a browser keep its pass to the pages of a node; if it `is_secure`, by HTTPS alone."""
+    """Set a node's session cookie on a response. If `is_secure`, the cookie is HTTPS-only."""
     response.set_cookie(
         cookie_of(author),
         value,
@@ -140,37 +154,39 @@ def keep_pass(response: Response, author: bytes, value: str, *, is_secure: bool 
 
 
 def proof(held: BrowserSession, host: str, asked: str) -> str:
-    """Return what only this node answers to a page of its own that asks, without its cookies.
+    """Compute the response to an open page's challenge, which only this node can produce.
 
-    Once the node is down, any program may listen at its port, and an open page would show it its
-    pass. So the page has learnt the answer beforehand (`static/live.js`).
+    While the node is down, any program could listen on its port, and an open page would send that
+    program its session token. Each page is therefore given the expected response in advance, and
+    sends the challenge without cookies (`static/live.js`).
 
     Args:
-        held: the pass with which the page was opened.
-        host: as the browser calls it; so nobody at another port can have this node answer.
-        asked: by the page, at random.
+        held: the session with which the page was opened.
+        host: the `Host` header, included so that a program on another port cannot relay the
+            challenge to this node.
+        asked: the page's random challenge.
     """
     said, key = f"{host} {asked}".encode("utf-8", "replace"), bytes.fromhex(held.digest)
     return blake2b(said, key=key, digest_size=16).hexdigest()
 
 
 def is_called(host: str, hosts: frozenset[str]) -> bool:
-    """Tell whether a host is one of these, of which "*" may stand for the first word."""
+    """Return whether `host` is in `hosts`, where "*" is a wildcard for the first DNS label."""
     return host in hosts or f"*.{host.partition('.')[2]}" in hosts
 
 
 def is_foreign(
     method: str, headers: Headers, hosts: frozenset[str] | None, scheme: str = "http"
 ) -> bool:
-    """Tell whether a request is not from these pages, or not for them.
+    """Return whether to reject a request because of a wrong `Host` header or a foreign origin.
+
+    Browsers send `Origin` with every POST (https://fetch.spec.whatwg.org/#origin-header).
 
     Args:
-        method: of HTTP.
-        headers: as the browser sent them.
-        hosts: the names by which the page can be called; None: by any.
-        scheme: "https" if that is how the browser called.
-
-    A browser names the origin with every POST (https://fetch.spec.whatwg.org/#origin-header).
+        method: the HTTP method.
+        headers: the request headers.
+        hosts: the allowed `Host` header values, or None to allow any.
+        scheme: the scheme that the browser used, "http" or "https".
     """
     host = headers.get("host", "")
     if hosts is not None and not is_called(host, hosts):
@@ -182,34 +198,37 @@ def is_foreign(
     return origin != f"{scheme}://{host}"
 
 
-# Which user of this machine has opened a connection to the pages.
+# Identifying the operating system user behind a local connection.
 #
-# Cookies know no ports: a browser shows them to whatever program of this machine it calls. So
-# another user's program can come by a pass, but never by a connection of the user whose pass that
-# is.
+# Cookies are not restricted by port, so a browser sends them to any program on this machine that it
+# connects to. Another user's program can therefore obtain a session token, but it cannot open a
+# connection as the user to whom the token belongs.
 
 _SOCK_DIAG: Final = 4
 _BY_FAMILY: Final = 20
 _REQUEST: Final = 1
 _ESTABLISHED: Final = 1
-"""Linux tells of any connection whose it is, as `ss --extended` shows; see sock_diag(7)."""
+"""Netlink constants for asking Linux which user owns a TCP connection.
+
+`ss --extended` shows the same information. See sock_diag(7).
+"""
 _HEADER: Final = struct.Struct("=IHHII")
 _ASKED: Final = struct.Struct("=BBBxI")
 _ENDS: Final = struct.Struct("!HH16s16s12s")
 _ANY: Final = bytes(4) + b"\xff" * 8
-"""By whatever interface, and whatever cookie the kernel has for it."""
+"""The end of a sock_diag socket ID, which matches any interface and any kernel socket cookie."""
 _TOLD: Final = struct.Struct(f"=xBxx{_ENDS.size}x12xI")
-"""Of the answer the state, and the number of the user."""
+"""Extracts the TCP state and the owner's user ID from a sock_diag response."""
 
 
 def user_of(called: Mapping[str, Any]) -> int | None:
-    """Return by number whose browser calls; None if it runs elsewhere.
+    """Return the user ID of the local process that sent a request, or None if it is unknown.
 
-    None as well where the system does not tell it, as macOS, and where a server leads here: its
-    user is not the browser's, and may be another one tomorrow.
+    It is unknown if the client is remote, or if the system does not reveal it, as on macOS. None is
+    also returned behind a proxy, whose user is not the browser's and may change.
 
     Args:
-        called: the request, as ASGI describes it.
+        called: the ASGI scope of the request.
     """
     caller, here = called.get("client"), called.get("server")
     if sys.platform != "linux" or not caller or not here:
@@ -224,11 +243,11 @@ def user_of(called: Mapping[str, Any]) -> int | None:
     try:
         with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _SOCK_DIAG) as kernel:
             kernel.send(header + asked)
-            answer = kernel.recv(1024, socket.MSG_DONTWAIT)  # it is there, or never comes
-    except OSError:  # a kernel without this
+            answer = kernel.recv(1024, socket.MSG_DONTWAIT)  # the reply is immediate or never comes
+    except OSError:  # the kernel lacks sock_diag
         return None
     if _HEADER.unpack_from(answer)[1] != _BY_FAMILY:
-        return None  # no program here has this end
+        return None  # no local process owns the client's end
     state, user = _TOLD.unpack_from(answer, _HEADER.size)
-    # Of a closed connection another user may have the port by now.
+    # If the connection has closed, another user may own the port by now.
     return int(user) if state == _ESTABLISHED else None
