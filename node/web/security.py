@@ -39,17 +39,17 @@ HEADERS: Final = {
 The Content Security Policy omits `unsafe-inline`, so a script injected through a peer's text cannot
 run.
 """
-_KEPT_S: Final = 365 * 24 * 3600
+_COOKIE_MAX_AGE_S: Final = 365 * 24 * 3600
 """Lifetime of the session cookie: one year. The cookie is set again when the session is renewed."""
 _LOOPBACK: Final = ("127.0.0.1", "localhost", "[::1]")
-_ELSEWHERE: Final = frozenset({"cross-site", "same-site"})
+_CROSS_ORIGIN_SITES: Final = frozenset({"cross-site", "same-site"})
 """The `Sec-Fetch-Site` values of requests from another origin.
 
 Another port on this machine counts as "same-site", and its requests carry the cookie.
 """
-_COME_AGAIN: Final = '<!doctype html><title>passby</title><a href="?here">passby</a>'
+_CONTINUE_PAGE: Final = '<!doctype html><title>passby</title><a href="?here">passby</a>'
 """A page with a link to continue signing in, for browsers that ignore the `Refresh` header."""
-_PREVIEW: Final = re.compile("facebookexternalhit|Twitterbot")
+_PREVIEW_AGENT: Final = re.compile("facebookexternalhit|Twitterbot")
 """Matches the user agent of iMessage, which uses a full browser to fetch link previews."""
 
 
@@ -86,12 +86,15 @@ class PageNames(NamedTuple):
         if not self.link or not is_plain(called):
             return
         headers = MutableHeaders(scope=called)
-        host, is_linked = headers.get("host", ""), headers.get("origin") == f"https://{self.link}"
-        is_ours = host in hosts_of(called["server"])
-        is_led = called["http_version"] == "1.0" or headers.get("x-forwarded-proto") == "https"
-        if (is_ours and is_led) or host == re.sub(r":\d+$", "", self.link):
+        host, has_proxy_origin = (
+            headers.get("host", ""),
+            headers.get("origin") == f"https://{self.link}",
+        )
+        is_own_host = host in hosts_of(called["server"])
+        is_proxied = called["http_version"] == "1.0" or headers.get("x-forwarded-proto") == "https"
+        if (is_own_host and is_proxied) or host == re.sub(r":\d+$", "", self.link):
             headers["host"] = self.link
-        elif is_ours and is_linked:
+        elif is_own_host and has_proxy_origin:
             # This proxy can be recognised only by the origin of its form submissions, which must
             # still carry the session token that its pages received.
             headers["origin"] = f"http://{host}"
@@ -101,15 +104,15 @@ class PageNames(NamedTuple):
 
         `called` is the ASGI scope, and `host` is the request's `Host` header.
         """
-        is_led = bool(self.link) and host == self.link
-        return "https" if is_led or called["scheme"] == "https" else "http"
+        is_proxied = bool(self.link) and host == self.link
+        return "https" if is_proxied or called["scheme"] == "https" else "http"
 
     def hosts(self, called: Mapping[str, Any]) -> frozenset[str]:
         """Return the allowed `Host` header values for a request, given its ASGI scope."""
-        found = hosts_of(called["server"]) | ({self.link} if self.link else set())
+        allowed = hosts_of(called["server"]) | ({self.link} if self.link else set())
         if called["scheme"] != "https" or self.certificate is None:
-            return found
-        return found | self.certificate.hosts(called["server"][1])
+            return allowed
+        return allowed | self.certificate.hosts(called["server"][1])
 
 
 def is_plain(called: Mapping[str, Any]) -> bool:
@@ -130,13 +133,13 @@ def only_looks(request: Request) -> Response | None:
     It is sent to the same URL again from this origin, so that the browser includes them.
     """
     headers = request.headers
-    if request.method == "HEAD" or _PREVIEW.search(headers.get("user-agent", "")):
+    if request.method == "HEAD" or _PREVIEW_AGENT.search(headers.get("user-agent", "")):
         return Response(media_type="text/html")
     # Browsers omit `Sec-Fetch-Site` over plain HTTP on a network, so assume another origin.
-    is_silent = is_plain(request.scope) and "text/html" in headers.get("accept", "")
-    site = headers.get("sec-fetch-site", "cross-site" if is_silent else "none")
-    if site in _ELSEWHERE and "here" not in request.query_params:
-        return Response(_COME_AGAIN, headers={"Refresh": "0; url=?here"}, media_type="text/html")
+    lacks_fetch_metadata = is_plain(request.scope) and "text/html" in headers.get("accept", "")
+    site = headers.get("sec-fetch-site", "cross-site" if lacks_fetch_metadata else "none")
+    if site in _CROSS_ORIGIN_SITES and "here" not in request.query_params:
+        return Response(_CONTINUE_PAGE, headers={"Refresh": "0; url=?here"}, media_type="text/html")
     return None
 
 
@@ -145,7 +148,7 @@ def keep_pass(response: Response, author: bytes, value: str, *, is_secure: bool 
     response.set_cookie(
         cookie_of(author),
         value,
-        max_age=_KEPT_S,
+        max_age=_COOKIE_MAX_AGE_S,
         httponly=True,
         samesite="strict",
         path="/",
@@ -166,8 +169,8 @@ def proof(held: BrowserSession, host: str, asked: str) -> str:
             challenge to this node.
         asked: the page's random challenge.
     """
-    said, key = f"{host} {asked}".encode("utf-8", "replace"), bytes.fromhex(held.digest)
-    return blake2b(said, key=key, digest_size=16).hexdigest()
+    message, key = f"{host} {asked}".encode("utf-8", "replace"), bytes.fromhex(held.digest)
+    return blake2b(message, key=key, digest_size=16).hexdigest()
 
 
 def is_called(host: str, hosts: frozenset[str]) -> bool:
@@ -193,8 +196,8 @@ def is_foreign(
         return True
     origin = headers.get("origin")
     if method in {"GET", "HEAD"}:
-        is_page = headers.get("sec-fetch-mode") == "navigate"
-        return headers.get("sec-fetch-site") in _ELSEWHERE and not is_page
+        is_navigation = headers.get("sec-fetch-mode") == "navigate"
+        return headers.get("sec-fetch-site") in _CROSS_ORIGIN_SITES and not is_navigation
     return origin != f"{scheme}://{host}"
 
 
@@ -213,11 +216,11 @@ _ESTABLISHED: Final = 1
 `ss --extended` shows the same information. See sock_diag(7).
 """
 _HEADER: Final = struct.Struct("=IHHII")
-_ASKED: Final = struct.Struct("=BBBxI")
-_ENDS: Final = struct.Struct("!HH16s16s12s")
-_ANY: Final = bytes(4) + b"\xff" * 8
+_DIAG_REQUEST: Final = struct.Struct("=BBBxI")
+_SOCKET_ID: Final = struct.Struct("!HH16s16s12s")
+_ANY_INTERFACE_AND_COOKIE: Final = bytes(4) + b"\xff" * 8
 """The end of a sock_diag socket ID, which matches any interface and any kernel socket cookie."""
-_TOLD: Final = struct.Struct(f"=xBxx{_ENDS.size}x12xI")
+_DIAG_RESPONSE: Final = struct.Struct(f"=xBxx{_SOCKET_ID.size}x12xI")
 """Extracts the TCP state and the owner's user ID from a sock_diag response."""
 
 
@@ -230,24 +233,24 @@ def user_of(called: Mapping[str, Any]) -> int | None:
     Args:
         called: the ASGI scope of the request.
     """
-    caller, here = called.get("client"), called.get("server")
-    if sys.platform != "linux" or not caller or not here:
+    client, server = called.get("client"), called.get("server")
+    if sys.platform != "linux" or not client or not server:
         return None
-    if not is_here(here) or not is_plain(called):
+    if not is_here(server) or not is_plain(called):
         return None
-    packed = [ip_address(host).packed for host, _ in (caller, here)]
+    packed = [ip_address(host).packed for host, _ in (client, server)]
     family = socket.AF_INET if len(packed[0]) == 4 else socket.AF_INET6
-    asked = _ASKED.pack(family, socket.IPPROTO_TCP, 0, 1 << _ESTABLISHED)
-    asked += _ENDS.pack(caller[1], here[1], *packed, _ANY)
-    header = _HEADER.pack(_HEADER.size + len(asked), _BY_FAMILY, _REQUEST, 0, 0)
+    query = _DIAG_REQUEST.pack(family, socket.IPPROTO_TCP, 0, 1 << _ESTABLISHED)
+    query += _SOCKET_ID.pack(client[1], server[1], *packed, _ANY_INTERFACE_AND_COOKIE)
+    header = _HEADER.pack(_HEADER.size + len(query), _BY_FAMILY, _REQUEST, 0, 0)
     try:
         with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _SOCK_DIAG) as kernel:
-            kernel.send(header + asked)
-            answer = kernel.recv(1024, socket.MSG_DONTWAIT)  # the reply is immediate or never comes
+            kernel.send(header + query)
+            reply = kernel.recv(1024, socket.MSG_DONTWAIT)  # the reply is immediate or never comes
     except OSError:  # the kernel lacks sock_diag
         return None
-    if _HEADER.unpack_from(answer)[1] != _BY_FAMILY:
+    if _HEADER.unpack_from(reply)[1] != _BY_FAMILY:
         return None  # no local process owns the client's end
-    state, user = _TOLD.unpack_from(answer, _HEADER.size)
+    state, user = _DIAG_RESPONSE.unpack_from(reply, _HEADER.size)
     # If the connection has closed, another user may own the port by now.
     return int(user) if state == _ESTABLISHED else None
