@@ -1,26 +1,25 @@
-"""At which neighbour each chain is followed: its source.
+"""Chooses the *source* of each chain: the one peer from which its entries are fetched.
 
-Every neighbour names the heads of the chains it holds. One of them, the source of a chain, also
-sends its entries as they come. Who that is depends on what happens:
+Every peer announces the heads of the chains that it stores, but only a chain's source sends new
+entries as they arrive. The source changes in these cases:
 
-    the chain has no source           who names more of it than is held here becomes the source
-    another named a head a tick       it has the news earlier, and becomes the source. So the way
-      before it came                    from each author grows short by itself
-    another is nearer to the author   it becomes the source: see `short_ways`
-    a named head does not come        after a stall another who named it becomes the source, each
-                                        in turn
-    entries come, but too few         another is asked for the same entries, and becomes the source
-                                        once it has sent them all
-    the source has gone               who has more of the chain becomes the source, or else as much
+    the chain has no source           a peer that announces a higher head becomes the source
+    another peer announced a head     that peer becomes the source, because it gets entries
+      a tick before the entry came      earlier. Paths from each author thus shorten over time
+    a peer is nearer to the author    that peer becomes the source (see `shortest_path`)
+    an announced entry does not come  after a stall, the peers that announced it take turns
+    entries come, but too slowly      another peer is asked for the same entries, and becomes
+                                        the source once it has sent them all
+    the source has disconnected       a peer with more entries takes over, or one with as many
 
-So nobody can keep a chain back, and who names what does not exist wins one stall. What is asked
-for depends on what is known of the author:
+No peer can therefore withhold a chain, and announcing entries that do not exist causes only one
+stall. Which entries are requested depends on the author's status:
 
-    nothing against it              what is wanted of the chain, as it comes: all, or a quota
-    frozen, entries lacking below   of that, what comes before the seq from which it is proven false
-    frozen, a trade open with it    what is wanted, once at each neighbour: it may end the trade
-    frozen                          nothing
-    sealed                          what is wanted, once at each neighbour
+    in good standing                  the wanted range (everything, or a quota) as it arrives
+    frozen, earlier entries missing   the wanted entries before the seq of the misbehaviour
+    frozen, with an open trade        the wanted range, once per peer: it may finish the trade
+    frozen otherwise                  nothing
+    revoked                           the wanted range, once per peer
 """
 
 from __future__ import annotations
@@ -42,52 +41,65 @@ from passby.protocol.limits import SEQ_MAX
 from passby.protocol.sync_messages import ID_SHORT
 
 EAGER_MOVES_EVERY_S: Final = 1.0
-"""How often a node follows a chain elsewhere to have it earlier. Streets that are full name
-heads early everywhere, and chains that all moved at once would fill them with repetitions."""
+"""Minimum seconds between two switches to a faster source, across all chains.
+
+In a busy network, early announcements come from everywhere. Switching all chains at once would
+flood it with duplicate entries.
+"""
 HEALED_MAX: Final = 1024
-"""Healed chains whose kept branch is looked for each SYNC_STALL_S; the oldest goes first, and
-comes with the next session."""
+"""Maximum number of chains whose valid branch is still sought after a fork resolution.
+
+They are checked every `SYNC_STALL_S`. The oldest is dropped first, and is then fetched in the next
+session.
+"""
 EARLIER_MIN_S: Final = 0.1
-"""And only to have it earlier by so much at least: a chain would never settle for less."""
+"""Minimum lead in seconds that justifies a switch to a faster source.
+
+With a smaller margin, the choice would never settle.
+"""
 
 _SLOW_STALLS = 8
-"""Stalls for which a source may be slow."""
+"""Length of the window in which a source's speed is measured, in stall timeouts."""
 _SLOW_ENTRIES = 32
-"""Entries of a chain in that time: less is slow, where others hold more. With a larger number, an
-own line that is slow would carry all of it twice."""
+"""A source is slow if it delivers fewer entries than this per window while others have more.
+
+With a larger number, a slow connection on our side would carry every entry twice.
+"""
 
 
 class ChainsAsked:
-    """What one neighbour was asked for in this session, by author."""
+    """The requests for chains made to one peer in this session, by author."""
 
     def __init__(self) -> None:
         self.once: set[bytes] = set()
-        """Frozen and sealed chains, which are asked for only once: what is refused of them is
-        refused from every neighbour alike."""
+        """The frozen and revoked chains already requested from this peer.
+
+        Each is requested only once, because entries that were refused would be refused again.
+        """
         self.from_seq: dict[bytes, int] = {}
-        """Where the last range began, of chains that are not followed without end."""
+        """The first seq of the last bounded request, by author."""
         self.beside: set[bytes] = set()
-        """Chains of which a range was asked for because their source is slow."""
+        """The chains requested from this peer in parallel because their source is slow."""
         self.let_go: set[bytes] = set()
-        """Chains that were stopped for our own reasons, and not for what the neighbour sent."""
+        """The chains whose request we cancelled for local reasons, through no fault of the peer."""
 
 
 class SourceNeighbour(Protocol):
-    """A session with what was asked in it."""
+    """The parts of a peer's sync session that `SourceChoice` uses."""
 
     peer: PeerId
     session: SyncSession
     author: bytes
-    """The chain that the peer says is its own."""
+    """The device key that the peer claims as its own."""
     chains_asked: ChainsAsked
 
     def wake_writer(self) -> None:
-        """Let what the session has to say be written."""
+        """Wake the task that sends the session's pending frames."""
 
 
 @dataclass(slots=True)
 class _ChainEnd:
-    """Where a chain ended here, and when."""
+    """The seq of a chain's local head at a given trio time."""
 
     at_s: float
     seq: int
@@ -95,7 +107,7 @@ class _ChainEnd:
 
 @dataclass(slots=True)
 class _HeadNamedEarly:
-    """A head that another than the source named before it came."""
+    """A head that a peer other than the source announced before the entry arrived."""
 
     peer: PeerId
     seq: int
@@ -105,27 +117,29 @@ class _HeadNamedEarly:
 
 @dataclass(slots=True)
 class _Behind:
-    """A chain of which others than its source name more."""
+    """Tracks a chain for which peers other than its source have announced a higher head."""
 
     named_by: dict[PeerId, None]
-    """Who does, in the order in which they have their turn."""
+    """The peers that announced a higher head, in the order in which they will be tried."""
     grew: _ChainEnd
-    """When something last came of it, or somebody had a turn."""
+    """The last time that the chain grew or another peer was tried, and its head then."""
     measured: _ChainEnd
-    """From where on it is measured whether the source is slow."""
+    """The start of the current window for measuring whether the source is slow."""
     first: _HeadNamedEarly | None = None
-    """The lowest head that was named and has not come."""
+    """The lowest announced head whose entry has not arrived yet."""
 
 
 class SourceChoice:
-    """Chooses, for each chain, the neighbour that sends it.
+    """Chooses for each chain the peer that sends its entries, and replaces slow or stalled ones.
 
     Args:
-        links: the sessions that there are: a live view.
-        chains: what is held.
-        wanted_to: the highest seq wanted of an author: 0 for none, SEQ_MAX for all there will be.
-        is_open_with: whether a trade is open with an author.
-        takes_in: whether an author's news are wanted, and not only a look at who that is.
+        links: a live view of the current sessions.
+        chains: the ledger.
+        wanted_to: returns the highest seq to fetch of an author: 0 for none, or `SEQ_MAX` for no
+            limit.
+        is_open_with: returns whether this device has an open trade with an author.
+        takes_in: returns whether to subscribe to an author's new entries, rather than only fetch
+            enough to tell whether the author is in scope.
     """
 
     def __init__(
@@ -142,16 +156,16 @@ class SourceChoice:
         self._wanted_to = wanted_to
         self._is_open_with = is_open_with
         self.at: dict[bytes, PeerId] = {}
-        """Author -> the source of its chain."""
+        """Maps each author to the peer that is the current source of its chain."""
         self.on_source = Callbacks[Callable[[bytes], None]]()
-        """Called with an author whose chain has another source now, or none."""
+        """Called with an author whose chain has a new source, or has lost its source."""
         self._behind: dict[bytes, _Behind] = {}
         self._moved_s = 0.0
-        """When a chain was last followed elsewhere to have it earlier."""
+        """The trio time of the last switch to a faster source."""
         self._healed: dict[bytes, int] = {}
-        """Author -> where its chain ended when its fork was healed: more may be there to fetch."""
+        """Maps authors with a resolved fork to their head seq then, until more is fetched."""
         self.is_due = trio.Event()
-        """Set while `look_after_all` has something to look after."""
+        """Set while `look_after_all` has work to do."""
 
     def _set_source(self, author: bytes, link: SourceNeighbour | None) -> None:
         if link is None:
@@ -162,12 +176,12 @@ class SourceChoice:
         for tell in self.on_source:
             tell(author)
 
-    # --- what neighbours say -----------------------------------------------------------
+    # --- events from peers -------------------------------------------------------------
 
     def can_fetch(self, link: SourceNeighbour, author: bytes) -> None:
-        """Note that a neighbour holds more of a chain than we do."""
+        """Handle a peer's announcement that it has more of the author's chain than we do."""
         if self._chains.is_frozen(author):
-            # It may be what ends a trade.
+            # The new entry may be one that finishes a trade, so allow another request.
             link.chains_asked.once.discard(author)
         source = self.at.get(author)
         if source is None or source not in self._links:
@@ -186,15 +200,16 @@ class SourceChoice:
         behind.named_by[link.peer] = None
         self.is_due.set()
         named_seq, short_id = link.session.named_head(author)
-        # The lowest, or the others would not count once somebody names what will never be.
+        # Track the lowest head, or announcing an entry that never comes would mask all other
+        # announcements.
         if named_seq and (behind.first is None or named_seq < behind.first.seq):
             behind.first = _HeadNamedEarly(link.peer, named_seq, short_id, now_s)
 
     def came(self, authors: Iterable[bytes]) -> None:
-        """Follow chains that have grown here at whoever has their news earlier.
+        """Handle chains that have grown, switching to a peer that announced the entry earlier.
 
-        What a neighbour named counts once it turns out to be true, or whoever guessed would be
-        followed; and few are moved at a time, since a chain that moves is sent twice for a while.
+        An announcement counts only once the entry's id confirms it, or a peer could win by
+        guessing. Switches are rate-limited, because a chain is sent twice for a while after one.
         """
         for author in authors:
             if author in self._behind:
@@ -202,7 +217,10 @@ class SourceChoice:
             self.look_at(author)
 
     def look_at(self, author: bytes, *, is_forgotten: bool = False) -> None:
-        """Await no more of an author who is proven false, lives elsewhere, or had to make room."""
+        """Cancel the AWAIT subscription to an author who is closed, out of scope or evicted.
+
+        Closed means frozen or revoked. Pass `is_forgotten` if the chain was evicted.
+        """
         source = self._links.get(self.at.get(author, ""))
         is_open = source is not None and source.session.awaits(author)
         if source and is_open and (is_forgotten or not self._is_awaited(author)):
@@ -225,23 +243,23 @@ class SourceChoice:
             self._moved_s = now_s
 
     def introduced(self, link: SourceNeighbour) -> None:
-        """Follow the chain that a neighbour says is its own there, and nowhere else.
+        """Make a peer the source of the chain that it claims as its own.
 
-        Nobody has news of it earlier. Whoever claims another's chain and withholds it is found
-        out by the heads that others name, as any source is.
+        No other peer gets those entries earlier. A peer that claims someone else's chain and
+        withholds it is exposed by other peers' announcements, like any other source.
         """
         self.move(link.author, link)
 
     def ended(self, link: SourceNeighbour, author: bytes, *, complete: bool) -> None:
-        """Go on after a range that was open with a neighbour is over.
+        """Handle the end of a request to a peer, and find a new source if one is needed.
 
         Args:
-            link: the neighbour.
-            author: whose chain it was of.
-            complete: whether all came that was asked for.
+            link: the peer to which the request was sent.
+            author: the author of the requested chain.
+            complete: whether all the requested entries arrived.
         """
         if self._links.get(link.peer) is not link:
-            # A new session with it may follow the chain already.
+            # This session was replaced, and the new one may already be subscribed to the chain.
             return
         asked = link.chains_asked
         if author in asked.beside:
@@ -258,20 +276,21 @@ class SourceChoice:
         elif author not in self.at:
             self._fetch_from_any(author, besides=None if may_ask_again else link.peer)
         elif not complete and link.session.can_fetch(author) is not None:
-            # It was stopped for another, and will not name again what it has named.
+            # The request was cancelled in favour of another source, and the peer will not repeat
+            # its announcement.
             self.can_fetch(link, author)
         self.fetch_healed(author)
 
     def gone(self, peer: PeerId) -> None:
-        """Follow elsewhere what a neighbour sent that has gone."""
+        """Find new sources for the chains whose source was the disconnected `peer`."""
         for author in [author for author, source in self.at.items() if source == peer]:
             self._set_source(author, None)
             self._follow_anyone(author)
 
-    # --- what is wanted ----------------------------------------------------------------
+    # --- changes in what is wanted -----------------------------------------------------
 
     def wants_changed(self, authors: Iterable[bytes]) -> None:
-        """Look again at what is wanted of these authors: less is stopped, more is asked for."""
+        """Re-evaluate how much to fetch of these authors, and start or stop requests to match."""
         for author in authors:
             source = self._links.get(self.at.get(author, ""))
             if source is None:
@@ -282,16 +301,16 @@ class SourceChoice:
                 self.look_at(author)
 
     def ask_again(self, authors: Iterable[bytes]) -> None:
-        """Ask again for chains, of neighbours as well that had nothing to give before."""
+        """Request these chains again, even from peers that were already asked once."""
         for author in list(authors):
             for link in self._links.values():
                 link.chains_asked.once.discard(author)
             self._fetch_from_any(author)
 
     def look_for_debts(self, records: Iterable[Record]) -> None:
-        """Ask for sealed chains again when somebody names an entry that is not held.
+        """Request the revoked chains again if a trade record refers to an entry that we lack.
 
-        It may lie above the seal, where only what others rely on is taken.
+        The entry may come after a revocation, where only entries that others rely on are accepted.
         """
         sealed = self._chains.sealed
         if not sealed or not any(
@@ -304,31 +323,35 @@ class SourceChoice:
         self.ask_again(sealed)
 
     def fetch_kept(self, author: bytes) -> None:
-        """Fetch the branch that a heal kept: now, or when what is open of the chain is over."""
+        """Fetch a chain's valid branch after its fork was resolved.
+
+        If a request for the chain is open, it is cancelled and the fetch starts when it has ended.
+        """
         while len(self._healed) >= HEALED_MAX:
             del self._healed[next(iter(self._healed))]
         self._healed[author] = self._chains.head_seq(author)
         self.is_due.set()
         former = self._links.get(self.at.pop(author, ""))
         if former is not None:
-            # What is open there goes on from the branch that was given up.
+            # The open request continues the abandoned branch.
             _stop(former, author)
         self.fetch_healed(author)
 
     def fetch_healed(self, author: bytes) -> None:
-        """Fetch what is there of a chain whose fork was healed, if it was."""
-        # Whoever showed the fork may be the only one to fetch the kept branch from.
+        """Fetch more of the author's chain if it is still incomplete after a fork resolution."""
+        # The peer that revealed the fork may be the only one that has the valid branch.
         if author in self._healed:
             if author not in self.at:
                 self._fetch_from_any(author)
-            # A range that was open may still be taken back by what it brought before the heal.
+            # Keep trying until the chain grows. A request may still be cancelled because of entries
+            # that it delivered before the resolution.
             if self._chains.head_seq(author) > self._healed[author]:
                 del self._healed[author]
 
-    # --- what does not come ------------------------------------------------------------
+    # --- stalled and slow sources ------------------------------------------------------
 
     def look_after_all(self) -> None:
-        """Change the source of chains whose named heads do not come."""
+        """Replace stalled or slow sources, and retry the chains whose fork was resolved."""
         for author in list(self._behind):
             self._look_after(author, trio.current_time())
         for author in list(self._healed):
@@ -353,23 +376,24 @@ class SourceChoice:
                     self._fetch_beside(author, behind)
                 behind.measured = _ChainEnd(now_s, seq)
         elif now_s - behind.grew.at_s >= stall_s or self._is_circle(author):
-            # Each who named it has its turn, so that no liar stands before an honest one twice.
+            # Try the announcing peers in turn, so that no liar is tried twice before an honest
+            # peer.
             peer = next(iter(behind.named_by))
             del behind.named_by[peer]
             behind.grew.at_s = now_s
-            # How long it waited for a source that withholds it says nothing of the next.
+            # The delay caused by the old source must not count against the new one.
             behind.first = None
             self._replace_source(author, self._links[peer])
 
     def _is_circle(self, author: bytes) -> bool:
-        """Tell whether the source follows the chain here: both chose at once, and both wait."""
+        """Return whether the source also subscribes to this chain from us, so that both wait."""
         source = self._links.get(self.at.get(author, ""))
         return source is not None and source.session.is_sending(author)
 
     def _fetch_beside(self, author: bytes, behind: _Behind) -> None:
-        """Ask one who names more for it, and follow the chain there once it has come.
+        """Request the missing entries from another peer too. It becomes the source if it delivers.
 
-        The source goes on meanwhile: whoever names what there is not changes nothing.
+        The current source continues meanwhile, so a false announcement changes nothing.
         """
         peer = next(iter(behind.named_by))
         del behind.named_by[peer]
@@ -381,16 +405,16 @@ class SourceChoice:
             link.wake_writer()
 
     def _replace_source(self, author: bytes, link: SourceNeighbour) -> None:
-        """Stop what the source was asked for, and fetch it from this neighbour, or any other."""
+        """Cancel the request to the current source, and fetch from `link` or else any other peer."""
         former = self.at.pop(author, None)
         if former is not None and former in self._links:
-            # What is asked for late, and taken back at once, says nothing of what it holds.
+            # A request that is cancelled early does not show that the peer has nothing to send.
             self._links[former].chains_asked.from_seq.pop(author, None)
             _stop(self._links[former], author)
         if not self._fetch(link, author):
             self._fetch_from_any(author, besides=former)
 
-    # --- asking for what a neighbour holds more of -------------------------------------
+    # --- fetching announced entries ----------------------------------------------------
 
     def _fetch_from_any(self, author: bytes, besides: PeerId | None = None) -> None:
         for peer, link in self._links.items():
@@ -398,9 +422,9 @@ class SourceChoice:
                 return
 
     def _fetch(self, link: SourceNeighbour, author: bytes) -> bool:
-        """Make a neighbour that names more of a chain its source; False if it is not asked."""
+        """Request a peer's additional entries and make it the source. Return whether it was asked."""
         session, asked = link.session, link.chains_asked
-        # A session that another has replaced still reads what had come: nothing depends on it.
+        # A replaced session may still be processing buffered frames, but must not become a source.
         if self._links.get(link.peer) is not link:
             return False
         found = session.can_fetch(author)
@@ -412,7 +436,8 @@ class SourceChoice:
         if to_seq == SEQ_MAX:
             session.follow(author, found.from_seq)
         elif asked.from_seq.get(author) == found.from_seq:
-            # It brought nothing that could be kept, and would not now.
+            # The last request from this seq yielded nothing that could be stored, and neither would
+            # this one.
             return False
         else:
             asked.from_seq[author] = found.from_seq
@@ -424,18 +449,20 @@ class SourceChoice:
         return True
 
     def _asked_for_to(self, found: CanFetch, asked: ChainsAsked) -> int | None:
-        """Return up to which seq a chain is asked for, None for not at all: the table at the top.
+        """Return the highest seq to request of a chain, or None to request nothing.
+
+        Implements the second table in the module docstring.
 
         Args:
-            found: what a neighbour holds more of it than we do.
-            asked: what that neighbour was asked for.
+            found: the range that the peer has and we lack.
+            asked: the earlier requests to that peer.
         """
         author = found.author
         frozen_from = self._chains.frozen_from(author)
         if frozen_from is None and author not in self._chains.sealed:
             return self._wanted_to(author)
         if frozen_from is not None and found.from_seq < frozen_from:
-            # What lies below the lie is as good as anybody's, and may have been lost here.
+            # Entries before the misbehaviour are still valid, and may have been lost locally.
             return min(frozen_from - 1, self._wanted_to(author))
         if frozen_from is not None and not self._is_open_with(author):
             return None
@@ -444,17 +471,20 @@ class SourceChoice:
         asked.once.add(author)
         return self._wanted_to(author)
 
-    # --- following a chain from its head on --------------------------------------------
+    # --- subscribing to future entries -------------------------------------------------
 
     def _is_open(self, author: bytes) -> bool:
-        """Tell whether a chain is another's, and may go on."""
+        """Return whether a chain belongs to another device that is neither frozen nor revoked."""
         return author != self._chains.author and not self._chains.is_closed(author)
 
     def _is_awaited(self, author: bytes) -> bool:
         return self._is_open(author) and self._takes_in(author)
 
     def _follow_anyone(self, author: bytes, *last: SourceNeighbour) -> None:
-        """Find a source for a chain: who has more of it, or else who has as much, `last` first."""
+        """Find a source for a chain: a peer with more entries, or else one with as many.
+
+        Among peers with as many entries, those in `last` are tried first.
+        """
         self._fetch_from_any(author)
         if author in self.at:
             return
@@ -465,7 +495,7 @@ class SourceChoice:
                 return
 
     def _follow_on(self, link: SourceNeighbour, author: bytes) -> bool:
-        """Follow a chain from its head on, though the peer names nothing behind it yet."""
+        """Subscribe to a chain's future entries at this peer. Return whether that was possible."""
         session, held, to_seq = link.session, self._chains.head_seq(author), self._wanted_to(author)
         if (
             to_seq <= held
@@ -473,7 +503,7 @@ class SourceChoice:
             or not self._is_awaited(author)
             or session.is_asking(author)
             or not session.can_ask
-            # Two that follow each other would both wait.
+            # Two peers that subscribe to each other would both wait for ever.
             or session.is_sending(author)
         ):
             return False
@@ -482,7 +512,7 @@ class SourceChoice:
         return True
 
     def move(self, author: bytes, link: SourceNeighbour) -> bool:
-        """Follow a chain at this neighbour and nowhere else; tell whether that is new."""
+        """Make this peer the chain's only source. Return whether the source changed."""
         former = self._links.get(self.at.get(author, ""))
         if former is link or not self._follow_on(link, author):
             return False
@@ -492,13 +522,13 @@ class SourceChoice:
 
 
 def _let_go(link: SourceNeighbour, author: bytes) -> None:
-    """Stop a chain for our own reasons: the neighbour may be asked for it again."""
+    """Cancel a request for local reasons, so that the peer may be asked for the chain again."""
     link.chains_asked.let_go.add(author)
     link.chains_asked.from_seq.pop(author, None)
     _stop(link, author)
 
 
 def _stop(link: SourceNeighbour, author: bytes) -> None:
-    """Let a neighbour send no more of a chain."""
+    """Tell a peer to stop sending a chain."""
     link.session.stop(author)
     link.wake_writer()

@@ -1,8 +1,10 @@
-"""Whom this node trusts with what: vouches, invites, blocks, reputations and witnesses.
+"""Trust in other people: vouches, invites, blocking, reputation and witnesses.
 
-circle, names, blocking                 the people it knows, and those it no longer sees
-invite_link, joining                    bring a new neighbour in
-reputation                              ratings, and trust by fulfilled trades
-witness, witness_key                    cosign neighbours' chains
-policy_file, quorum, witness_peers      wait for others' cosignatures before a trade goes on
+web_of_trust                     the people whom the user trusts or has blocked
+display_names                    authors' names, and this device's identity
+invite_link, invite_redemption   invites for new neighbours
+reputation                       ratings, and trust earned through fulfilled trades
+witness, witness_key             cosigning other nodes' checkpoints
+policy_file, quorum              waiting for cosignatures before a trade proceeds
+neighbour_witnesses              the witness indicator shown for an offer
 """

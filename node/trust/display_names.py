@@ -1,4 +1,8 @@
-"""The names that authors give themselves, first with their genesis; nobody checks them."""
+"""Authors' display names, and this device's identity.
+
+An author chooses a name in its genesis entry and may change it with a NAME entry. Names are neither
+verified nor unique.
+"""
 
 from __future__ import annotations
 
@@ -29,16 +33,16 @@ from passby.protocol.sealed_box import BoxKey
 from passby.protocol.text_folding import folded, lowered
 
 NAME_CHANGES_MAX: Final = 64
-"""Names of one author that are read, one after the other: more than a life has."""
+"""Maximum number of name changes that are followed for one author. More than a lifetime needs."""
 NAMES_REMEMBERED: Final = 4096
-"""Names of authors held in memory; others are read from the ledger again."""
+"""Maximum number of authors' names cached in memory. Others are re-read from the ledger."""
 
 
 def name_in(reader: SqliteReader, author: bytes) -> str:
-    """Return the name that an author's chain says last.
+    """Return the latest display name in an author's chain.
 
     Raises:
-        LookupError: it says none, or not yet: its payload may still arrive.
+        LookupError: the chain has no readable name. Its payload may still arrive later.
     """
     for record in reversed(list(_names_said(reader, author))):
         if record.payload is None:
@@ -52,7 +56,7 @@ def name_in(reader: SqliteReader, author: bytes) -> str:
 
 
 def held_name(reader: SqliteReader, author: bytes) -> str | None:
-    """Return the name that an author's chain says last; None if nothing here can say it."""
+    """Return an author's latest display name, or None if it is missing or the chain is damaged."""
     try:
         return name_in(reader, author)
     except (LookupError, DamagedError):
@@ -64,20 +68,20 @@ def _names_said(reader: SqliteReader, author: bytes) -> Iterator[Record]:
 
 
 class Names:
-    """Looks up authors by name, and their names; remembers what it has read."""
+    """Looks up authors' display names, with a cache, and finds authors by name or key prefix."""
 
     def __init__(self, chains: Chains) -> None:
         self._chains = chains
         self._name = lru_cache(maxsize=NAMES_REMEMBERED)(self._read)
         self._nameless: set[bytes] = set()
-        """Authors who say no name, until their first entry comes again with its payload."""
+        """Negative cache of authors with no name, until their genesis payload arrives."""
         chains.on_records(self._hear)
         chains.on_bulk(self._hear_bulk)
         chains.on_erased(lambda _: self._forget())
         chains.on_forgotten(lambda _: self._forget())
 
     def of(self, author: bytes) -> str | None:
-        """Return an author's name, None if it has none or is not known here."""
+        """Return an author's display name, or None if it has none or its chain is not stored."""
         if self._chains.head_seq(author) == 0 or author in self._nameless:
             return None
         try:
@@ -88,10 +92,12 @@ class Names:
             return None
 
     async def publish(self, name: str) -> None:
-        """Say in the own chain what this device is called now, unless that is known.
+        """Append a NAME entry that changes this device's display name.
+
+        Does nothing if the name is unchanged, or if the chain has no name yet.
 
         Raises:
-            RefusedError: it has changed its name too often.
+            RefusedError: the device has already changed its name `NAME_CHANGES_MAX` times.
         """
         said = list(_names_said(self._chains.reader, self._chains.author))
         if not said or self.of(self._chains.author) in (name, None):
@@ -107,27 +113,30 @@ class Names:
         await self._chains.say(lambda _at_ms: [draft])
 
     def shown(self, author: bytes) -> str:
-        """Return an author's name, or the beginning of its key if it has none."""
+        """Return an author's display name, or the first 12 hex digits of its key if it has none."""
         return self.of(author) or author.hex()[:12]
 
     def find(self, text: str, among: Iterable[bytes]) -> bytes:
-        """Return the only author whose key begins with `text`, or whose name it is.
+        """Return the one author in `among` whose name is `text` or whose hex key starts with it.
 
-        Of several devices of one person that are called so, it is the one that spoke last.
+        Case and accents are ignored. If several devices of one person match, the most recently
+        active one is returned.
 
         Raises:
-            RefusedError: none, or several; at most SAME_NAME_SHOWN of them are named.
+            RefusedError: no author matches, or several do. The error lists up to `SAME_NAME_SHOWN`
+                of them.
         """
         wanted = folded(text.strip())
         is_key = len(wanted) >= PREFIX_MIN
-        # A name may consist of hex digits. So both are searched, and two results are an error.
+        # A name may consist of hex digits, so search both names and keys and treat two matches as
+        # an error.
         found = [
             key
             for key in dict.fromkeys(among)
             if (is_key and key.hex().startswith(wanted))
             or (wanted and folded(self.of(key) or "") == wanted)
         ]
-        # Who types Zoë does not mean Zoe, if there are both; a key that begins so still counts.
+        # If both Zoë and Zoe exist, prefer the exact spelling. A matching key prefix still counts.
         exact = [key for key in found if lowered(self.of(key) or "") == lowered(text.strip())]
         if exact:
             found = [key for key in found if key in exact or key.hex().startswith(wanted)]
@@ -140,7 +149,7 @@ class Names:
                 _("No author known here is called “{text}”, by name or by key.", text=text[:20]),
                 "`passby ledger heads` lists them.",
             )
-        # Keys and names are free: anybody can make as many that look alike as they please.
+        # Limit the list: anyone can create any number of similar keys and names.
         shown = ", ".join(sorted(key.hex()[: len(wanted) + 8] for key in found)[:SAME_NAME_SHOWN])
         raise RefusedError(
             _(
@@ -153,7 +162,7 @@ class Names:
         )
 
     def one_of_each(self, authors: Iterable[bytes]) -> list[bytes]:
-        """Return one device for each person among `authors`: the one that spoke last."""
+        """Return one device per person among `authors`, choosing the most recently active."""
         heads, people = self._chains.heads, dict[bytes, bytes]()
         for author in authors:
             person = self._chains.reader.person_of(author)
@@ -166,7 +175,7 @@ class Names:
         return name_in(self._chains.reader, author)
 
     async def _hear_bulk(self, _places: Places) -> None:
-        """Read names anew: a bulk, as after a night asleep, does not say what is in it."""
+        """Clear the cache, because a bulk transfer does not report which names it changed."""
         self._forget()
 
     def _hear(self, records: Sequence[Record]) -> None:
@@ -186,28 +195,29 @@ def _spoke_ms(heads: Mapping[bytes, Head], author: bytes) -> int:
     return 0 if head is None else head.at_ms
 
 
-# Who a device is: its keys, its name, and whose it is.
+# This device's identity: its keys, its name and its owner.
 
 
 def derived_box_seed(secret: bytes) -> bytes:
-    """Return the seed of a box key for a device that keeps no file for one."""
+    """Derive a box key seed from `secret`, for a device that has no box key file."""
     return hashlib.blake2b(secret, person=b"passby box", digest_size=32).digest()
 
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """Who this device is.
+    """The keys, name and certificate of this device.
 
     Attributes:
-        key: signs its entries.
-        name: what neighbours read.
-        certificate: the root's word that the key belongs to this person.
-        certificate_salt: hides the certificate until it is shown.
-        code_key: 32 secret bytes; hand-over codes are derived from them.
-        trip: whether the device tells nobody whose it is.
-        box_seed: of the key to which messages are sealed; derived from `code_key` if None.
-        witness_seed: of the key that cosigns; derived from `code_key` if None.
-        former_box_seeds: of earlier keys, to which messages may still come.
+        key: the device key, which signs entries.
+        name: the display name.
+        certificate: the root key's signed statement that the device key belongs to its owner.
+        certificate_salt: the salt of the commitment that hides the certificate until it is
+            revealed.
+        code_key: 32 secret bytes from which handover codes are derived.
+        trip: whether this is a trip device, which does not reveal its owner.
+        box_seed: the seed of the key that decrypts messages. Derived from `code_key` if None.
+        witness_seed: the seed of the key that cosigns checkpoints. Derived from `code_key` if None.
+        former_box_seeds: the seeds of earlier box keys, for which messages may still arrive.
     """
 
     key: SigningKey
@@ -222,22 +232,25 @@ class Identity:
 
     @property
     def person(self) -> bytes | None:
-        """The root that this device may be known to belong to; None on a trip."""
+        """The owner's root public key, or None on a trip device, which must not reveal it."""
         return None if self.trip else Certificate.parse(self.certificate).root
 
     @property
     def witness(self) -> WitnessKey:
-        """The key by which this device cosigns others' checkpoints, and signs nothing else."""
+        """The key with which this device cosigns checkpoints. It is used for nothing else."""
         seed = self.witness_seed or derived_witness_seed(self.code_key + self.key.public)
         return WitnessKey(SigningKey(seed))
 
     @property
     def box(self) -> BoxKey:
-        """The key to which others seal what is meant for this device."""
+        """The key pair to which other devices encrypt messages for this device."""
         return BoxKey(self.box_seed or derived_box_seed(self.code_key))
 
     def genesis(self) -> Draft:
-        """Return the chain's first entry, which shows the certificate but on a trip."""
+        """Return the draft of the chain's first entry.
+
+        The payload reveals the certificate, except on a trip device.
+        """
         payload = (
             Genesis(self.name or None, box=self.box.public)
             if self.trip

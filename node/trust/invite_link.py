@@ -1,4 +1,7 @@
-"""Invite links: what a neighbour needs to join, in one line or one QR code."""
+"""Invite links: the data that a neighbour needs to join, as one line of text or a QR code.
+
+The module also encodes device revocations as links.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from passby.protocol.keys import KEY_BYTES
 from passby.protocol.root_statements import Revocation, parse_statement
 
 INVITE_MAX: Final = 2048
-"""Bytes of one invite before base64: those addresses, a name and the token."""
+"""Maximum size in bytes of an invite before base64: enough for addresses, name and token."""
 
 SCHEME: Final = "passby://join/"
 TOKEN_BYTES: Final = 16
@@ -25,11 +28,11 @@ _IN_TEXT: Final = re.compile(rf"{SCHEME}[\w-]+", re.ASCII)
 
 @dataclass(frozen=True, slots=True)
 class Invite:
-    """Where a node can be reached, its cell, name and author, and a token to join with.
+    """An invite: the inviter's addresses, topic cell and name, and optionally its key and a token.
 
-    The link is `passby://join/` and unpadded base64url of the canonical msgpack array
-    [[multiaddr, ...], cell, name, author, token]. Without the last two, a node can connect with it,
-    but nobody vouches for anybody.
+    The link is `passby://join/` followed by the unpadded base64url encoding of the canonical
+    msgpack array `[[multiaddr, ...], cell, name, author, token]`. Without `author` and `token`, the
+    invite lets a node connect but leads to no vouches.
     """
 
     addresses: tuple[str, ...]
@@ -44,7 +47,7 @@ class Invite:
 
     @staticmethod
     def link_in(text: str) -> str:
-        """Return the link in a whole message that somebody has pasted; without one, the text."""
+        """Extract the first invite link from a pasted message, or return the stripped text."""
         found = _IN_TEXT.search(text)
         return found[0] if found else text.strip()
 
@@ -86,19 +89,24 @@ def _unreadable() -> UsageError:
     )
 
 
-# A seal as text or QR code: any neighbour's node takes it, whoever else holds it back.
+# A revocation as a link or QR code. It can be given directly to any node, even if peers withhold
+# it.
 
 SEAL_SCHEME: Final = "passby://seal/"
 _LINK: Final = re.compile(re.escape(SEAL_SCHEME) + r"([\w-]{1,1000})", re.ASCII)
 
 
 def seal_link(seal: Revocation) -> str:
-    """Return a seal as a link."""
+    """Encode a device revocation as a `passby://seal/` link."""
     return SEAL_SCHEME + base64.urlsafe_b64encode(seal.raw).decode().rstrip("=")
 
 
 def shown_seal(text: str) -> Revocation:
-    """Return the seal whose link stands in a text."""
+    """Parse the first `passby://seal/` link in `text` and return its revocation.
+
+    Raises:
+        UsageError: the text contains no valid revocation link.
+    """
     if (found := _LINK.search(text)) is not None:
         try:
             raw = base64.urlsafe_b64decode(found[1] + "=" * (-len(found[1]) % 4))

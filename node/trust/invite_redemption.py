@@ -1,11 +1,11 @@
-"""Joining by invite: the inviter vouches for the new neighbour, and the new neighbour for it.
+"""Creating and redeeming invites. Redeeming one makes inviter and joiner vouch for each other.
 
     joiner   author b32 ‖ token b16
     inviter  answer u8
 
-A token is `expires_s u32 ‖ nonce b4 ‖ proof b8`. The proof is a keyed hash that only the inviter
-can make, so nothing has to be stored when an invite is made. Once used, the token stands in the
-vouch that the inviter has written, and nobody else can use it.
+A token is `expires_s u32 ‖ nonce b4 ‖ proof b8`. The proof is a MAC that only the inviter can
+compute, so creating an invite stores nothing. A redeemed token is recorded in the inviter's vouch
+entry, after which no other author can use it.
 """
 
 from __future__ import annotations
@@ -37,41 +37,48 @@ from passby.protocol.keys import KEY_BYTES, is_point
 from passby.protocol.payloads import Vouched, decode_payload
 
 INVITE_FOR_S: Final = 7 * 24 * 3600
-"""How long an invite can be used: until the neighbour finds an evening for it."""
+"""Seconds for which an invite is valid: long enough for the neighbour to find a free evening."""
 TOKENS_SPENT_MAX: Final = 1024
-"""Used invites remembered until they expire; nobody gives out more in a week."""
+"""Maximum number of redeemed tokens remembered until they expire.
+
+Nobody hands out more invites in a week.
+"""
 JOIN_WITHIN_S: Final = 10
-"""An answer to an invite takes one small write."""
+"""Timeout in seconds for redeeming an invite. The inviter needs only one small write."""
 
 JOIN_PROTOCOL: Final = "/passby/join/1"
 _PROVEN_BYTES: Final = 8
-"""Expiry and nonce, before the proof. Every wrong guess counts against the peer that makes it, so 8
-bytes of proof are plenty."""
+"""Bytes of a token before its MAC: the expiry time and the nonce.
+
+A peer is penalised for every wrong guess, so the remaining 8 bytes of MAC are plenty.
+"""
 _PAGE_KEY: Final = re.compile(r"[\w-]{32}", re.ASCII)
-"""A token and its proof for a page, 24 bytes, in base64url."""
+"""The format of an invite page key: a token and a second MAC, 24 bytes in base64url."""
 log = logging.getLogger(__name__)
 
 
 class InviteAnswer(IntEnum):
-    """What the inviter answers to a token."""
+    """The inviter's response to an invite token."""
 
     WELCOME = 0
     OVER = 1
-    """It has expired."""
+    """The token has expired."""
     SPENT = 2
-    """Somebody else has used it."""
+    """Another author has already redeemed the token."""
     NOT_NOW = 3
-    """Nothing can be signed here at the moment."""
+    """The inviter cannot accept the token at the moment, and the joiner may retry."""
 
 
 class Joining:
-    """Makes invites, accepts neighbours who come with one, and joins others by theirs.
+    """Creates invites, accepts neighbours who redeem them, and redeems other nodes' invites.
 
     Args:
-        network: carries the streams; its handler is set at once.
-        chains: the own chain, in which used tokens stand.
-        code_key: 32 secret bytes of this device.
-        draw: gives so many random bytes.
+        network: the network on which the join protocol handler is registered immediately.
+        chains: gives access to this device's chain, in which redeemed tokens are recorded.
+        circle: appends the vouch entries.
+        clock: returns the time in Unix milliseconds.
+        code_key: this device's 32-byte secret, from which the key for the tokens' MAC is derived.
+        draw: returns the given number of random bytes.
     """
 
     def __init__(
@@ -90,9 +97,9 @@ class Joining:
         self._secret = hashlib.blake2b(code_key, person=b"passby invite", digest_size=32).digest()
         self._draw = draw
         self.addresses: Callable[[], Sequence[str]] = network.addresses
-        """Where an invite leads, the best first."""
+        """Returns the multiaddrs to put into an invite, best first."""
         self._spent: dict[bytes, bytes] = {}
-        """Used tokens that have not expired -> who used them."""
+        """Maps each redeemed, unexpired token to the author that redeemed it."""
         self._answering = trio.Lock()
         for seq in chains.reader.derived(chains.author).vouches:
             self._note(chains.reader.record_at(chains.author, seq))
@@ -101,21 +108,30 @@ class Joining:
     # --- inviting --------------------------------------------------------------------
 
     def open_invite(self, home: int, name: str) -> Invite:
-        """Return an invite to here for whoever reads it, by which nobody vouches for anybody."""
+        """Return an invite without a token. Anyone can connect with it, and it creates no vouches.
+
+        `home` is the user's H3 cell, and `name` is the display name to show.
+        """
         return Invite(self._where(), cell_text(topic_cell(home)), name)
 
     def invite(self, home: int, name: str) -> Invite:
-        """Return an invite to here, good for one neighbour and for INVITE_FOR_S."""
+        """Return an invite with a token that one neighbour can redeem within `INVITE_FOR_S`.
+
+        `home` is the user's H3 cell, and `name` is the display name to show.
+        """
         expires_s = self._clock() // 1000 + INVITE_FOR_S
         said = expires_s.to_bytes(4, "big") + self._draw(_PROVEN_BYTES - 4)
         return self._invite_with(said + self._proof(said), home, name)
 
     def page_key(self, token: bytes) -> str:
-        """Return what opens an invite in a browser. The token alone does not: it only joins."""
+        """Return the key that opens the invite's page in a browser.
+
+        The token alone is enough to join, but not to open that page.
+        """
         return base64.urlsafe_b64encode(token + self._proof(b"page" + token)).decode()
 
     def invite_by(self, key: str, home: int, name: str) -> Invite | None:
-        """Return the invite of a `page_key`; None if it is used, over, or was never given."""
+        """Return the invite for a `page_key`, or None if it is redeemed, expired or invalid."""
         if not _PAGE_KEY.fullmatch(key):
             return None
         token = base64.urlsafe_b64decode(key)[:TOKEN_BYTES]
@@ -125,14 +141,15 @@ class Joining:
         return self._invite_with(token, home, name)
 
     def _invite_with(self, token: bytes, home: int, name: str) -> Invite:
-        # Links are passed on. So the cell is as wide as the topics that peers can see anyway.
+        # Links get forwarded, so reveal only the topic cell, which peers can see anyway.
         return Invite(self._where(), cell_text(topic_cell(home)), name, self._chains.author, token)
 
     def _where(self) -> tuple[str, ...]:
-        """Return the addresses for an invite, the best first.
+        """Return the addresses for an invite, best first.
 
-        This machine's alone are left out if there are others, and no relay gives way to a direct
-        address: a machine has many at home, and perhaps only one that means something outside.
+        Addresses that work only on this machine are left out if there are others. Relay addresses
+        are never dropped in favour of direct ones, because a machine has many LAN addresses and
+        perhaps only one that is reachable from outside.
         """
         every = self.addresses()
         ways = [one for one in every if distance_of_dial(one) < 3] or every
@@ -149,7 +166,7 @@ class Joining:
         return int.from_bytes(token[:4], "big")
 
     def _note(self, record: Record | None) -> None:
-        """Remember the token that stands in an own vouch."""
+        """Mark the token in one of this device's vouch entries as redeemed."""
         if record is None or record.payload is None or record.entry.body.type != EntryType.VOUCH:
             return
         try:
@@ -199,24 +216,26 @@ class Joining:
     async def join(
         self, address: str, *, prove: bool = False
     ) -> tuple[PeerId, InviteAnswer | None]:
-        """Connect to an address or by an invite, and keep the connection.
+        """Connect to a peer by its address or by an invite, and keep the connection open.
 
         Args:
-            address: a full multiaddr, or a link.
-            prove: dial the address even if its peer is connected, to find out whether it is right.
+            address: a full multiaddr or an invite link.
+            prove: dial a multiaddr even if its peer is already connected, to check that it works.
 
         Returns:
-            The peer, and its answer to the invite; None if there was no token to answer. After
-            WELCOME both sides vouch for each other.
+            The peer and its response to the invite's token. The response is None if there was no
+            token, or the peer does not support invites. After WELCOME, both sides have vouched for
+            each other.
 
         Raises:
-            UsageError: neither an address nor an invite, or the own one.
+            UsageError: `address` is neither a valid address nor an invite, or is this node's own
+                invite.
         """
         if Invite.is_link(address):
             invite = Invite.parse(address)
         else:
             invite = Invite((address,), "", "")
-            # A peer is not dialled a second time through a relay.
+            # A connected peer is not dialled a second time through a relay.
             is_here = peer_of(address) in self._network.connected_since()
             if prove and is_here and "/p2p-circuit/" not in address:
                 await self._network.probe(address)
@@ -239,7 +258,7 @@ class Joining:
             answer = InviteAnswer(said)
         except (RemoteError, trio.TooSlowError, ValueError) as error:
             log.info("%s does not answer the invite: %r", peer, error)
-            # A node that does not know invites will not know them later either.
+            # A peer that does not support the join protocol will not support it on a retry either.
             unknown = isinstance(error, RemoteError) and error.code is Code.VERSION
             return None if unknown else InviteAnswer.NOT_NOW
         if answer is InviteAnswer.WELCOME:
@@ -248,7 +267,7 @@ class Joining:
 
 
 async def _read(stream: Stream, size: int) -> bytes:
-    """Return exactly `size` bytes."""
+    """Read exactly `size` bytes from the stream."""
     found = b""
     while len(found) < size:
         part = await stream.receive_some(size - len(found))

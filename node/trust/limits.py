@@ -1,6 +1,6 @@
-"""How far vouches, invites and witnesses reach, each bound with its reason.
+"""Limits for invites and witnesses, each with its reason.
 
-Sizes are bytes, times carry their unit in the name.
+Sizes are in bytes. Durations have their unit in the name.
 """
 
 from __future__ import annotations
@@ -9,15 +9,20 @@ from typing import Final
 
 # --- invites -----------------------------------------------------------------------------
 INVITE_ADDRESSES_MAX: Final = 8
-"""Addresses in one invite: a QR code of them can still be scanned."""
+"""Maximum number of addresses in an invite, so that its QR code can still be scanned."""
 
 # --- this node as a witness --------------------------------------------------------------
 WITNESS_CHAINS_MAX: Final = 128
-"""Chains cosigned for within WITNESS_CHAIN_S: a street's devices. Strangers make room for those
-whom somebody vouches for."""
+"""Maximum number of chains that this node cosigns within `WITNESS_CHAIN_S`: a street's devices.
 
-# --- asking other witnesses --------------------------------------------------------------
+At the limit, a stranger's chain gives up its place to that of a vouched author.
+"""
+
+# --- requesting cosignatures -------------------------------------------------------------
 QUORUM_RETRY_FIRST_S: Final = 0.25
-"""The first pause before witnesses are asked again: by then sync has mostly brought the entries."""
+"""Seconds before the first retry of a request to witnesses.
+
+By then, sync has usually delivered the entries to them.
+"""
 QUORUM_RETRY_MAX_S: Final = 5
-"""The longest pause before witnesses are asked again."""
+"""Maximum seconds between retries of a request to witnesses."""

@@ -1,9 +1,10 @@
-"""Which neighbours have seen the same chain of somebody as this node, for who is about to trade.
+"""The witness indicator: which neighbours have the same version of a seller's chain as we do.
 
-The policy says whose cosignatures a trade waits for, and most people have none. Yet a lister who
-shows two histories is found out as soon as two neighbours compare theirs. So before a person asks
-for a thing, a few neighbours are asked to cosign the lister's chain as it is held here: only those
-whom the person knows, since a lister could run any number of others.
+A witness policy makes a trade wait for cosignatures, but most users have no policy. Even so, a
+seller who shows two histories is exposed as soon as two neighbours compare their copies. Before the
+user proposes a trade, a few peers are therefore asked to cosign the seller's chain as it is stored
+here. Only people whom the user knows are asked, because a seller could run any number of other
+nodes.
 """
 
 from __future__ import annotations
@@ -26,27 +27,39 @@ from passby.node.trust.web_of_trust import WebOfTrust
 from passby.protocol.errors import PassbyError
 
 NEIGHBOURS_ASKED_MAX: Final = 4
-"""Neighbours asked when a thing is looked at: as many as for its photos, which learn as much."""
+"""Maximum number of peers asked to cosign when the user views an offer.
+
+The same number are asked for its photos, which reveals as much about the user's interest.
+"""
 SEEN_FOR_S: Final = 300
-"""How long their answer counts: whoever looks at a thing, asks for it and comes back costs them one
-request."""
+"""Seconds for which a result with cosignatures is cached.
+
+Viewing an offer, proposing and coming back then costs the peers only one request.
+"""
 UNSEEN_FOR_S: Final = 30
-"""How long it counts that nobody could say: a neighbour may be back soon."""
+"""Seconds for which a result without cosignatures is cached. A peer may be back soon."""
 SEEN_CHAINS_MAX: Final = 64
-"""Chains of which the answer is kept, and that are asked about at once: an evening's looks."""
+"""Maximum number of chains with a cached result, and of concurrent queries.
+
+Enough for an evening of browsing.
+"""
 
 _ROUNDS: Final = 2
-"""A witness that has cosigned a longer chain says how long it was, and is asked once more."""
+"""Maximum rounds of cosigning requests.
+
+A witness that has already cosigned a longer chain reports this, and is asked once more with a newer
+checkpoint.
+"""
 log = logging.getLogger(__name__)
 
 
 class SeenChain(msgspec.Struct, frozen=True):
-    """Who has seen a chain as it is held here.
+    """The neighbours who have confirmed that their copy of a chain matches ours.
 
     Attributes:
-        entries: how many entries of it they have compared; 0 if there was nothing to compare.
-        by: one device of each neighbour who has cosigned them -> when, Unix seconds.
-        asked: how many neighbours were asked.
+        entries: the number of entries compared, or 0 if no comparison was possible.
+        by: the time of each cosignature in Unix seconds, by device key. One device per person.
+        asked: the number of neighbours asked.
     """
 
     entries: int
@@ -55,7 +68,7 @@ class SeenChain(msgspec.Struct, frozen=True):
 
 
 class _ChainAnswer(msgspec.Struct, frozen=True):
-    """What was found out, for a chain of at least so many entries, from whom, and until when."""
+    """A cached result, with the minimum chain length requested, the peers asked and its expiry."""
 
     seen: SeenChain
     least: int
@@ -64,12 +77,14 @@ class _ChainAnswer(msgspec.Struct, frozen=True):
 
 
 class NeighbourWitnesses:
-    """Asks neighbours whether they have seen the same chain, each time for a while.
+    """Asks trusted peers to cosign a seller's chain, and caches the results for a while.
 
     Args:
-        circle: tells whom the person knows.
-        quorum: finds checkpoints, and asks witnesses.
-        author_of_peer: tells whose node a connected peer has proven to be.
+        network: lists the connected peers.
+        chains: the ledger.
+        circle: the web of trust, which determines the peers that may be asked.
+        quorum: fetches checkpoints and sends the cosigning requests.
+        author_of_peer: returns the device key that a connected peer has proved, or None.
     """
 
     def __init__(
@@ -90,7 +105,7 @@ class NeighbourWitnesses:
         self._asking: dict[tuple[bytes, int], trio.Event] = {}
 
     async def run(self) -> None:
-        """Ask for whoever wants to know, until cancelled."""
+        """Host the background queries that `seen` starts, until cancelled."""
         async with trio.open_nursery() as nursery:
             self._nursery = nursery
             try:
@@ -99,13 +114,14 @@ class NeighbourWitnesses:
                 self._nursery = None
 
     async def seen(self, author: bytes, least: int) -> SeenChain:
-        """Return who has seen the first `least` entries of a chain, or more, as they are held here.
+        """Return the neighbours who confirm at least the first `least` entries of our copy.
 
-        Whoever stops waiting for it finds the answer next time.
+        The query runs in the background. If the caller is cancelled, the result is still cached for
+        the next call.
         """
         while (found := self._known(author, least)) is None:
             if self._nursery is None:
-                return SeenChain(0, {}, 0)  # the node starts or stops
+                return SeenChain(0, {}, 0)  # the node is starting or stopping
             key = author, least
             if key not in self._asking:
                 if len(self._asking) >= SEEN_CHAINS_MAX:
@@ -120,7 +136,7 @@ class NeighbourWitnesses:
         if kept is None or trio.current_time() > kept.until_s:
             return None
         if not kept.seen.by and kept.neighbours != self._known_neighbours(author).keys():
-            return None  # somebody has come who may know
+            return None  # the peers have changed, and a new one may cosign
         return kept.seen if max(kept.least, kept.seen.entries) >= least else None
 
     async def _find_out(self, author: bytes, least: int) -> None:
@@ -129,7 +145,7 @@ class NeighbourWitnesses:
             seen = await self._ask(author, least, neighbours)
         except PassbyError as error:
             log.info("nobody can say who has seen %s: %s", author.hex()[:12], error)
-        except Exception:  # logged whole; a look at a thing must not end the node
+        except Exception:  # logged in full; viewing an offer must not crash the node
             log.exception("a bug in asking who has seen %s", author.hex())
         finally:
             until_s = trio.current_time() + (SEEN_FOR_S if seen.by else UNSEEN_FOR_S)
@@ -140,9 +156,9 @@ class NeighbourWitnesses:
             self._asking.pop((author, least)).set()
 
     def _known_neighbours(self, author: bytes) -> dict[PeerId, bytes]:
-        """Return whom to ask: one device of each person, but not the author's own, nor this one's.
+        """Return the peers to ask, with their device keys, longest connected first.
 
-        Those who have been connected for longest come first.
+        Picks one device per directly trusted person, excluding the author's and the user's devices.
         """
         person_of = self._chains.reader.person_of
         apart = {person_of(author), person_of(self._chains.author)}
@@ -160,7 +176,7 @@ class NeighbourWitnesses:
     async def _ask(self, author: bytes, least: int, neighbours: dict[PeerId, bytes]) -> SeenChain:
         if not neighbours:
             return SeenChain(0, {}, 0)
-        # The author itself has the newest checkpoint, if it is there.
+        # Include the author's own node if it is connected, as it has the newest checkpoint.
         sources = [
             peer for peer in self._network.peers() if self._author_of_peer(peer) == author
         ] + list(neighbours)
@@ -182,10 +198,10 @@ class NeighbourWitnesses:
         neighbours: dict[PeerId, bytes],
         by: dict[bytes, int],
     ) -> bool:
-        """Have neighbours cosign, and note in `by` who did.
+        """Ask the peers to cosign, and record each valid cosignature in `by`.
 
         Returns:
-            Whether one of them has cosigned a longer chain already.
+            Whether any of them has already cosigned a longer chain.
         """
         is_one_ahead = False
         witnesses = self._quorum.witness_peers

@@ -1,4 +1,4 @@
-"""policy.txt, which names the witnesses a trade needs: read again whenever it changes."""
+"""Loads the witness policy from `policy.txt`, and reloads it whenever the file changes."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from passby.protocol.text_encoding import in_utf_8
 
 
 class PolicyFile:
-    """The policy in a file; without the file no witness is needed."""
+    """A callable that returns the witness policy in a file. With no file, no witness is required."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -20,11 +20,11 @@ class PolicyFile:
         self._policy = NO_POLICY
 
     def __call__(self) -> Policy:
-        """Return the policy that the file holds now.
+        """Return the current policy, re-reading the file if it has changed.
 
         Raises:
-            ConfigError: it cannot be read, or a line of it is wrong. Trades then wait: none goes on
-                by the policy of before.
+            ConfigError: the file is unreadable or invalid. Trades then wait, rather than proceed
+                under the previous policy.
         """
         try:
             found = self._path.stat()
@@ -33,7 +33,7 @@ class PolicyFile:
                 self._policy = parse_policy(read_policy(self._path))
                 self._seen = seen
         except FileNotFoundError as error:
-            if self._path.is_symlink():  # to a disk that is not there now
+            if self._path.is_symlink():  # a dangling link, perhaps to an unmounted disk
                 raise _unreadable(self._path, error) from error
             self._policy, self._seen = NO_POLICY, None
         except OSError as error:
@@ -42,17 +42,17 @@ class PolicyFile:
 
 
 def read_policy(path: Path) -> bytes:
-    """Return the text of a policy file as C2SP has it, whatever an editor made of it.
+    """Read a policy file and normalise it to the C2SP format: UTF-8 with LF line endings.
 
-    It is in UTF-8, and a single character ends its lines. Of a file that is too long, more than is
-    valid comes.
+    An oversized file is truncated, but the result is still too long to pass as a valid policy.
 
     Raises:
-        FileNotFoundError: it is not there.
+        FileNotFoundError: the file does not exist.
+        ConfigError: the file cannot be read.
     """
     try:
         with path.open("rb") as file:
-            data = file.read(2 * POLICY_MAX + 4)  # as UTF-16 it takes twice as much
+            data = file.read(2 * POLICY_MAX + 4)  # UTF-16 takes twice as many bytes
     except FileNotFoundError:
         raise
     except OSError as error:
