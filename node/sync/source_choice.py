@@ -106,7 +106,7 @@ class _ChainEnd:
 
 
 @dataclass(slots=True)
-class _HeadNamedEarly:
+class _EarlyAnnouncement:
     """A head that a peer other than the source announced before the entry arrived."""
 
     peer: PeerId
@@ -116,7 +116,7 @@ class _HeadNamedEarly:
 
 
 @dataclass(slots=True)
-class _Behind:
+class _LaggingChain:
     """Tracks a chain for which peers other than its source have announced a higher head."""
 
     named_by: dict[PeerId, None]
@@ -125,7 +125,7 @@ class _Behind:
     """The last time that the chain grew or another peer was tried, and its head then."""
     measured: _ChainEnd
     """The start of the current window for measuring whether the source is slow."""
-    first: _HeadNamedEarly | None = None
+    first: _EarlyAnnouncement | None = None
     """The lowest announced head whose entry has not arrived yet."""
 
 
@@ -159,10 +159,10 @@ class SourceChoice:
         """Maps each author to the peer that is the current source of its chain."""
         self.on_source = Callbacks[Callable[[bytes], None]]()
         """Called with an author whose chain has a new source, or has lost its source."""
-        self._behind: dict[bytes, _Behind] = {}
-        self._moved_s = 0.0
+        self._lagging: dict[bytes, _LaggingChain] = {}
+        self._last_switch_s = 0.0
         """The trio time of the last switch to a faster source."""
-        self._healed: dict[bytes, int] = {}
+        self._resolved_forks: dict[bytes, int] = {}
         """Maps authors with a resolved fork to their head seq then, until more is fetched."""
         self.is_due = trio.Event()
         """Set while `look_after_all` has work to do."""
@@ -173,8 +173,8 @@ class SourceChoice:
         else:
             self.at[author] = link.peer
             link.wake_writer()
-        for tell in self.on_source:
-            tell(author)
+        for callback in self.on_source:
+            callback(author)
 
     # --- events from peers -------------------------------------------------------------
 
@@ -187,15 +187,15 @@ class SourceChoice:
         if source is None or source not in self._links:
             self._fetch(link, author)
         elif source != link.peer:
-            self._note_named(link, author)
+            self._note_announcement(link, author)
 
-    def _note_named(self, link: SourceNeighbour, author: bytes) -> None:
+    def _note_announcement(self, link: SourceNeighbour, author: bytes) -> None:
         now_s = trio.current_time()
-        behind = self._behind.get(author)
+        behind = self._lagging.get(author)
         if behind is None:
-            held = self._chains.head_seq(author)
-            behind = self._behind[author] = _Behind(
-                {}, _ChainEnd(now_s, held), _ChainEnd(now_s, held)
+            head_seq = self._chains.head_seq(author)
+            behind = self._lagging[author] = _LaggingChain(
+                {}, _ChainEnd(now_s, head_seq), _ChainEnd(now_s, head_seq)
             )
         behind.named_by[link.peer] = None
         self.is_due.set()
@@ -203,7 +203,7 @@ class SourceChoice:
         # Track the lowest head, or announcing an entry that never comes would mask all other
         # announcements.
         if named_seq and (behind.first is None or named_seq < behind.first.seq):
-            behind.first = _HeadNamedEarly(link.peer, named_seq, short_id, now_s)
+            behind.first = _EarlyAnnouncement(link.peer, named_seq, short_id, now_s)
 
     def came(self, authors: Iterable[bytes]) -> None:
         """Handle chains that have grown, switching to a peer that announced the entry earlier.
@@ -212,8 +212,8 @@ class SourceChoice:
         guessing. Switches are rate-limited, because a chain is sent twice for a while after one.
         """
         for author in authors:
-            if author in self._behind:
-                self._came(author)
+            if author in self._lagging:
+                self._switch_if_faster(author)
             self.look_at(author)
 
     def look_at(self, author: bytes, *, is_forgotten: bool = False) -> None:
@@ -224,23 +224,23 @@ class SourceChoice:
         source = self._links.get(self.at.get(author, ""))
         is_open = source is not None and source.session.awaits(author)
         if source and is_open and (is_forgotten or not self._is_awaited(author)):
-            _let_go(source, author)
+            _release(source, author)
 
-    def _came(self, author: bytes) -> None:
-        behind = self._behind[author]
-        named = behind.first
-        if named is None or self._chains.head_seq(author) < named.seq:
+    def _switch_if_faster(self, author: bytes) -> None:
+        behind = self._lagging[author]
+        announced = behind.first
+        if announced is None or self._chains.head_seq(author) < announced.seq:
             return
         behind.first = None
-        now_s, link = trio.current_time(), self._links.get(named.peer)
+        now_s, link = trio.current_time(), self._links.get(announced.peer)
         if (
             link is not None
-            and now_s - named.at_s > max(EARLIER_MIN_S, self._chains.pace.tick_s)
-            and now_s - self._moved_s > EAGER_MOVES_EVERY_S
-            and self._chains.recent.id_at(author, named.seq)[:ID_SHORT] == named.short_id
+            and now_s - announced.at_s > max(EARLIER_MIN_S, self._chains.pace.tick_s)
+            and now_s - self._last_switch_s > EAGER_MOVES_EVERY_S
+            and self._chains.recent.id_at(author, announced.seq)[:ID_SHORT] == announced.short_id
             and self.move(author, link)
         ):
-            self._moved_s = now_s
+            self._last_switch_s = now_s
 
     def introduced(self, link: SourceNeighbour) -> None:
         """Make a peer the source of the chain that it claims as its own.
@@ -261,18 +261,18 @@ class SourceChoice:
         if self._links.get(link.peer) is not link:
             # This session was replaced, and the new one may already be subscribed to the chain.
             return
-        asked = link.chains_asked
-        if author in asked.beside:
-            asked.beside.discard(author)
+        requests = link.chains_asked
+        if author in requests.beside:
+            requests.beside.discard(author)
             if complete:
                 self.move(author, link)
                 return
         if self.at.get(author) == link.peer:
             self._set_source(author, None)
-        may_ask_again = complete or author in asked.let_go
-        asked.let_go.discard(author)
+        may_ask_again = complete or author in requests.let_go
+        requests.let_go.discard(author)
         if complete and author not in self.at:
-            self._follow_anyone(author, link)
+            self._find_source(author, link)
         elif author not in self.at:
             self._fetch_from_any(author, besides=None if may_ask_again else link.peer)
         elif not complete and link.session.can_fetch(author) is not None:
@@ -285,7 +285,7 @@ class SourceChoice:
         """Find new sources for the chains whose source was the disconnected `peer`."""
         for author in [author for author, source in self.at.items() if source == peer]:
             self._set_source(author, None)
-            self._follow_anyone(author)
+            self._find_source(author)
 
     # --- changes in what is wanted -----------------------------------------------------
 
@@ -294,9 +294,9 @@ class SourceChoice:
         for author in authors:
             source = self._links.get(self.at.get(author, ""))
             if source is None:
-                self._follow_anyone(author)
+                self._find_source(author)
             elif source.session.asked_to(author) > self._wanted_to(author):
-                _let_go(source, author)
+                _release(source, author)
             else:
                 self.look_at(author)
 
@@ -327,55 +327,55 @@ class SourceChoice:
 
         If a request for the chain is open, it is cancelled and the fetch starts when it has ended.
         """
-        while len(self._healed) >= HEALED_MAX:
-            del self._healed[next(iter(self._healed))]
-        self._healed[author] = self._chains.head_seq(author)
+        while len(self._resolved_forks) >= HEALED_MAX:
+            del self._resolved_forks[next(iter(self._resolved_forks))]
+        self._resolved_forks[author] = self._chains.head_seq(author)
         self.is_due.set()
-        former = self._links.get(self.at.pop(author, ""))
-        if former is not None:
+        old_source = self._links.get(self.at.pop(author, ""))
+        if old_source is not None:
             # The open request continues the abandoned branch.
-            _stop(former, author)
+            _stop(old_source, author)
         self.fetch_healed(author)
 
     def fetch_healed(self, author: bytes) -> None:
         """Fetch more of the author's chain if it is still incomplete after a fork resolution."""
         # The peer that revealed the fork may be the only one that has the valid branch.
-        if author in self._healed:
+        if author in self._resolved_forks:
             if author not in self.at:
                 self._fetch_from_any(author)
             # Keep trying until the chain grows. A request may still be cancelled because of entries
             # that it delivered before the resolution.
-            if self._chains.head_seq(author) > self._healed[author]:
-                del self._healed[author]
+            if self._chains.head_seq(author) > self._resolved_forks[author]:
+                del self._resolved_forks[author]
 
     # --- stalled and slow sources ------------------------------------------------------
 
     def look_after_all(self) -> None:
         """Replace stalled or slow sources, and retry the chains whose fork was resolved."""
-        for author in list(self._behind):
-            self._look_after(author, trio.current_time())
-        for author in list(self._healed):
+        for author in list(self._lagging):
+            self._check_source(author, trio.current_time())
+        for author in list(self._resolved_forks):
             self.fetch_healed(author)
-        if not self._behind and not self._healed:
+        if not self._lagging and not self._resolved_forks:
             self.is_due = trio.Event()
 
-    def _look_after(self, author: bytes, now_s: float) -> None:
-        behind = self._behind[author]
+    def _check_source(self, author: bytes, now_s: float) -> None:
+        behind = self._lagging[author]
         seq, stall_s = self._chains.head_seq(author), self._chains.pace.stall_s
         for peer in list(behind.named_by):
             link = self._links.get(peer)
             if link is None or link.session.can_fetch(author) is None:
                 del behind.named_by[peer]
         if not behind.named_by or self._chains.is_frozen(author):
-            del self._behind[author]
+            del self._lagging[author]
         elif seq > behind.grew.seq:
             behind.grew = _ChainEnd(now_s, seq)
             if now_s - behind.measured.at_s >= _SLOW_STALLS * stall_s:
                 is_late = behind.first is not None and now_s - behind.first.at_s >= stall_s
                 if is_late and seq - behind.measured.seq < _SLOW_ENTRIES:
-                    self._fetch_beside(author, behind)
+                    self._fetch_in_parallel(author, behind)
                 behind.measured = _ChainEnd(now_s, seq)
-        elif now_s - behind.grew.at_s >= stall_s or self._is_circle(author):
+        elif now_s - behind.grew.at_s >= stall_s or self._is_mutual_subscription(author):
             # Try the announcing peers in turn, so that no liar is tried twice before an honest
             # peer.
             peer = next(iter(behind.named_by))
@@ -385,12 +385,12 @@ class SourceChoice:
             behind.first = None
             self._replace_source(author, self._links[peer])
 
-    def _is_circle(self, author: bytes) -> bool:
+    def _is_mutual_subscription(self, author: bytes) -> bool:
         """Return whether the source also subscribes to this chain from us, so that both wait."""
         source = self._links.get(self.at.get(author, ""))
         return source is not None and source.session.is_sending(author)
 
-    def _fetch_beside(self, author: bytes, behind: _Behind) -> None:
+    def _fetch_in_parallel(self, author: bytes, behind: _LaggingChain) -> None:
         """Request the missing entries from another peer too. It becomes the source if it delivers.
 
         The current source continues meanwhile, so a false announcement changes nothing.
@@ -398,21 +398,21 @@ class SourceChoice:
         peer = next(iter(behind.named_by))
         del behind.named_by[peer]
         link = self._links[peer]
-        found, wanted_to = link.session.can_fetch(author), self._wanted_to(author)
-        if found is not None and link.session.can_ask and found.from_seq <= wanted_to:
-            link.session.want(author, found.from_seq, min(found.to_seq, wanted_to))
+        available, wanted_to = link.session.can_fetch(author), self._wanted_to(author)
+        if available is not None and link.session.can_ask and available.from_seq <= wanted_to:
+            link.session.want(author, available.from_seq, min(available.to_seq, wanted_to))
             link.chains_asked.beside.add(author)
             link.wake_writer()
 
     def _replace_source(self, author: bytes, link: SourceNeighbour) -> None:
         """Cancel the request to the current source, and fetch from `link` or else any other peer."""
-        former = self.at.pop(author, None)
-        if former is not None and former in self._links:
+        old_source = self.at.pop(author, None)
+        if old_source is not None and old_source in self._links:
             # A request that is cancelled early does not show that the peer has nothing to send.
-            self._links[former].chains_asked.from_seq.pop(author, None)
-            _stop(self._links[former], author)
+            self._links[old_source].chains_asked.from_seq.pop(author, None)
+            _stop(self._links[old_source], author)
         if not self._fetch(link, author):
-            self._fetch_from_any(author, besides=former)
+            self._fetch_from_any(author, besides=old_source)
 
     # --- fetching announced entries ----------------------------------------------------
 
@@ -423,32 +423,36 @@ class SourceChoice:
 
     def _fetch(self, link: SourceNeighbour, author: bytes) -> bool:
         """Request a peer's additional entries and make it the source. Return whether it was asked."""
-        session, asked = link.session, link.chains_asked
+        session, requests = link.session, link.chains_asked
         # A replaced session may still be processing buffered frames, but must not become a source.
         if self._links.get(link.peer) is not link:
             return False
-        found = session.can_fetch(author)
-        if found is None or not session.can_ask:
+        available = session.can_fetch(author)
+        if available is None or not session.can_ask:
             return False
-        to_seq = self._asked_for_to(found, asked)
+        to_seq = self._request_limit(available, requests)
         if to_seq is None:
             return False
         if to_seq == SEQ_MAX:
-            session.follow(author, found.from_seq)
-        elif asked.from_seq.get(author) == found.from_seq:
+            session.follow(author, available.from_seq)
+        elif requests.from_seq.get(author) == available.from_seq:
             # The last request from this seq yielded nothing that could be stored, and neither would
             # this one.
             return False
         else:
-            asked.from_seq[author] = found.from_seq
-            if session.can_follow(to_seq) and found.from_seq <= to_seq and self._is_open(author):
-                session.follow(author, found.from_seq, to_seq)
+            requests.from_seq[author] = available.from_seq
+            if (
+                session.can_follow(to_seq)
+                and available.from_seq <= to_seq
+                and self._is_open(author)
+            ):
+                session.follow(author, available.from_seq, to_seq)
             else:
-                session.want(author, found.from_seq, min(found.to_seq, to_seq))
+                session.want(author, available.from_seq, min(available.to_seq, to_seq))
         self._set_source(author, link)
         return True
 
-    def _asked_for_to(self, found: CanFetch, asked: ChainsAsked) -> int | None:
+    def _request_limit(self, available: CanFetch, requests: ChainsAsked) -> int | None:
         """Return the highest seq to request of a chain, or None to request nothing.
 
         Implements the second table in the module docstring.
@@ -457,18 +461,18 @@ class SourceChoice:
             found: the range that the peer has and we lack.
             asked: the earlier requests to that peer.
         """
-        author = found.author
+        author = available.author
         frozen_from = self._chains.frozen_from(author)
         if frozen_from is None and author not in self._chains.sealed:
             return self._wanted_to(author)
-        if frozen_from is not None and found.from_seq < frozen_from:
+        if frozen_from is not None and available.from_seq < frozen_from:
             # Entries before the misbehaviour are still valid, and may have been lost locally.
             return min(frozen_from - 1, self._wanted_to(author))
         if frozen_from is not None and not self._is_open_with(author):
             return None
-        if author in asked.once:
+        if author in requests.once:
             return None
-        asked.once.add(author)
+        requests.once.add(author)
         return self._wanted_to(author)
 
     # --- subscribing to future entries -------------------------------------------------
@@ -480,7 +484,7 @@ class SourceChoice:
     def _is_awaited(self, author: bytes) -> bool:
         return self._is_open(author) and self._takes_in(author)
 
-    def _follow_anyone(self, author: bytes, *last: SourceNeighbour) -> None:
+    def _find_source(self, author: bytes, *last: SourceNeighbour) -> None:
         """Find a source for a chain: a peer with more entries, or else one with as many.
 
         Among peers with as many entries, those in `last` are tried first.
@@ -488,17 +492,21 @@ class SourceChoice:
         self._fetch_from_any(author)
         if author in self.at:
             return
-        held = self._chains.head_seq(author)
+        head_seq = self._chains.head_seq(author)
         for link in (*last, *self._links.values()):
-            holds = link.author == author or link.session.named_seq(author) == held > 0
-            if holds and self._follow_on(link, author):
+            has_chain = link.author == author or link.session.named_seq(author) == head_seq > 0
+            if has_chain and self._subscribe(link, author):
                 return
 
-    def _follow_on(self, link: SourceNeighbour, author: bytes) -> bool:
+    def _subscribe(self, link: SourceNeighbour, author: bytes) -> bool:
         """Subscribe to a chain's future entries at this peer. Return whether that was possible."""
-        session, held, to_seq = link.session, self._chains.head_seq(author), self._wanted_to(author)
+        session, head_seq, to_seq = (
+            link.session,
+            self._chains.head_seq(author),
+            self._wanted_to(author),
+        )
         if (
-            to_seq <= held
+            to_seq <= head_seq
             or not session.can_follow(to_seq)
             or not self._is_awaited(author)
             or session.is_asking(author)
@@ -507,21 +515,21 @@ class SourceChoice:
             or session.is_sending(author)
         ):
             return False
-        session.follow(author, held + 1, to_seq)
+        session.follow(author, head_seq + 1, to_seq)
         self._set_source(author, link)
         return True
 
     def move(self, author: bytes, link: SourceNeighbour) -> bool:
         """Make this peer the chain's only source. Return whether the source changed."""
-        former = self._links.get(self.at.get(author, ""))
-        if former is link or not self._follow_on(link, author):
+        old_source = self._links.get(self.at.get(author, ""))
+        if old_source is link or not self._subscribe(link, author):
             return False
-        if former is not None:
-            _let_go(former, author)
+        if old_source is not None:
+            _release(old_source, author)
         return True
 
 
-def _let_go(link: SourceNeighbour, author: bytes) -> None:
+def _release(link: SourceNeighbour, author: bytes) -> None:
     """Cancel a request for local reasons, so that the peer may be asked for the chain again."""
     link.chains_asked.let_go.add(author)
     link.chains_asked.from_seq.pop(author, None)

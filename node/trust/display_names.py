@@ -44,7 +44,7 @@ def name_in(reader: SqliteReader, author: bytes) -> str:
     Raises:
         LookupError: the chain has no readable name. Its payload may still arrive later.
     """
-    for record in reversed(list(_names_said(reader, author))):
+    for record in reversed(list(_name_records(reader, author))):
         if record.payload is None:
             continue
         with suppress(RemoteError):
@@ -63,7 +63,7 @@ def held_name(reader: SqliteReader, author: bytes) -> str | None:
         return None
 
 
-def _names_said(reader: SqliteReader, author: bytes) -> Iterator[Record]:
+def _name_records(reader: SqliteReader, author: bytes) -> Iterator[Record]:
     return updates_of(reader, EntryType.NAME, author, NAME_CHANGES_MAX)
 
 
@@ -72,20 +72,20 @@ class Names:
 
     def __init__(self, chains: Chains) -> None:
         self._chains = chains
-        self._name = lru_cache(maxsize=NAMES_REMEMBERED)(self._read)
+        self._cached_name = lru_cache(maxsize=NAMES_REMEMBERED)(self._read)
         self._nameless: set[bytes] = set()
         """Negative cache of authors with no name, until their genesis payload arrives."""
-        chains.on_records(self._hear)
-        chains.on_bulk(self._hear_bulk)
-        chains.on_erased(lambda _: self._forget())
-        chains.on_forgotten(lambda _: self._forget())
+        chains.on_records(self._on_records)
+        chains.on_bulk(self._on_bulk)
+        chains.on_erased(lambda _: self._clear_cache())
+        chains.on_forgotten(lambda _: self._clear_cache())
 
     def of(self, author: bytes) -> str | None:
         """Return an author's display name, or None if it has none or its chain is not stored."""
         if self._chains.head_seq(author) == 0 or author in self._nameless:
             return None
         try:
-            return self._name(author)
+            return self._cached_name(author)
         except LookupError:
             if len(self._nameless) < NAMES_REMEMBERED:
                 self._nameless.add(author)
@@ -99,17 +99,19 @@ class Names:
         Raises:
             RefusedError: the device has already changed its name `NAME_CHANGES_MAX` times.
         """
-        said = list(_names_said(self._chains.reader, self._chains.author))
-        if not said or self.of(self._chains.author) in (name, None):
+        name_records = list(_name_records(self._chains.reader, self._chains.author))
+        if not name_records or self.of(self._chains.author) in (name, None):
             return
-        if len(said) > NAME_CHANGES_MAX:
+        if len(name_records) > NAME_CHANGES_MAX:
             raise RefusedError(
                 _(
                     "This device has had {name_changes_max} other names; others look no further.",
                     name_changes_max=NAME_CHANGES_MAX,
                 )
             )
-        draft = Draft(EntryType.NAME, (said[-1].entry.id,), payload=encode_payload(Named(name)))
+        draft = Draft(
+            EntryType.NAME, (name_records[-1].entry.id,), payload=encode_payload(Named(name))
+        )
         await self._chains.say(lambda _at_ms: [draft])
 
     def shown(self, author: bytes) -> str:
@@ -126,39 +128,41 @@ class Names:
             RefusedError: no author matches, or several do. The error lists up to `SAME_NAME_SHOWN`
                 of them.
         """
-        wanted = folded(text.strip())
-        is_key = len(wanted) >= PREFIX_MIN
+        query = folded(text.strip())
+        is_key = len(query) >= PREFIX_MIN
         # A name may consist of hex digits, so search both names and keys and treat two matches as
         # an error.
-        found = [
+        matches = [
             key
             for key in dict.fromkeys(among)
-            if (is_key and key.hex().startswith(wanted))
-            or (wanted and folded(self.of(key) or "") == wanted)
+            if (is_key and key.hex().startswith(query))
+            or (query and folded(self.of(key) or "") == query)
         ]
         # If both Zoë and Zoe exist, prefer the exact spelling. A matching key prefix still counts.
-        exact = [key for key in found if lowered(self.of(key) or "") == lowered(text.strip())]
+        exact = [key for key in matches if lowered(self.of(key) or "") == lowered(text.strip())]
         if exact:
-            found = [key for key in found if key in exact or key.hex().startswith(wanted)]
-        if len(found) > 1:
-            found = self.one_of_each(found)
-        if len(found) == 1:
-            return found[0]
-        if not found:
+            matches = [key for key in matches if key in exact or key.hex().startswith(query)]
+        if len(matches) > 1:
+            matches = self.one_of_each(matches)
+        if len(matches) == 1:
+            return matches[0]
+        if not matches:
             raise RefusedError(
                 _("No author known here is called “{text}”, by name or by key.", text=text[:20]),
                 "`passby ledger heads` lists them.",
             )
         # Limit the list: anyone can create any number of similar keys and names.
-        shown = ", ".join(sorted(key.hex()[: len(wanted) + 8] for key in found)[:SAME_NAME_SHOWN])
+        prefixes = ", ".join(
+            sorted(key.hex()[: len(query) + 8] for key in matches)[:SAME_NAME_SHOWN]
+        )
         raise RefusedError(
             _(
                 "{number} authors have “{text}” as their name, or as the start of their key.",
-                number=len(found),
+                number=len(matches),
                 text=text[:20],
             ),
-            _("Give more digits of the key of the one you mean: {shown}", shown=shown)
-            + (" and more." if len(found) > SAME_NAME_SHOWN else "."),
+            _("Give more digits of the key of the one you mean: {shown}", shown=prefixes)
+            + (" and more." if len(matches) > SAME_NAME_SHOWN else "."),
         )
 
     def one_of_each(self, authors: Iterable[bytes]) -> list[bytes]:
@@ -166,31 +170,31 @@ class Names:
         heads, people = self._chains.heads, dict[bytes, bytes]()
         for author in authors:
             person = self._chains.reader.person_of(author)
-            known = people.get(person)
-            if known is None or _spoke_ms(heads, known) < _spoke_ms(heads, author):
+            chosen = people.get(person)
+            if chosen is None or _last_active_ms(heads, chosen) < _last_active_ms(heads, author):
                 people[person] = author
         return list(people.values())
 
     def _read(self, author: bytes) -> str:
         return name_in(self._chains.reader, author)
 
-    async def _hear_bulk(self, _places: Places) -> None:
+    async def _on_bulk(self, _places: Places) -> None:
         """Clear the cache, because a bulk transfer does not report which names it changed."""
-        self._forget()
+        self._clear_cache()
 
-    def _hear(self, records: Sequence[Record]) -> None:
+    def _on_records(self, records: Sequence[Record]) -> None:
         for record in records:
             if record.entry.body.type == EntryType.NAME:
-                self._forget()
+                self._clear_cache()
             elif record.entry.body.type == EntryType.GENESIS:
                 self._nameless.discard(record.entry.author)
 
-    def _forget(self) -> None:
-        self._name.cache_clear()
+    def _clear_cache(self) -> None:
+        self._cached_name.cache_clear()
         self._nameless.clear()
 
 
-def _spoke_ms(heads: Mapping[bytes, Head], author: bytes) -> int:
+def _last_active_ms(heads: Mapping[bytes, Head], author: bytes) -> int:
     head = heads.get(author)
     return 0 if head is None else head.at_ms
 

@@ -48,13 +48,13 @@ class Invite:
     @staticmethod
     def link_in(text: str) -> str:
         """Extract the first invite link from a pasted message, or return the stripped text."""
-        found = _IN_TEXT.search(text)
-        return found[0] if found else text.strip()
+        link_match = _IN_TEXT.search(text)
+        return link_match[0] if link_match else text.strip()
 
     def link(self) -> str:
         addresses: list[Value] = list(self.addresses[:INVITE_ADDRESSES_MAX])
-        lets_in = [] if self.author is None or self.token is None else [self.author, self.token]
-        packed = encode([addresses, self.cell, self.name, *lets_in])
+        credentials = [] if self.author is None or self.token is None else [self.author, self.token]
+        packed = encode([addresses, self.cell, self.name, *credentials])
         return SCHEME + base64.urlsafe_b64encode(packed).rstrip(b"=").decode()
 
     @classmethod
@@ -66,19 +66,19 @@ class Invite:
         except (binascii.Error, ValueError, RemoteError):
             raise _unreadable() from None
         match value:
-            case [list(addresses), str(cell), str(name), *lets_in] if len(
+            case [list(addresses), str(cell), str(name), *credentials] if len(
                 addresses
             ) <= INVITE_ADDRESSES_MAX and all(isinstance(address, str) for address in addresses):
-                dialled = tuple(str(address) for address in addresses)
+                multiaddrs = tuple(str(address) for address in addresses)
             case _:
                 raise _unreadable()
-        match lets_in:
+        match credentials:
             case []:
-                return cls(dialled, cell, name)
+                return cls(multiaddrs, cell, name)
             case [bytes(author), bytes(token)] if (
                 len(author) == KEY_BYTES and len(token) == TOKEN_BYTES
             ):
-                return cls(dialled, cell, name, author, token)
+                return cls(multiaddrs, cell, name, author, token)
             case _:
                 raise _unreadable()
 
@@ -107,9 +107,9 @@ def shown_seal(text: str) -> Revocation:
     Raises:
         UsageError: the text contains no valid revocation link.
     """
-    if (found := _LINK.search(text)) is not None:
+    if (link_match := _LINK.search(text)) is not None:
         try:
-            raw = base64.urlsafe_b64decode(found[1] + "=" * (-len(found[1]) % 4))
+            raw = base64.urlsafe_b64decode(link_match[1] + "=" * (-len(link_match[1]) % 4))
             statement = parse_statement(raw)
         except (binascii.Error, ValueError, RemoteError):
             statement = None

@@ -47,7 +47,7 @@ JOIN_WITHIN_S: Final = 10
 """Timeout in seconds for redeeming an invite. The inviter needs only one small write."""
 
 JOIN_PROTOCOL: Final = "/passby/join/1"
-_PROVEN_BYTES: Final = 8
+_TOKEN_PREFIX_BYTES: Final = 8
 """Bytes of a token before its MAC: the expiry time and the nonce.
 
 A peer is penalised for every wrong guess, so the remaining 8 bytes of MAC are plenty.
@@ -92,17 +92,17 @@ class Joining:
     ) -> None:
         self._network = network
         self._chains = chains
-        self._circle = circle
+        self._web_of_trust = circle
         self._clock = clock
         self._secret = hashlib.blake2b(code_key, person=b"passby invite", digest_size=32).digest()
-        self._draw = draw
+        self._random_bytes = draw
         self.addresses: Callable[[], Sequence[str]] = network.addresses
         """Returns the multiaddrs to put into an invite, best first."""
-        self._spent: dict[bytes, bytes] = {}
+        self._redeemed: dict[bytes, bytes] = {}
         """Maps each redeemed, unexpired token to the author that redeemed it."""
-        self._answering = trio.Lock()
+        self._redeem_lock = trio.Lock()
         for seq in chains.reader.derived(chains.author).vouches:
-            self._note(chains.reader.record_at(chains.author, seq))
+            self._load_redeemed_token(chains.reader.record_at(chains.author, seq))
         network.handle(JOIN_PROTOCOL, self._serve)
 
     # --- inviting --------------------------------------------------------------------
@@ -112,7 +112,7 @@ class Joining:
 
         `home` is the user's H3 cell, and `name` is the display name to show.
         """
-        return Invite(self._where(), cell_text(topic_cell(home)), name)
+        return Invite(self._invite_addresses(), cell_text(topic_cell(home)), name)
 
     def invite(self, home: int, name: str) -> Invite:
         """Return an invite with a token that one neighbour can redeem within `INVITE_FOR_S`.
@@ -120,52 +120,56 @@ class Joining:
         `home` is the user's H3 cell, and `name` is the display name to show.
         """
         expires_s = self._clock() // 1000 + INVITE_FOR_S
-        said = expires_s.to_bytes(4, "big") + self._draw(_PROVEN_BYTES - 4)
-        return self._invite_with(said + self._proof(said), home, name)
+        prefix = expires_s.to_bytes(4, "big") + self._random_bytes(_TOKEN_PREFIX_BYTES - 4)
+        return self._invite_with(prefix + self._mac(prefix), home, name)
 
     def page_key(self, token: bytes) -> str:
         """Return the key that opens the invite's page in a browser.
 
         The token alone is enough to join, but not to open that page.
         """
-        return base64.urlsafe_b64encode(token + self._proof(b"page" + token)).decode()
+        return base64.urlsafe_b64encode(token + self._mac(b"page" + token)).decode()
 
     def invite_by(self, key: str, home: int, name: str) -> Invite | None:
         """Return the invite for a `page_key`, or None if it is redeemed, expired or invalid."""
         if not _PAGE_KEY.fullmatch(key):
             return None
         token = base64.urlsafe_b64decode(key)[:TOKEN_BYTES]
-        is_over = token in self._spent or self._expires_s(token) < self._clock() // 1000
-        if is_over or not hmac.compare_digest(key, self.page_key(token)):
+        is_invalid = token in self._redeemed or self._expires_s(token) < self._clock() // 1000
+        if is_invalid or not hmac.compare_digest(key, self.page_key(token)):
             return None
         return self._invite_with(token, home, name)
 
     def _invite_with(self, token: bytes, home: int, name: str) -> Invite:
         # Links get forwarded, so reveal only the topic cell, which peers can see anyway.
-        return Invite(self._where(), cell_text(topic_cell(home)), name, self._chains.author, token)
+        return Invite(
+            self._invite_addresses(), cell_text(topic_cell(home)), name, self._chains.author, token
+        )
 
-    def _where(self) -> tuple[str, ...]:
+    def _invite_addresses(self) -> tuple[str, ...]:
         """Return the addresses for an invite, best first.
 
         Addresses that work only on this machine are left out if there are others. Relay addresses
         are never dropped in favour of direct ones, because a machine has many LAN addresses and
         perhaps only one that is reachable from outside.
         """
-        every = self.addresses()
-        ways = [one for one in every if distance_of_dial(one) < 3] or every
-        relayed = [way for way in ways if "/p2p-circuit/" in way]
-        direct = [way for way in ways if way not in relayed]
-        kept = {*direct[: INVITE_ADDRESSES_MAX - len(relayed)], *relayed}
-        return tuple(way for way in ways if way in kept)
+        all_addresses = self.addresses()
+        candidates = [
+            address for address in all_addresses if distance_of_dial(address) < 3
+        ] or all_addresses
+        relayed = [address for address in candidates if "/p2p-circuit/" in address]
+        direct = [address for address in candidates if address not in relayed]
+        selected = {*direct[: INVITE_ADDRESSES_MAX - len(relayed)], *relayed}
+        return tuple(address for address in candidates if address in selected)
 
-    def _proof(self, said: bytes) -> bytes:
-        size = TOKEN_BYTES - _PROVEN_BYTES
-        return hashlib.blake2b(said, key=self._secret, digest_size=size).digest()
+    def _mac(self, message: bytes) -> bytes:
+        size = TOKEN_BYTES - _TOKEN_PREFIX_BYTES
+        return hashlib.blake2b(message, key=self._secret, digest_size=size).digest()
 
     def _expires_s(self, token: bytes) -> int:
         return int.from_bytes(token[:4], "big")
 
-    def _note(self, record: Record | None) -> None:
+    def _load_redeemed_token(self, record: Record | None) -> None:
         """Mark the token in one of this device's vouch entries as redeemed."""
         if record is None or record.payload is None or record.entry.body.type != EntryType.VOUCH:
             return
@@ -175,40 +179,42 @@ class Joining:
             return
         vouched = record.entry.body.facts[0]
         if token is not None and isinstance(vouched, bytes):
-            self._spend(token, vouched)
+            self._mark_redeemed(token, vouched)
 
-    def _spend(self, token: bytes, author: bytes) -> None:
+    def _mark_redeemed(self, token: bytes, author: bytes) -> None:
         now_s = self._clock() // 1000
-        for old in [old for old in self._spent if self._expires_s(old) < now_s]:
-            del self._spent[old]
+        for expired in [expired for expired in self._redeemed if self._expires_s(expired) < now_s]:
+            del self._redeemed[expired]
         if self._expires_s(token) >= now_s:
-            self._spent[token] = author
+            self._redeemed[token] = author
 
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(JOIN_WITHIN_S):
-            said = await _read(stream, KEY_BYTES + TOKEN_BYTES)
-            answer = await self._answer(said[:KEY_BYTES], said[KEY_BYTES:])
+            request = await _read_exactly(stream, KEY_BYTES + TOKEN_BYTES)
+            answer = await self._redeem(request[:KEY_BYTES], request[KEY_BYTES:])
             await stream.send_all(bytes([answer]))
 
-    async def _answer(self, author: bytes, token: bytes) -> InviteAnswer:
-        said, proof = token[:_PROVEN_BYTES], token[_PROVEN_BYTES:]
-        if not hmac.compare_digest(proof, self._proof(said)):
+    async def _redeem(self, author: bytes, token: bytes) -> InviteAnswer:
+        prefix, proof = token[:_TOKEN_PREFIX_BYTES], token[_TOKEN_PREFIX_BYTES:]
+        if not hmac.compare_digest(proof, self._mac(prefix)):
             raise RemoteError(Code.BAD_FIELD, "an invite that was never given")
         if author == self._chains.author or not is_point(author):
             raise RemoteError(Code.BAD_KEY, "an invite used for what is no other author")
-        async with self._answering:
+        async with self._redeem_lock:
             if self._expires_s(token) < self._clock() // 1000:
                 return InviteAnswer.OVER
-            if token in self._spent:
-                return InviteAnswer.WELCOME if self._spent[token] == author else InviteAnswer.SPENT
-            if len(self._spent) >= TOKENS_SPENT_MAX:
+            if token in self._redeemed:
+                return (
+                    InviteAnswer.WELCOME if self._redeemed[token] == author else InviteAnswer.SPENT
+                )
+            if len(self._redeemed) >= TOKENS_SPENT_MAX:
                 return InviteAnswer.NOT_NOW
             try:
-                await self._circle.vouch(author, stands=True, token=token)
+                await self._web_of_trust.vouch(author, stands=True, token=token)
             except LocalError as error:
                 log.warning("cannot vouch for the neighbour who was invited: %s", error)
                 return InviteAnswer.NOT_NOW
-            self._spend(token, author)
+            self._mark_redeemed(token, author)
             return InviteAnswer.WELCOME
 
     # --- joining ---------------------------------------------------------------------
@@ -236,42 +242,42 @@ class Joining:
         else:
             invite = Invite((address,), "", "")
             # A connected peer is not dialled a second time through a relay.
-            is_here = peer_of(address) in self._network.connected_since()
-            if prove and is_here and "/p2p-circuit/" not in address:
+            is_connected = peer_of(address) in self._network.connected_since()
+            if prove and is_connected and "/p2p-circuit/" not in address:
                 await self._network.probe(address)
         if not invite.addresses:
             raise UsageError("This invite names no address.")
         if Invite.is_link(address) and self._network.peer_id in map(peer_of, invite.addresses):
             raise UsageError("This is your own invite.", "Send it to a neighbour, who joins you.")
         peer, _ = await connect_first(self._network, invite.addresses)
-        return peer, await self._present(peer, invite)
+        return peer, await self._present_token(peer, invite)
 
-    async def _present(self, peer: PeerId, invite: Invite) -> InviteAnswer | None:
+    async def _present_token(self, peer: PeerId, invite: Invite) -> InviteAnswer | None:
         if invite.author is None or invite.token is None or invite.author == self._chains.author:
             return None
         try:
             with trio.fail_after(JOIN_WITHIN_S):
                 stream = await self._network.open_stream(peer, JOIN_PROTOCOL)
                 await stream.send_all(self._chains.author + invite.token)
-                (said,) = await _read(stream, 1)
+                (status,) = await _read_exactly(stream, 1)
                 await stream.close()
-            answer = InviteAnswer(said)
+            answer = InviteAnswer(status)
         except (RemoteError, trio.TooSlowError, ValueError) as error:
             log.info("%s does not answer the invite: %r", peer, error)
             # A peer that does not support the join protocol will not support it on a retry either.
-            unknown = isinstance(error, RemoteError) and error.code is Code.VERSION
-            return None if unknown else InviteAnswer.NOT_NOW
+            is_unsupported = isinstance(error, RemoteError) and error.code is Code.VERSION
+            return None if is_unsupported else InviteAnswer.NOT_NOW
         if answer is InviteAnswer.WELCOME:
-            await self._circle.vouch(invite.author, stands=True)
+            await self._web_of_trust.vouch(invite.author, stands=True)
         return answer
 
 
-async def _read(stream: Stream, size: int) -> bytes:
+async def _read_exactly(stream: Stream, size: int) -> bytes:
     """Read exactly `size` bytes from the stream."""
-    found = b""
-    while len(found) < size:
-        part = await stream.receive_some(size - len(found))
-        if not part:
+    data = b""
+    while len(data) < size:
+        chunk = await stream.receive_some(size - len(data))
+        if not chunk:
             raise RemoteError(Code.GONE, "a peer that said half of it", penalty=0)
-        found += part
-    return found
+        data += chunk
+    return data

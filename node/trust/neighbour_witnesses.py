@@ -67,7 +67,7 @@ class SeenChain(msgspec.Struct, frozen=True):
     asked: int
 
 
-class _ChainAnswer(msgspec.Struct, frozen=True):
+class _CachedResult(msgspec.Struct, frozen=True):
     """A cached result, with the minimum chain length requested, the peers asked and its expiry."""
 
     seen: SeenChain
@@ -97,12 +97,12 @@ class NeighbourWitnesses:
     ) -> None:
         self._network = network
         self._chains = chains
-        self._circle = circle
+        self._web_of_trust = circle
         self._quorum = quorum
         self._author_of_peer = author_of_peer
         self._nursery: trio.Nursery | None = None
-        self._found: OrderedDict[bytes, _ChainAnswer] = OrderedDict()
-        self._asking: dict[tuple[bytes, int], trio.Event] = {}
+        self._cache: OrderedDict[bytes, _CachedResult] = OrderedDict()
+        self._pending: dict[tuple[bytes, int], trio.Event] = {}
 
     async def run(self) -> None:
         """Host the background queries that `seen` starts, until cancelled."""
@@ -119,28 +119,28 @@ class NeighbourWitnesses:
         The query runs in the background. If the caller is cancelled, the result is still cached for
         the next call.
         """
-        while (found := self._known(author, least)) is None:
+        while (result := self._cached_result(author, least)) is None:
             if self._nursery is None:
                 return SeenChain(0, {}, 0)  # the node is starting or stopping
             key = author, least
-            if key not in self._asking:
-                if len(self._asking) >= SEEN_CHAINS_MAX:
+            if key not in self._pending:
+                if len(self._pending) >= SEEN_CHAINS_MAX:
                     return SeenChain(0, {}, 0)
-                self._asking[key] = trio.Event()
-                self._nursery.start_soon(self._find_out, author, least)
-            await self._asking[key].wait()
-        return found
+                self._pending[key] = trio.Event()
+                self._nursery.start_soon(self._run_query, author, least)
+            await self._pending[key].wait()
+        return result
 
-    def _known(self, author: bytes, least: int) -> SeenChain | None:
-        kept = self._found.get(author)
-        if kept is None or trio.current_time() > kept.until_s:
+    def _cached_result(self, author: bytes, least: int) -> SeenChain | None:
+        cached = self._cache.get(author)
+        if cached is None or trio.current_time() > cached.until_s:
             return None
-        if not kept.seen.by and kept.neighbours != self._known_neighbours(author).keys():
+        if not cached.seen.by and cached.neighbours != self._trusted_peers(author).keys():
             return None  # the peers have changed, and a new one may cosign
-        return kept.seen if max(kept.least, kept.seen.entries) >= least else None
+        return cached.seen if max(cached.least, cached.seen.entries) >= least else None
 
-    async def _find_out(self, author: bytes, least: int) -> None:
-        neighbours, seen = self._known_neighbours(author), SeenChain(0, {}, 0)
+    async def _run_query(self, author: bytes, least: int) -> None:
+        neighbours, seen = self._trusted_peers(author), SeenChain(0, {}, 0)
         try:
             seen = await self._ask(author, least, neighbours)
         except PassbyError as error:
@@ -149,29 +149,29 @@ class NeighbourWitnesses:
             log.exception("a bug in asking who has seen %s", author.hex())
         finally:
             until_s = trio.current_time() + (SEEN_FOR_S if seen.by else UNSEEN_FOR_S)
-            self._found.pop(author, None)
-            while len(self._found) >= SEEN_CHAINS_MAX:
-                self._found.popitem(last=False)
-            self._found[author] = _ChainAnswer(seen, least, frozenset(neighbours), until_s)
-            self._asking.pop((author, least)).set()
+            self._cache.pop(author, None)
+            while len(self._cache) >= SEEN_CHAINS_MAX:
+                self._cache.popitem(last=False)
+            self._cache[author] = _CachedResult(seen, least, frozenset(neighbours), until_s)
+            self._pending.pop((author, least)).set()
 
-    def _known_neighbours(self, author: bytes) -> dict[PeerId, bytes]:
+    def _trusted_peers(self, author: bytes) -> dict[PeerId, bytes]:
         """Return the peers to ask, with their device keys, longest connected first.
 
         Picks one device per directly trusted person, excluding the author's and the user's devices.
         """
         person_of = self._chains.reader.person_of
-        apart = {person_of(author), person_of(self._chains.author)}
-        found: dict[PeerId, bytes] = {}
-        peers = sorted(self._network.peers().items(), key=lambda one: one[1].since_s)
+        excluded = {person_of(author), person_of(self._chains.author)}
+        selected: dict[PeerId, bytes] = {}
+        peers = sorted(self._network.peers().items(), key=lambda item: item[1].since_s)
         for peer, _ in peers:
             neighbour = self._author_of_peer(peer)
-            if neighbour is None or not self._circle.is_near(neighbour):
+            if neighbour is None or not self._web_of_trust.is_near(neighbour):
                 continue
-            if (person := person_of(neighbour)) not in apart:
-                apart.add(person)
-                found[peer] = neighbour
-        return dict(list(found.items())[:NEIGHBOURS_ASKED_MAX])
+            if (person := person_of(neighbour)) not in excluded:
+                excluded.add(person)
+                selected[peer] = neighbour
+        return dict(list(selected.items())[:NEIGHBOURS_ASKED_MAX])
 
     async def _ask(self, author: bytes, least: int, neighbours: dict[PeerId, bytes]) -> SeenChain:
         if not neighbours:
@@ -183,18 +183,18 @@ class NeighbourWitnesses:
         by: dict[bytes, int] = {}
         entries = 0
         for _ in range(_ROUNDS):
-            note = await self._quorum.checkpoint(author, max(least, entries + 1), sources)
-            if note is None:
+            checkpoint = await self._quorum.checkpoint(author, max(least, entries + 1), sources)
+            if checkpoint is None:
                 break
-            by, entries = {}, note.head.size
-            if not await self._compare(author, note, neighbours, by):
+            by, entries = {}, checkpoint.head.size
+            if not await self._collect_cosignatures(author, checkpoint, neighbours, by):
                 break
         return SeenChain(entries, by, len(neighbours))
 
-    async def _compare(
+    async def _collect_cosignatures(
         self,
         author: bytes,
-        note: SignedCheckpoint,
+        checkpoint: SignedCheckpoint,
         neighbours: dict[PeerId, bytes],
         by: dict[bytes, int],
     ) -> bool:
@@ -203,23 +203,23 @@ class NeighbourWitnesses:
         Returns:
             Whether any of them has already cosigned a longer chain.
         """
-        is_one_ahead = False
+        any_ahead = False
         witnesses = self._quorum.witness_peers
 
-        async def visit(peer: PeerId, neighbour: bytes) -> None:
-            nonlocal is_one_ahead
+        async def request_cosignature(peer: PeerId, neighbour: bytes) -> None:
+            nonlocal any_ahead
             try:
                 key = await witnesses.key_of(peer)
                 if key is None:
                     return
-                reply = await witnesses.cosign(peer, author, note)
+                reply = await witnesses.cosign(peer, author, checkpoint)
                 match reply:
                     case Cosigned(lines):
-                        true = sifted(note.with_lines(lines), (key,))
-                        if at_s := cosigned_at(true.note, key):
+                        verified = sifted(checkpoint.with_lines(lines), (key,))
+                        if at_s := cosigned_at(verified.note, key):
                             by[neighbour] = at_s
                     case Conflict(size):
-                        is_one_ahead = is_one_ahead or size > note.head.size
+                        any_ahead = any_ahead or size > checkpoint.head.size
                     case Refuse(reason, proof):
                         log.info("%s does not cosign: %s", peer, reason.name)
                         if proof is not None:
@@ -231,5 +231,5 @@ class NeighbourWitnesses:
 
         async with trio.open_nursery() as nursery:
             for peer, neighbour in neighbours.items():
-                nursery.start_soon(visit, peer, neighbour)
-        return is_one_ahead
+                nursery.start_soon(request_cosignature, peer, neighbour)
+        return any_ahead

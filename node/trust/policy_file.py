@@ -16,7 +16,7 @@ class PolicyFile:
 
     def __init__(self, path: Path) -> None:
         self._path = path
-        self._seen: tuple[int, int, int] | None = None
+        self._fingerprint: tuple[int, int, int] | None = None
         self._policy = NO_POLICY
 
     def __call__(self) -> Policy:
@@ -27,15 +27,15 @@ class PolicyFile:
                 under the previous policy.
         """
         try:
-            found = self._path.stat()
-            seen = (found.st_mtime_ns, found.st_size, found.st_ino)
-            if seen != self._seen:
+            stat = self._path.stat()
+            fingerprint = (stat.st_mtime_ns, stat.st_size, stat.st_ino)
+            if fingerprint != self._fingerprint:
                 self._policy = parse_policy(read_policy(self._path))
-                self._seen = seen
+                self._fingerprint = fingerprint
         except FileNotFoundError as error:
             if self._path.is_symlink():  # a dangling link, perhaps to an unmounted disk
                 raise _unreadable(self._path, error) from error
-            self._policy, self._seen = NO_POLICY, None
+            self._policy, self._fingerprint = NO_POLICY, None
         except OSError as error:
             raise _unreadable(self._path, error) from error
         return self._policy
