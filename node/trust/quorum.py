@@ -1,14 +1,14 @@
-"""Whether enough witnesses have cosigned what a trade rests on, before goods and money move.
+"""Checks that enough witnesses have cosigned a seller's chain before goods or money move.
 
-A lister's reserve is covered once three things hold for one checkpoint of its chain:
+A seller's reserve entry is *covered* once there is a checkpoint of the seller's chain that:
 
-    it reaches as far as the reserve
-    the copy of the chain held here has the same entries
-    as many witnesses have cosigned it as the person's policy asks for
+    includes the reserve entry
+    matches our own copy of the chain
+    has the cosignatures that the user's witness policy requires
 
-If something is lacking, it is gathered from here for as long as a trade waits for it (`_pursue`):
-the checkpoint comes from the lister or any other neighbour that has it, the cosignatures from the
-witnesses within reach (`witness_peers`). Peers may say anything: only what was verified counts.
+Anything missing is collected in the background for as long as a trade waits for it (`_pursue`). The
+checkpoint comes from the seller or any other peer that has it, and the cosignatures come from the
+reachable witnesses (`WitnessPeers`). Peers are not trusted: only verified signatures count.
 """
 
 from __future__ import annotations
@@ -35,24 +35,26 @@ from passby.protocol.errors import Exit, LocalError, PassbyError
 from passby.protocol.trade import Leg, Trade
 
 QUORUM_WANTED_S: Final = 60
-"""How long cosignatures are gathered after somebody last wanted them. A trade that waits wants them
-again every DESK_CHECK_S."""
+"""Seconds for which cosignatures are collected after they were last requested.
+
+A waiting trade renews its request every `DESK_CHECK_S`.
+"""
 QUORUM_CHAINS_MAX: Final = 256
-"""Chains for which cosignatures are gathered at once; other trades wait for their turn."""
+"""Maximum number of chains for which cosignatures are collected at once. Other trades wait."""
 
 CheckpointPlace = tuple[bytes, int, bytes]
-"""An entry that must be covered: its author, its number in the chain, its id."""
+"""An entry that a checkpoint must cover, as (author, seq, entry id)."""
 log = logging.getLogger(__name__)
 
 
 class Cover(msgspec.Struct, frozen=True):
-    """How far the policy is satisfied.
+    """The extent to which a checkpoint's cosignatures satisfy the witness policy.
 
     Attributes:
         reached: whether enough witnesses have cosigned.
-        cosigned: those who have, by the names that the policy gives them.
-        lacking: those who have not.
-        why: what else is lacking, as a clause; empty if nothing is.
+        cosigned: the witnesses that have cosigned, by their names in the policy.
+        lacking: the witnesses that have not cosigned.
+        why: any other obstacle, as a clause for an error message. Empty if there is none.
     """
 
     reached: bool
@@ -62,7 +64,7 @@ class Cover(msgspec.Struct, frozen=True):
 
 
 class NoQuorumError(LocalError):
-    """Too few witnesses have cosigned what a trade rests on."""
+    """Too few witnesses have cosigned the seller's entries for a trade to proceed."""
 
     exit_code = Exit.NO_QUORUM
 
@@ -79,19 +81,21 @@ class NoQuorumError(LocalError):
 
 
 class _WantedCosignature(msgspec.Struct):
-    """Up to which entry of a chain cosignatures are wanted, and until when."""
+    """A request to collect cosignatures covering a chain up to `seq`, until `until_ms`."""
 
     seq: int
     until_ms: int
 
 
 class Quorum:
-    """Counts and gathers cosignatures for the trades of this device.
+    """Collects and counts witnesses' cosignatures for this device's trades.
 
     Args:
-        checkpoints: what is held of their checkpoints.
-        own: the witness in this node, which the policy may name as well.
-        policy: gives the policy in force; may raise ConfigError.
+        network: lists the connected peers and carries the requests.
+        chains: the ledger, which also stores the collected checkpoints.
+        checkpoints: compares checkpoints with the stored chains.
+        own: this node's own witness, which the policy may list too.
+        policy: returns the current witness policy. It may raise `ConfigError`.
     """
 
     def __init__(
@@ -108,13 +112,15 @@ class Quorum:
         self.witness_peers = WitnessPeers(network, chains, checkpoints, own)
         self._read_policy = policy
         self._wanted: dict[bytes, _WantedCosignature] = {}
-        """By author. Each is pursued by a task of its own."""
+        """The open requests for cosignatures, by author. Each has its own task."""
         self._notes: dict[bytes, SignedCheckpoint] = {}
-        """By author: the checkpoint that cosignatures are gathered for. A newer one with fewer of
-        them does not replace it."""
+        """The checkpoint for which cosignatures are being collected, by author.
+
+        It is not replaced by a newer checkpoint that has fewer cosignatures.
+        """
         self._wakeup = trio.Event()
         self.on_reached = Callbacks[Callable[[], None]]()
-        """Called when a chain that was waited for is covered, or nobody waits any more."""
+        """Called when collection for a chain ends, because it is covered or no longer wanted."""
         chains.on_records(self._hear_commits)
 
     @property
@@ -122,15 +128,16 @@ class Quorum:
         return self._read_policy()
 
     async def known(self) -> dict[PeerId, VerifierKey]:
-        """Return the witness keys that connected peers say they hold; nobody has proven any."""
+        """Return the witness key that each connected peer claims. The claims are unverified."""
         return await self.witness_peers.keys()
 
     # --- counting --------------------------------------------------------------------
 
     def allows(self, trade: Trade) -> bool:
-        """Tell whether the taker may confirm; if not, gather what is lacking for QUORUM_WANTED_S.
+        """Return whether the witness policy allows the buyer to confirm this trade.
 
-        Whoever asks again in that time has the gathering go on.
+        If not, the missing cosignatures are collected in the background for `QUORUM_WANTED_S`. Each
+        further call restarts that period.
         """
         if self.policy.quorum == NONE:
             return True
@@ -146,11 +153,11 @@ class Quorum:
         return covered
 
     def cover(self, trade: Trade) -> Cover | None:
-        """Return how far all listers' reserves are covered, None if the policy asks for nobody."""
+        """Return how well all sellers' reserves are covered, or None if no quorum is required."""
         return self._cover_all([_reserve(leg) for leg in trade.legs], 0)
 
     def _cover_all(self, promises: list[CheckpointPlace | None], since_s: int) -> Cover | None:
-        """Return one cover for all listers: a witness counts once it has cosigned each of them."""
+        """Combine the coverage of all sellers. A witness counts only if it cosigned for each."""
         policy = self.policy
         if policy.quorum == NONE:
             return None
@@ -170,9 +177,10 @@ class Quorum:
         )
 
     async def renew(self, trade: Trade, since_s: int) -> Cover | None:
-        """Ask the witnesses once more, about the newest promise of each lister.
+        """Ask the witnesses again about each seller's commit, or its reserve if it has no commit.
 
-        Cosignatures dated before `since_s` (Unix seconds) do not count.
+        Cosignatures dated before `since_s` (Unix seconds) do not count. Returns the resulting
+        coverage, or None if the policy requires no quorum.
         """
         places = [newest_promise(leg) for leg in trade.legs]
         if self.policy.quorum != NONE:
@@ -182,7 +190,7 @@ class Quorum:
         return self._cover_all(places, since_s)
 
     async def cover_chain(self, author: bytes, seq: int) -> bool:
-        """Gather once for a chain's first `seq` entries; return whether they are covered then."""
+        """Try once to get a chain's first `seq` entries cosigned. Return whether they are covered."""
         held = self._chains.reader.record_at(author, seq)
         return held is not None and await self._gather(author, seq, held.entry.id)
 
@@ -204,7 +212,7 @@ class Quorum:
         return max(found, key=lambda cover: (cover.reached, len(cover.cosigned)))
 
     def _count(self, policy: Policy, note: SignedCheckpoint, author: bytes, since_s: int) -> Cover:
-        # The chain may have been healed, and another branch kept, since this was gathered.
+        # A fork resolution may have chosen another branch since this checkpoint was collected.
         if not self._checkpoints.agrees(note, author):
             return _none(policy, "the lister's checkpoint is not of the chain held here")
         now_s = self._chains.now_ms() // 1000
@@ -212,7 +220,7 @@ class Quorum:
         lacking = tuple(name for name in policy.witnesses if name not in quorum.counted)
         return Cover(quorum.reached, quorum.counted, lacking)
 
-    # --- gathering -------------------------------------------------------------------
+    # --- collecting ------------------------------------------------------------------
 
     async def run(self) -> None:
         async with trio.open_nursery() as nursery:
@@ -223,7 +231,7 @@ class Quorum:
                     await self._pursue(author)
                 except LocalError as error:
                     log.warning("no cosignatures for %s: %s", author.hex()[:12], error)
-                except Exception:  # logged whole; a trade of strangers must not end the node
+                except Exception:  # logged in full; a trade with strangers must not crash the node
                     log.exception("a bug in gathering cosignatures for %s", author.hex())
                 finally:
                     self._wanted.pop(author, None)
@@ -237,7 +245,10 @@ class Quorum:
                 await self._wakeup.wait()
 
     def _hear_commits(self, records: Sequence[Record]) -> None:
-        """Gather for commits to this device at once: before it pays, their lister may be away."""
+        """Start collecting cosignatures as soon as a seller commits to one of our purchases.
+
+        The seller may be offline by the time the user pays.
+        """
         for record in records:
             body = record.entry.body
             if body.type != EntryType.COMMIT or body.author == self._chains.author:
@@ -259,7 +270,7 @@ class Quorum:
             wanted.seq, wanted.until_ms = max(seq, wanted.seq), until_ms
 
     async def _pursue(self, author: bytes) -> None:
-        """Gather for a chain until what is wanted of it is covered, or nobody wants it any more."""
+        """Collect cosignatures for a chain, with backoff, until it is covered or no longer wanted."""
         pause_s = QUORUM_RETRY_FIRST_S
         while (wanted := self._wanted[author]).until_ms >= self._chains.now_ms():
             seq = wanted.seq
@@ -274,7 +285,7 @@ class Quorum:
             tell()
 
     async def _gather(self, author: bytes, seq: int, entry_id: bytes, since_s: int = 0) -> bool:
-        """Ask everybody who may help, once; return whether the entry is covered then."""
+        """Run one round of requests to all peers, and return whether the entry is then covered."""
         if self._cover(author, seq, entry_id, since_s).reached:
             return True
         note = self._notes.get(author) or self._chains.reader.checkpoint(author)
@@ -287,8 +298,9 @@ class Quorum:
             ahead = await self._collect(author, since_s)
             if not ahead or self._cover(author, seq, entry_id, since_s).reached:
                 break
-            # A witness never cosigns a shorter chain than before. How long the chain was, it may
-            # say what it likes: asked for that much, no checkpoint would ever be long enough.
+            # A witness never cosigns a shorter chain than before, so fetch a newer checkpoint. Do
+            # not ask for the size that the witness reported: it could name one that no checkpoint
+            # will ever reach.
             note = await self.checkpoint(author, note.head.size + 1)
         if (taken := self._notes.get(author)) is not None:
             await self._chains.keep_checkpoint(taken)
@@ -306,9 +318,10 @@ class Quorum:
     async def checkpoint(
         self, author: bytes, least: int, peers: Collection[PeerId] | None = None
     ) -> SignedCheckpoint | None:
-        """Return a checkpoint of `least` entries or more that agrees with the chain held here.
+        """Find a checkpoint of at least `least` entries that matches our copy of the chain.
 
-        From this node, or else from the first peer that has one: of `peers`, or of all.
+        Uses a local checkpoint if there is one, and otherwise the first that a peer supplies.
+        `peers` limits which peers are asked. Returns None if no checkpoint is found.
         """
         own = self._checkpoints.newest(author, least)
         if own is not None and self._checkpoints.agrees(own, author):
@@ -328,7 +341,7 @@ class Quorum:
                         log.warning("%s has another history of %s", peer, author.hex()[:12])
                         await self._compare(author, signed)
                     case None:
-                        pass  # sync has to bring the entries first
+                        pass  # sync has to deliver the entries first
             except PassbyError as error:
                 log.info("no checkpoint from %s: %s", peer, error)
 
@@ -338,7 +351,7 @@ class Quorum:
         return found[0] if found else None
 
     async def _compare(self, author: bytes, signed: SignedCheckpoint) -> None:
-        """Prove a fork, if a checkpoint of the same length with another root is held here."""
+        """Submit a fork proof if we have a checkpoint of the same size, and so with another root."""
         for held in (self._notes.get(author), self._chains.reader.checkpoint(author)):
             if held is not None and held.head.size == signed.head.size:
                 key = chain_key(author)
@@ -347,10 +360,10 @@ class Quorum:
                 return
 
     async def _collect(self, author: bytes, since_s: int) -> bool:
-        """Ask every witness within reach that is lacking to cosign.
+        """Request a cosignature from every reachable witness that has not provided one.
 
         Returns:
-            Whether one of them has cosigned a longer chain already.
+            Whether any of them has already cosigned a longer chain.
         """
         policy = self.policy
         signed = self._notes[author]
@@ -398,14 +411,14 @@ def _none(policy: Policy, why: str) -> Cover:
 
 
 def _reserve(leg: Leg) -> CheckpointPlace | None:
-    """Return the entry that sets a leg's goods aside, None before there is one."""
+    """Return the position of a leg's reserve entry, or None if there is none yet."""
     if leg.lister is None or leg.reserve is None:
         return None
     return leg.lister, leg.reserve.seq, leg.reserve.id
 
 
 def newest_promise(leg: Leg) -> CheckpointPlace | None:
-    """Return the entry that binds a leg's lister most: its commit, else its reserve."""
+    """Return the position of the seller's commit for a leg, else of its reserve, else None."""
     if leg.lister is None or leg.commit is None:
         return _reserve(leg)
     return leg.lister, leg.commit.seq, leg.commit.id

@@ -1,9 +1,8 @@
-"""Ratings of trades, and the reputations that come from trading.
+"""Ratings of trades, and the reputations that people earn by trading.
 
-A party may rate a trade once it is fulfilled; its first rating counts. A reputation rests on the
-fulfilled trades that are held here, each counted once, and on who vouches for whom. How that
-becomes a number is in `ledger.reputation`; here trades are looked at as they arrive, a few at a
-time.
+A party may rate a trade once it is fulfilled, and only its first rating counts. A reputation is
+based on the fulfilled trades in the local ledger, each counted once, and on who vouches for whom.
+`ledger.reputation` computes the score. This module indexes trades as they arrive, a few at a time.
 """
 
 from __future__ import annotations
@@ -46,21 +45,27 @@ from passby.protocol.trade_parties import CallOff
 from passby.protocol.trade_turns import Mark, MarkKind
 
 REPUTATION_AGAIN_MS: Final = 1000
-"""The least time between two computations of reputations, however often they are asked for."""
+"""Minimum milliseconds between recomputations of trust, however often it is queried."""
 REPUTATION_SLICE: Final = 8
-"""Trades looked at in a row for reputations, some 5 ms: whoever asks meanwhile need not wait."""
+"""Number of trades indexed between pauses. This takes about 5 ms, so requests are not delayed."""
 GIVEN_TRADES_MAX: Final = 100
-"""Trades read to tell what somebody has given, half a millisecond each."""
+"""Maximum number of trades read to summarise what a person has supplied.
+
+Each takes about half a millisecond.
+"""
 DEALINGS_MAX: Final = 200_000
-"""Fulfilled trades held in memory for reputations, some 60 MiB."""
+"""Maximum number of fulfilled trades indexed in memory for reputations: about 60 MiB."""
 CALLED_OFF_MAX: Final = 10_000
-"""The same of trades that were called off after the yes, some 4 MiB."""
+"""Maximum number of trades indexed in memory that were called off after acceptance: about 4 MiB."""
 MARKED_MAX: Final = 10_000
-"""The same of trades that went otherwise than agreed, or may yet: 500 bytes each."""
+"""Maximum number of trades indexed in memory that deviated from the agreement, or still may.
+
+Each takes about 500 bytes.
+"""
 
 
 class Rating(NamedTuple):
-    """What a party says of a trade: 1 to STARS_MAX stars, and a text for all to read."""
+    """A party's public rating of a trade: 1 to `STARS_MAX` stars and an optional text."""
 
     author: bytes
     at_ms: int
@@ -69,7 +74,7 @@ class Rating(NamedTuple):
 
 
 class _Marked(NamedTuple):
-    """When a trade was proposed, if it is an own one, and its marks, those too still to come."""
+    """A trade's proposal time, whether this device is a party, and its present and future marks."""
 
     at_ms: int
     is_own: bool
@@ -77,19 +82,19 @@ class _Marked(NamedTuple):
 
 
 class CalledOff(NamedTuple):
-    """A trade that somebody called off after the yes, and how long before it was due."""
+    """A trade that was called off after acceptance, and how many milliseconds before it was due."""
 
     trade: bytes
     before_ms: int
 
 
 def is_fulfilled(trade: Trade) -> bool:
-    """Tell whether a trade is settled, or was settled before a lent thing came back."""
+    """Return whether a trade is settled, or is a loan that was settled before its return."""
     return trade.state is TradeState.SETTLED or any(True for _ in dealings_in(trade))
 
 
 def ratings_of(chains: Chains, trade: Trade) -> list[Rating]:
-    """Return the ratings that count: the first of each party, once the trade is fulfilled."""
+    """Return each party's first rating of a trade, or [] if the trade is not fulfilled."""
     if not is_fulfilled(trade):
         return []
     found = []
@@ -102,10 +107,11 @@ def ratings_of(chains: Chains, trade: Trade) -> list[Rating]:
 
 
 async def rate(chains: Chains, trade: Trade, stars: int, text: str | None) -> None:
-    """Rate a fulfilled trade of this device, once.
+    """Append this device's rating of a fulfilled trade. A trade can be rated only once.
 
     Raises:
-        RefusedError: not its trade, not fulfilled, or rated already.
+        RefusedError: this device is not a party, or the trade is unfulfilled or already rated.
+        UsageError: `stars` is out of range.
     """
     draft = rating_draft(chains, trade, stars, text)
     if not is_fulfilled(trade):
@@ -117,7 +123,10 @@ async def rate(chains: Chains, trade: Trade, stars: int, text: str | None) -> No
 
 
 def rating_draft(chains: Chains, trade: Trade, stars: int, text: str | None) -> Draft:
-    """Return the entry of a rating; refuses as `rate` does, however far the trade has come."""
+    """Return the draft of a rating entry.
+
+    Raises the same errors as `rate`, except that the trade need not be fulfilled yet.
+    """
     if chains.author not in trade.parties():
         raise RefusedError("You are no party to this trade.")
     if chains.reader.noted(EntryType.RATING, trade.id, chains.author):
@@ -138,10 +147,12 @@ def _text(record: Record) -> str | None:
 
 
 class Reputations:
-    """Who has traded with whom, and how far this node trusts each of them.
+    """Indexes who has traded with whom, and computes this node's trust in each author.
 
     Args:
-        circle: whose devices are the own ones.
+        chains: the ledger.
+        circle: the web of trust, which lists the user's own devices.
+        clock: returns the time in Unix milliseconds.
     """
 
     def __init__(self, chains: Chains, circle: WebOfTrust, clock: Clock) -> None:
@@ -150,9 +161,9 @@ class Reputations:
         self._clock = clock
         self._dealings = Dealings()
         self._called_off: dict[bytes, list[CallOff]] = {}
-        """Trade -> who called it off."""
+        """The call-offs of each trade that was called off after acceptance, by trade id."""
         self._marked: dict[bytes, _Marked] = {}
-        """The trades that have marks."""
+        """The trades that have marks (late returns, no-shows, short deliveries), by id."""
         self._put_off: Callable[[Trade], int | None] = lambda _trade: None
         self._pending: dict[bytes, None] = {}
         self._wakeup = trio.Event()
@@ -168,7 +179,7 @@ class Reputations:
         circle.on_changed(lambda _: self._set_stale())
 
     async def run(self) -> None:
-        """Look at all trades held here, then at those that change, until cancelled."""
+        """Index all stored trades, and then each trade that changes, until cancelled."""
         self._look_later(self._chains.reader.trades(0))
         while True:
             while self._pending:
@@ -180,12 +191,12 @@ class Reputations:
 
     @property
     def trust(self) -> Mapping[bytes, float]:
-        """Author -> trust from 0 to 1, as matching takes it."""
+        """Maps each author to a trust score from 0 to 1, for ranking matches."""
         self._current_view()
         return self._trust
 
     def of(self, author: bytes) -> Reputation:
-        """Return the reputation of whoever `author` is a device of, and what it rests on."""
+        """Return the reputation of the person who owns the device `author`, with its evidence."""
         seen, own = self._current_view(), self._circle.own
         return of_person(
             [reputation(one, self._dealings, seen, own) for one in self._devices_of(author)],
@@ -193,11 +204,11 @@ class Reputations:
         )
 
     def given_by(self, author: bytes, kind_of: Callable[[Offer], str]) -> list[GivenKind]:
-        """Return what `author`'s person has given by its kind, in the newest fulfilled trades.
+        """Summarise by product type what a person supplied in their latest fulfilled trades.
 
         Args:
-            author: one of its devices.
-            kind_of: tells the kind of an offer.
+            author: any device of that person.
+            kind_of: returns the product type of an offer.
         """
         devices = self._devices_of(author)
         dated = {
@@ -208,7 +219,7 @@ class Reputations:
         }
 
         def kinds_in(trade_id: bytes) -> set[str]:
-            with suppress(RefusedError):  # what is held no longer says nothing
+            with suppress(RefusedError):  # ignore a trade that is no longer stored
                 legs = fold_of(self._chains, trade_id, self._clock()).legs
                 lots = (leg.lot for leg in legs if leg.lister in devices)
                 said = (said_in(self._chains.reader.record(lot)) for lot in lots)
@@ -219,18 +230,18 @@ class Reputations:
         return by_kind(newest[:GIVEN_TRADES_MAX], self.of(author).ratings, kinds_in)
 
     def _devices_of(self, author: bytes) -> list[bytes]:
-        """Return an author, then the other devices of its person."""
+        """Return `author`, followed by its owner's other devices."""
         reader = self._chains.reader
         person = reader.person_of(author)
         devices = reader.devices(person) if person != author else ()
         return [author, *(one.key for one in devices if one.begun and one.key != author)]
 
     def _in_use(self, author: bytes) -> list[bytes]:
-        """Return the devices of an author's person that are neither sealed nor frozen."""
+        """Return the devices of `author`'s owner that are neither revoked nor frozen."""
         return [one for one in self._devices_of(author) if not self._chains.is_closed(one)]
 
     def called_off_by(self, author: bytes) -> list[CalledOff]:
-        """Return the agreed trades that `author`'s person called off, as far as they are held."""
+        """Return the stored trades that `author`'s owner called off after acceptance."""
         devices = self._devices_of(author)
         return [
             CalledOff(trade_id, mark.before_ms)
@@ -240,18 +251,23 @@ class Reputations:
         ]
 
     def on_time_over(self, put_off: Callable[[Trade], int | None]) -> None:
-        """Have a time of own trades be over only at the later one that `put_off` gives."""
+        """Set the function that returns the postponed deadline of one of this device's trades.
+
+        A trade then counts as overdue only after that time. `put_off` returns Unix milliseconds, or
+        None if the deadline was not postponed.
+        """
         self._put_off = put_off
 
     def marks_in(self, trade: Trade) -> list[Mark]:
-        """Return what has not gone as agreed in a trade so far, and whether it was put right."""
+        """Return a trade's deviations from the agreement so far, and whether each was resolved."""
         found = marks_in(self._chains, trade, self._put_off(trade))
         return self._so_far(trade.propose.at_ms, found)
 
     def marks_beside(self, author: bytes) -> list[Mark]:
-        """Return the marks beside `author`'s person, as far as the trades are held here.
+        """Return the marks (late returns, no-shows, short deliveries) of `author`'s owner.
 
-        Another day on which others have agreed is known to them alone.
+        Only stored trades count. A postponement agreed between other people is private to them, and
+        so cannot be taken into account.
         """
         found: list[Mark] = []
         devices = set(self._devices_of(author))
@@ -259,7 +275,7 @@ class Reputations:
             if not any(devices.intersection(mark.parties) for mark in marks):
                 continue
             if is_own:
-                # What is held no longer says nothing.
+                # Ignore a trade that is no longer stored.
                 with suppress(RefusedError):
                     found += self.marks_in(fold_of(self._chains, trade_id, self._clock()))
             else:
@@ -275,7 +291,7 @@ class Reputations:
         ]
 
     def _have_met(self, mark: Mark, proposed_ms: int) -> bool:
-        """Tell whether those who did not meet have finished a trade that was proposed later."""
+        """Return whether the parties to a no-show have since fulfilled a later trade together."""
         return mark.kind is MarkKind.NOBODY_CAME and all(
             any(
                 at_ms > proposed_ms
@@ -287,7 +303,8 @@ class Reputations:
 
     def _current_view(self) -> TrustView:
         now_ms = self._clock()
-        # Lots arrive by the hundred and each asks, but a view of a city takes a tenth of a second.
+        # Rate-limited: listings arrive by the hundred and each one queries trust, but recomputing
+        # it for a city takes 0.1 s.
         if self._is_stale and not 0 <= now_ms - self._computed_ms < REPUTATION_AGAIN_MS:
             self._is_stale, self._computed_ms = False, now_ms
             own = self._circle.own
@@ -314,7 +331,7 @@ class Reputations:
             found = tuple(dealings_in(trade))
             said = {rating.author: rating.stars for rating in ratings_of(self._chains, trade)}
         except RefusedError:
-            found = ()  # its proposal is not held here, or no longer
+            found = ()  # the proposal is not stored, or was deleted
         if found and len(self._dealings) >= DEALINGS_MAX:
             return
         is_new = self._dealings.note(trade_id, found)

@@ -1,11 +1,11 @@
-"""Trusted people: who is vouched for, as seen from this device; and whom the person has blocked.
+"""The web of trust as seen from this device, and the authors whom the user has blocked.
 
-`ledger.reputation` computes it from four sources: the person's own devices, the people they follow,
-those with whom a trade was settled, and the vouches of everybody reached so. How many entries of an
-author's chain are stored here (its share) depends on it.
+`ledger.reputation` computes the web from four sources: the user's own devices, the people the user
+follows, the parties of settled trades, and the vouches of everyone reached that way. An author's
+place in the web determines its *share*, the number of entries of its chain that this node stores.
 
-The parties of an open trade that binds this device have a full share until its end, whoever they
-are; nobody is trusted because of them.
+The parties of an open trade that binds this device have an unlimited share until the trade ends,
+whoever they are. That does not make them, or anyone they vouch for, trusted.
 """
 
 from __future__ import annotations
@@ -33,20 +33,23 @@ from passby.protocol.payloads import Vouched, encode_payload
 from passby.protocol.trade import OPEN_STATES, Trade, TradeState
 
 TRUST_AGAIN_S: Final = 1.0
-"""The least time between two computations of who is vouched for: a few milliseconds each."""
+"""Minimum seconds between background recomputations of the web of trust.
+
+Each takes a few milliseconds.
+"""
 
 log = logging.getLogger(__name__)
 
 
 class WebOfTrust:
-    """The people this device trusts, and how much of each author's chain it stores.
+    """The authors whom this device trusts, and how much of each author's chain it stores.
 
     Args:
-        chains: reads vouches, tells of new ones, appends own ones.
-        person: the root of this device's person. None on a trip: whoever asks neighbours for the
-            person's other devices, or for those they vouch for, shows whose device this is.
-        is_blocked: whether the person has blocked an author. Whoever changes what it returns calls
-            `blocked`.
+        chains: the ledger, from which vouches are read and to which ours are appended.
+        person: the user's root public key. None on a trip device, because asking peers for the
+            user's other devices, or for the people they vouch for, would reveal its owner.
+        is_blocked: returns whether the user has blocked an author. Call `blocked` when its result
+            changes.
     """
 
     def __init__(
@@ -60,13 +63,13 @@ class WebOfTrust:
         self._person = person
         self._own = {chains.author}
         self._others: set[bytes] = set()
-        """Authors known here to be devices of other people."""
+        """The authors that are known to be other people's devices."""
         self._followed: frozenset[bytes] = frozenset()
         self._settled: dict[bytes, None] = {}
         self._engaged: dict[bytes, frozenset[bytes]] = {}
-        """Open trade that binds this device -> its other parties."""
+        """The other parties of each open trade that binds this device, by trade id."""
         self._binding: frozenset[bytes] = frozenset()
-        """All those parties."""
+        """The other parties of all open trades that bind this device."""
         self._shares: Mapping[bytes, int] = {}
         self._wakeup = trio.Event()
         self.on_changed = Callbacks[Callable[[Sequence[bytes]], None]]()
@@ -78,10 +81,10 @@ class WebOfTrust:
         chains.on_forgotten(lambda gone: self._others.difference_update(gone.authors))
         self._compute()
 
-    # --- asking ----------------------------------------------------------------------
+    # --- queries ---------------------------------------------------------------------
 
     def share(self, author: bytes) -> int:
-        """Return how many entries of the author's chain are stored here, SEQ_MAX for all."""
+        """Return how many entries of the author's chain may be stored. `SEQ_MAX` means all."""
         if author in self._own or author in self._binding:
             return SEQ_MAX
         if self._is_blocked(author):
@@ -91,14 +94,18 @@ class WebOfTrust:
         return self._shares.get(author, UNVOUCHED_ENTRIES)
 
     def has(self, author: bytes) -> bool:
-        """Tell whether an author is trusted: own, followed or vouched for, and not frozen."""
+        """Return whether an author is trusted.
+
+        That means one of the user's devices, followed or vouched for, and neither frozen nor
+        blocked.
+        """
         known = author in self._own or author in self._followed or author in self._shares
         return known and not self._is_excluded(author)
 
     def is_near(self, author: bytes) -> bool:
-        """Tell whether this person vouches for or follows an author, or has traded with it.
+        """Return whether the user directly vouches for, follows or has traded with an author.
 
-        Authors that only others vouch for may all be keys of one and the same neighbour.
+        Authors that only other people vouch for could all be keys of a single person.
         """
         return self._shares.get(author) == VOUCHED_ENTRIES and not self._is_excluded(author)
 
@@ -106,38 +113,39 @@ class WebOfTrust:
         return self._chains.is_frozen(author) or self._is_blocked(author)
 
     def is_bound_to(self, author: bytes) -> bool:
-        """Tell whether an author is a party of an open trade that binds this device."""
+        """Return whether an author is a party to an open trade that binds this device."""
         return author in self._binding
 
     def blocked(self, authors: Iterable[bytes]) -> None:
-        """Note that these authors are blocked now, or no longer."""
+        """Recompute the web of trust after these authors were blocked or unblocked."""
         self._compute()
         self._tell(authors)
 
     def members(self) -> list[bytes]:
-        """Return the person's known devices, then all who are vouched for."""
+        """Return the user's known devices, followed by all vouched authors."""
         return [*self._own, *self._shares]
 
     def vouched_for(self) -> list[bytes]:
-        """Return for whom this device vouches, in the order of the vouches."""
+        """Return the authors that this device vouches for, in the order of its vouches."""
         return self._chains.reader.vouched_by(self._chains.author)
 
     @property
     def own(self) -> frozenset[bytes]:
-        """The person's devices that are known here."""
+        """The keys of the user's known devices, including this one."""
         return frozenset(self._own)
 
     @property
     def shares(self) -> Mapping[bytes, int]:
-        """Author -> share, of all who are vouched for."""
+        """Maps each vouched author to its share, the number of its entries that may be stored."""
         return self._shares
 
-    # --- what trust is made of -------------------------------------------------------
+    # --- updates ---------------------------------------------------------------------
 
     async def vouch(self, author: bytes, *, stands: bool, token: bytes | None = None) -> None:
-        """Vouch for an author in the own chain, or take that back, unless it is so already.
+        """Append a vouch for `author`, or withdraw one if `stands` is false.
 
-        With an invite's token the entry is written in any case: that marks the token as used.
+        Does nothing if that would change nothing. With an invite's `token`, the entry is always
+        appended, because it marks the token as redeemed.
         """
         if token is None and (author in self.vouched_for()) == stands:
             return
@@ -146,18 +154,18 @@ class WebOfTrust:
         await self._chains.say(lambda _at_ms: [draft])
 
     def follow(self, authors: Iterable[bytes]) -> None:
-        """Note that these authors, and no others, are followed."""
+        """Replace the set of authors that the user follows."""
         before, self._followed = self._followed, frozenset(authors)
         self._compute()
         self._tell(before ^ self._followed)
 
     def meet(self, author: bytes) -> None:
-        """Find out whether an author that is new here is one of the person's own devices."""
+        """Check whether a newly seen author is one of the user's devices, and add it if so."""
         if self._person is None or author in self._own or author in self._others:
             return
         person = self._chains.reader.person_of(author)
         if person not in (author, self._person):
-            # Whose device it is never changes, so this need not be asked again.
+            # A device's owner never changes, so this result can be cached.
             self._others.add(author)
         elif person == self._person:
             self._own.add(author)
@@ -193,14 +201,14 @@ class WebOfTrust:
         self._wakeup.set()
 
     async def run(self) -> None:
-        """Compute trust again after changes, at most every TRUST_AGAIN_S, until cancelled."""
+        """Recompute the web after changes, at most every `TRUST_AGAIN_S`, until cancelled."""
         while True:
             await self._wakeup.wait()
             self._wakeup = trio.Event()
             try:
                 self._compute()
             except DamagedError as error:
-                # The result of before counts until the chain is repaired.
+                # The previous result stays in use until the chain is repaired.
                 log.warning("cannot find out who is vouched for: %s", error)
             await trio.sleep(TRUST_AGAIN_S)
 
@@ -225,19 +233,20 @@ class WebOfTrust:
                 tell(changed)
 
 
-# Blocking: the person no longer sees somebody.
+# Blocking: hiding another person from the user.
 #
-# No new entries of a blocked author are stored, its lots disappear from the books, its messages are
-# refused, and its nodes may not connect. Nobody is told. Neighbours that pass its entries on are
-# not punished: they may think otherwise. One exception: while a trade is open that binds this
-# device, the other parties are heard until its end, so that the person can keep a promise.
+# A blocked author's new entries are not stored, its listings leave the order books, its messages
+# are refused and its nodes may not connect. No one is notified. Peers that forward its entries are
+# not penalised, because their users may judge differently. There is one exception: the other
+# parties of an open trade that binds this device are heard until it ends, so that the user can keep
+# their promise.
 
 
 class BlockedAuthors:
-    """The authors that are blocked: named devices, and all devices of named persons.
+    """The set of blocked authors: individually blocked devices, and all devices of blocked people.
 
-    It must subscribe to `chains` before the market does, so that a new device of a blocked person
-    is blocked before its lots reach a book.
+    It must subscribe to `chains` before the market does, so that a blocked person's new device is
+    blocked before its listings reach an order book.
     """
 
     def __init__(self, chains: Chains, blocked: Blocklist) -> None:
@@ -248,9 +257,9 @@ class BlockedAuthors:
         self._authors: dict[bytes, Block] = {}
         self._neighbours: dict[PeerId, bytes] = {}
         self.on_changed = Callbacks[Callable[[frozenset[bytes]], None]]()
-        """Called with authors that are blocked now and were not, or the other way round."""
+        """Called with the authors that have just been blocked or unblocked."""
         self.is_needed: Callable[[bytes], bool] = lambda _author: False
-        """Whether a blocked author's node may stay connected, because of an open trade."""
+        """Returns whether a blocked author's node may stay connected for an open trade."""
         self._compute()
         blocked.on_changed(self._compute_and_tell)
         chains.on_heads(self._block_new_devices)
@@ -263,18 +272,21 @@ class BlockedAuthors:
         return frozenset(self._authors)
 
     def introduced(self, peer: PeerId, author: bytes | None) -> None:
-        """Note whose node a neighbour says it is; None once it has gone."""
+        """Record the device key that a peer claims, and block the peer if that key is blocked.
+
+        Pass None as `author` when the peer has disconnected.
+        """
         self._neighbours.pop(peer, None)
         if author is not None:
             self._neighbours[peer] = author
             self._block_peers((author,))
 
     def author_at(self, peer: PeerId) -> bytes | None:
-        """Return which chain a connected peer says is its own."""
+        """Return the device key that a connected peer claims, or None if it has claimed none."""
         return self._neighbours.get(peer)
 
     def _block_peers(self, authors: Iterable[bytes]) -> None:
-        """Block the connected nodes of those of `authors` that are blocked."""
+        """Block the connected peers of any of `authors` that are blocked."""
         asked = set(authors)
         for peer, author in list(self._neighbours.items()):
             block = self._authors.get(author)
@@ -285,7 +297,7 @@ class BlockedAuthors:
                     log.warning("the node of somebody you blocked stays connected: %s", error)
 
     def _compute(self) -> frozenset[bytes]:
-        """Find out who is blocked; return the authors for whom that has changed."""
+        """Recompute the blocked authors, and return those whose status has changed."""
         before = self._authors.keys()
         keys = {block: _key(block.value) for block in self.blocked.all()}
         self._roots = {key: block for block, key in keys.items() if key and block.kind == "person"}
@@ -301,7 +313,7 @@ class BlockedAuthors:
         self._tell(self._compute())
 
     def _block_new_devices(self, authors: Iterable[bytes]) -> None:
-        """Block those of `authors` that turn out to be devices of a blocked person."""
+        """Block any of `authors` that turn out to be devices of a blocked person."""
         if not self._roots:
             return
         fresh: set[bytes] = set()

@@ -1,8 +1,8 @@
-"""The witness in this node, which cosigns and shows checkpoints; and asking those of its peers.
+"""This node's witness, which cosigns and serves checkpoints, and the client for peers' witnesses.
 
-It only cosigns chains that it holds itself, complete and without a fork, so that whoever relies on
-its cosignature can fetch the entries from it. If its copy is not long enough yet, it answers BUSY:
-sync brings the entries, and the neighbour asks again.
+The witness cosigns only chains that it stores itself, complete and without a fork. Anyone who
+relies on its cosignature can therefore fetch the entries from it. If its copy is still too short,
+it responds with BUSY, and the client retries once sync has delivered the entries.
 """
 
 from __future__ import annotations
@@ -70,17 +70,26 @@ from passby.protocol.limits import (
 )
 
 WITNESS_PEER_RATE_PER_S: Final = 5
-"""Requests and questions that a peer may send each second; an answer costs up to 5 ms."""
+"""Average witness and checkpoint requests per second allowed from one peer.
+
+A response costs up to 5 ms.
+"""
 WITNESS_PEER_BURST: Final = 50
-"""And at once: a trade of six lots asks a witness two or three times for each."""
+"""Burst size of witness and checkpoint requests from one peer.
+
+A trade of six offers makes two or three requests to a witness per offer.
+"""
 WITNESS_CHAIN_S: Final = 24 * 3600
-"""How long a chain keeps its place after it was last cosigned."""
+"""Seconds for which a chain keeps one of the witness's places after it was last cosigned."""
 WITNESS_PEERS_METERED_MAX: Final = 1024
-"""Peers whose rate is remembered; the oldest is forgotten first, and begins anew."""
+"""Maximum number of peers tracked by the witness rate limiter.
+
+The oldest is evicted first, which resets its limit.
+"""
 WITNESS_STREAMS_PER_PEER_MAX: Final = 4
-"""Requests of one peer that are read at the same time: 540 kB."""
+"""Maximum number of concurrent witness requests from one peer. They buffer up to 540 kB."""
 WITNESS_TRIES_MAX: Final = 8
-"""Tries to store a cosigned tree; each one more means that another request was faster."""
+"""Maximum attempts to store a cosigned tree. A retry means that another request won the race."""
 
 WITNESS_PROTOCOL: Final = "/passby/witness/1"
 CHECKPOINT_PROTOCOL: Final = "/passby/checkpoint/1"
@@ -89,14 +98,15 @@ log = logging.getLogger(__name__)
 
 
 class OwnWitness:
-    """Answers requests to cosign, and questions about checkpoints; handlers are set at once.
+    """This node's witness: serves requests to cosign checkpoints, and queries for checkpoints.
 
     Args:
-        network: whose streams carry the requests.
-        chains: all chains held here, and what was cosigned before.
-        checkpoints: gives the checkpoints to show.
-        key: the witness key, which signs nothing else.
-        note: called before a cosignature leaves, with how much the cosigned chains have grown.
+        network: the network on which the two protocol handlers are registered immediately.
+        chains: the ledger, which also records the trees that were cosigned before.
+        checkpoints: supplies the checkpoints to serve, and compares others with the stored chains.
+        key: the witness key, which is used for nothing else.
+        note: called before a cosignature is sent, with the number of entries by which the cosigned
+            tree grew.
     """
 
     def __init__(
@@ -112,11 +122,11 @@ class OwnWitness:
         self._key = key
         self._note = note
         self.is_on = True
-        """Whether neighbours' checkpoints are cosigned."""
+        """Whether this node cosigns checkpoints."""
         self.is_known: Callable[[bytes], bool] = lambda _author: False
-        """Whether somebody vouches for an author, who then goes before strangers."""
+        """Returns whether an author is vouched for, which gives it priority over strangers."""
         self._served_s: dict[bytes, float] = {}
-        """Whose chains were cosigned lately, and when last; the latest at the end."""
+        """The trio time at which each recently cosigned chain was last cosigned, oldest first."""
         self._buckets = Buckets[PeerId](
             WITNESS_PEER_RATE_PER_S, WITNESS_PEER_BURST, WITNESS_PEERS_METERED_MAX
         )
@@ -126,11 +136,11 @@ class OwnWitness:
 
     @property
     def verifier(self) -> VerifierKey:
-        """The public key by which others know this witness."""
+        """The public key by which other nodes identify this witness."""
         return self._key.verifier
 
     def served(self) -> list[bytes]:
-        """Return whose chains were cosigned within WITNESS_CHAIN_S."""
+        """Return the other authors whose chains were cosigned within `WITNESS_CHAIN_S`."""
         since_s = trio.current_time() - WITNESS_CHAIN_S
         for author in [one for one, at_s in self._served_s.items() if at_s < since_s]:
             del self._served_s[author]
@@ -153,7 +163,10 @@ class OwnWitness:
             self._served_s[author] = trio.current_time()
 
     async def add(self, request: AddCheckpoint) -> Reply:
-        """Check a request, and cosign it if it passes; that is on disk when this returns."""
+        """Validate a cosigning request, and return the cosignature or a refusal.
+
+        The cosigned tree is stored durably before a cosignature is returned.
+        """
         origin = request.signed.head.origin
         for _ in range(WITNESS_TRIES_MAX):
             held = self._chains.reader.witnessed(origin)
@@ -192,7 +205,8 @@ class OwnWitness:
             return Refuse(WitnessRefusal.INCONSISTENT, proof_in(known[0]) if known else None)
         own = chains.heads.get(chains.author)
         if chains.clock_guard.doubt(own.at_ms if own else None) is not None:
-            # Cosignatures must never be dated back: one from a wrong clock would block later ones.
+            # Cosignature times must never decrease, so one from a wrong clock would block later
+            # ones.
             return _BUSY
         agrees = self._checkpoints.agrees(request.signed, author)
         if agrees is None:
@@ -208,7 +222,7 @@ class OwnWitness:
             case unknown:
                 assert_never(unknown)
 
-    # --- streams ---------------------------------------------------------------------
+    # --- protocol handlers -----------------------------------------------------------
 
     async def _serve_witness(self, stream: Stream) -> None:
         async def reply(body: bytes) -> bytes:
@@ -237,7 +251,7 @@ class OwnWitness:
         busy: bytes,
         reply: Callable[[bytes], Awaitable[bytes]],
     ) -> None:
-        """Read one request, and answer it."""
+        """Read one request of at most `max_bytes`, and send the response."""
         with self._admitted(stream.peer) as admitted, trio.move_on_after(ASK_WITHIN_S):
             if not admitted:
                 await stream.send_all(busy)
@@ -252,7 +266,7 @@ class OwnWitness:
 
     @contextmanager
     def _admitted(self, peer: PeerId) -> Iterator[bool]:
-        """Count a peer's open requests; yield whether this one may be answered."""
+        """Count a request as open, and yield whether it is within the peer's limits."""
         self._open[peer] += 1
         try:
             yield self._open[peer] <= WITNESS_STREAMS_PER_PEER_MAX and self._buckets.take(
@@ -264,24 +278,24 @@ class OwnWitness:
                 del self._open[peer]
 
 
-# The checkpoints that this node signs, keeps and shows to others.
+# The checkpoints that this node signs, stores and serves.
 #
-# A checkpoint says: the first N entries of this chain have this root. Own ones are signed when
-# asked for; others' are believed only as far as the copy of their chain held here has the same
-# root.
+# A checkpoint states the Merkle root of the first N entries of a chain. This device's checkpoints
+# are signed on demand. Another author's checkpoint is accepted only if our copy of that chain has
+# the same root.
 
 
 class Checkpoints:
-    """Signs own checkpoints, and compares others' with the chains held here."""
+    """Signs this device's checkpoints, and checks others' against the stored chains."""
 
     def __init__(self, chains: Chains, key: SigningKey) -> None:
         self._chains = chains
         self._key = key
 
     def agrees(self, signed: SignedCheckpoint, author: bytes) -> bool | None:
-        """Tell whether the chain held here has this root.
+        """Return whether our copy of the author's chain has the checkpoint's Merkle root.
 
-        None if that cannot be told: the chain ends before, or was pruned there.
+        Returns None if that cannot be determined, because our copy is too short or pruned there.
         """
         head = signed.head
         if head.size > self._chains.head_seq(author):
@@ -292,18 +306,21 @@ class Checkpoints:
         return root_at(reader.tree(author), head.size) == head.root
 
     def proof(self, author: bytes, old: int, size: int) -> tuple[bytes, ...]:
-        """Return the proof that the chain of `size` entries continues the one of `old` entries."""
+        """Return the Merkle consistency proof from a chain's first `old` entries to `size`."""
         return consistency_proof(self._chains.reader.tree(author), old, size)
 
     def newest(self, author: bytes, least: int) -> SignedCheckpoint | None:
-        """Return the newest checkpoint of a chain, if it covers at least `least` entries."""
+        """Return the newest checkpoint of a chain, or None if none covers `least` entries.
+
+        For this device's own chain, a checkpoint is signed now. For a frozen chain, returns None.
+        """
         if self._chains.is_frozen(author):
             return None
         found = self._sign() if author == self._chains.author else self._held(author)
         return found if found is not None and found.head.size >= least else None
 
     def _sign(self) -> SignedCheckpoint | None:
-        # The heads in memory are those of entries that are safely on disk.
+        # The cached heads refer only to committed entries, so a crash cannot undo this checkpoint.
         size = self._chains.head_seq(self._chains.author)
         if size == 0:
             return None
@@ -320,22 +337,25 @@ class Checkpoints:
         return kept
 
 
-# Asking connected peers: which witness key they hold, what they have of a chain, and to cosign it.
+# The client side: asking peers for their witness key, for checkpoints and for cosignatures.
 #
-# Peers may answer anything. A key is only what a peer says it holds; a cosignature is checked
-# against that key by whoever counts it (`quorum`).
+# Peers are not trusted. A witness key is only the peer's claim, and the code that counts a
+# cosignature (see `quorum`) verifies it against that key.
 
 ADD_TRIES_MAX: Final = 6
-"""Requests to one witness in a row: two to agree on a size, and a second's worth for sync."""
+"""Maximum consecutive cosigning requests to one witness.
+
+Two are needed to agree on the old size, and the rest give sync time to deliver the entries.
+"""
 WITNESS_KNOWN_S: Final = 60
-"""How long a peer's answer about its witness key counts."""
+"""Seconds for which a peer's witness key, or its failure to respond in time, is cached."""
 
 Adder = Callable[[AddCheckpoint], Awaitable[Reply]]
-"""Takes a request to cosign to a witness, and returns its reply."""
+"""A function that sends a cosigning request to a witness and returns its reply."""
 
 
 class _KeyAnswer(msgspec.Struct, frozen=True):
-    """What a peer said of its witness key, and until when that counts."""
+    """A peer's cached witness key (None if it gave none), with the query time and the expiry."""
 
     key: VerifierKey | None
     asked_s: float
@@ -343,7 +363,7 @@ class _KeyAnswer(msgspec.Struct, frozen=True):
 
 
 class WitnessPeers:
-    """The witnesses within reach: this node's own, and those of connected peers."""
+    """The client for all reachable witnesses: this node's own and those of connected peers."""
 
     def __init__(
         self, network: Network, chains: Chains, checkpoints: Checkpoints, own: OwnWitness
@@ -355,7 +375,7 @@ class WitnessPeers:
         self._answers: dict[PeerId, _KeyAnswer] = {}
 
     async def keys(self) -> dict[PeerId, VerifierKey]:
-        """Return the witness keys that connected peers say they hold; nobody has proven any."""
+        """Return the witness key that each connected peer claims. The claims are unverified."""
         found: dict[PeerId, VerifierKey] = {}
 
         async def visit(peer: PeerId) -> None:
@@ -373,13 +393,16 @@ class WitnessPeers:
         return dict(sorted(found.items()))
 
     async def key_of(self, peer: PeerId | None) -> VerifierKey | None:
-        """Return the witness key that a peer says it holds; None as the peer is this node."""
+        """Return the witness key that `peer` claims, or None if it is not a witness.
+
+        Results are cached. Pass None as `peer` for this node's own witness.
+        """
         if peer is None:
             return self._own.verifier
         now_s = trio.current_time()
         here = self._network.peers()
         known = self._answers.get(peer)
-        # A peer that left and came back may have another key, or answer where it did not before.
+        # After a reconnect, the peer may have a new key or may respond where it did not before.
         if (
             known is not None
             and peer in here
@@ -392,8 +415,8 @@ class WitnessPeers:
         try:
             answer = parse_key_answer(await self._ask(peer, AskKey()))
         except RemoteError:
-            # A silent peer would hold up every round, so it is left alone for a while. One that
-            # has just left may be back soon.
+            # A peer that times out would delay every round, so cache its failure for longer. One
+            # that has just disconnected may be back soon.
             is_silent = trio.current_time() - now_s >= ASK_WITHIN_S
             good_s = WITNESS_KNOWN_S if is_silent else QUORUM_RETRY_MAX_S
             self._answers[peer] = _KeyAnswer(None, now_s, now_s + good_s)
@@ -405,20 +428,23 @@ class WitnessPeers:
         return answer
 
     async def newest(self, peer: PeerId, question: AskNewest) -> SignedCheckpoint | None:
-        """Return the newest checkpoint that a peer has of a chain, None if it has none."""
+        """Ask a peer for its newest checkpoint of a chain. Return None if it refuses or has none."""
         answer = parse_newest_answer(await self._ask(peer, question), question)
         return None if isinstance(answer, Refuse) else answer
 
     async def cosign(self, peer: PeerId | None, author: bytes, signed: SignedCheckpoint) -> Reply:
-        """Ask a witness to cosign a checkpoint; None as the peer is this node.
+        """Ask a witness to cosign a checkpoint, and return its final reply.
 
-        A witness wants proof that the chain continues the one it has cosigned before, and says how
-        long that was. While it lacks the newest entries it is busy, and asked again.
+        The witness needs a consistency proof from the size that it last cosigned. If our guess of
+        that size is wrong, it reports the right one and the request is repeated. The request is
+        also retried while the witness is BUSY, as when it lacks the newest entries. Pass None as
+        `peer` for this node's own witness.
         """
         add: Adder = self._own.add if peer is None else partial(self._add_at, peer)
         size = signed.head.size
         bare = signed.only_by(chain_key(author))
-        # Whoever cosigned the checkpoint that is kept has seen the chain up to there.
+        # Guess the old size: a witness that cosigned our stored checkpoint has seen the chain up to
+        # there.
         kept = self._chains.reader.checkpoint(author)
         old = kept.head.size if kept is not None and kept.head.size <= size else 0
         proof = self._checkpoints.proof(author, old, size) if old else ()

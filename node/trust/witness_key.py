@@ -1,16 +1,17 @@
-"""The witness key of a home, and how a node notices that it has forgotten what it cosigned.
+"""The node's witness key, and detecting that the node has lost track of what it cosigned.
 
-A witness must never cosign two versions of one chain. If its ledger was put back from a backup, it
-has forgotten some cosignatures, and could do just that. So before each cosignature leaves, a small
-file beside the ledger notes how much was cosigned with this key: the sum of the lengths of all
-cosigned chains, which only grows. The file is a `head_guard`, and is left out of backups too:
+A witness must never cosign two versions of one chain. If its ledger is restored from a backup, it
+forgets some cosignatures and could do exactly that. Before a cosignature is sent, a small file next
+to the ledger therefore records the sum of the sizes of all cosigned trees, which only grows. The
+file is a `RollbackGuard`, and is likewise left out of backups:
 
-    passby-head 1 SUM PUBLIC-KEY MACHINE INODE SHA-256 of what stands before it
+    passby-head 1 SUM PUBLIC-KEY MACHINE INODE SHA-256 of the preceding text
 
-If the ledger's sum is smaller than the file's, the ledger is older. If the file is gone, a copy, or
-of another machine, the home was copied. In both cases the node takes a new key and never uses the
-old one again; whoever trusts this witness must be told the new key. A crash between ledger and file
-leaves the file behind: safe, since no cosignature has left.
+If the ledger's sum is smaller than the file's, the ledger was rolled back. If the file is missing,
+copied or from another machine, the data directory was copied. In both cases the node generates a
+new key and never uses the old one again. Everyone who relies on this witness must be given the new
+key. A crash between the ledger write and the file write leaves the file behind the ledger. That is
+safe, because the cosignature has not been sent.
 """
 
 from __future__ import annotations
@@ -30,12 +31,12 @@ log = logging.getLogger(__name__)
 
 
 def derived_witness_seed(secret: bytes) -> bytes:
-    """Return the seed of a witness key for a device that keeps no file for one."""
+    """Derive a witness key seed from `secret`, for a device that has no witness key file."""
     return hashlib.blake2b(secret, person=b"passby witness", digest_size=32).digest()
 
 
 def witness_seed(home: Home) -> bytes:
-    """Return the seed of the home's witness key; make both key and guard if there is none."""
+    """Return the seed of the data directory's witness key, creating the key and guard if needed."""
     seed = read_or_begin(home.witness_key_path, lambda: home.witness_seed)
     if seed is not None:
         return seed
@@ -47,18 +48,19 @@ def witness_seed(home: Home) -> bytes:
 
 
 class WitnessGuard:
-    """Notes how much was cosigned with the home's witness key; used by the thread that writes.
+    """Records how much the witness key has cosigned, to detect a rolled-back ledger.
 
-    Making it takes a new key if the ledger is not the one that was last written here.
+    Creating an instance replaces the witness key if the ledger is not the one that was last written
+    here. `note` is called in the writer thread.
 
     Args:
-        home: whose key it is.
-        cosigned: all cosigned chains that the ledger knows of.
+        home: the data directory that contains the key.
+        cosigned: all cosigned trees in the ledger.
     """
 
     def __init__(self, home: Home, cosigned: Iterable[CosignedTree]) -> None:
         self.seed = witness_seed(home)
-        """The seed of the key in use."""
+        """The seed of the witness key in use."""
         self._sum = sum(held.size for held in cosigned)
         self._guard = RollbackGuard(home.witness_guard_path, machine_id())
         self._public = SigningKey(self.seed).public
@@ -78,10 +80,10 @@ class WitnessGuard:
         return Head(self._sum, self._public, 0)
 
     def note(self, gained: int) -> None:
-        """Note that the cosigned chains have grown by `gained`; on disk when this returns.
+        """Durably record that the cosigned trees have grown by `gained` entries.
 
         Raises:
-            LocalError: the guard cannot be written; the cosignature must not leave.
+            LocalError: the guard cannot be written. The cosignature must not be sent.
         """
         self._sum += gained
         if gained:
@@ -92,8 +94,8 @@ class WitnessGuard:
 
 
 def _take_new(home: Home, guard: RollbackGuard, total: int) -> bytes:
-    # A crash between the two is safe: the guard then names another key, and the next start
-    # takes one more.
+    # A crash between these two steps is safe. The guard then names a different key, and the next
+    # start generates another one.
     seed = home.renew_witness_seed()
     guard.renew(Head(total, SigningKey(seed).public, 0))
     return seed
