@@ -6,7 +6,7 @@ A seller's reserve entry is *covered* once there is a checkpoint of the seller's
     matches our own copy of the chain
     has the cosignatures that the user's witness policy requires
 
-Anything missing is collected in the background for as long as a trade waits for it (`_pursue`). The
+Anything missing is collected in the background for as long as a trade waits for it (`_collect_until_covered`). The
 checkpoint comes from the seller or any other peer that has it, and the cosignatures come from the
 reachable witnesses (`WitnessPeers`). Peers are not trusted: only verified signatures count.
 """
@@ -70,11 +70,11 @@ class NoQuorumError(LocalError):
 
     def __init__(self, cover: Cover) -> None:
         lacking = ", ".join(map(readable, cover.lacking))
-        named = f"; lacking: {lacking}" if lacking else ""
+        lacking_text = f"; lacking: {lacking}" if lacking else ""
         why = f" ({cover.why})" if cover.why else ""
-        all_of = len(cover.cosigned) + len(cover.lacking)
+        total = len(cover.cosigned) + len(cover.lacking)
         super().__init__(
-            f"No quorum: {len(cover.cosigned)} of {all_of} witnesses have cosigned{named}{why}.",
+            f"No quorum: {len(cover.cosigned)} of {total} witnesses have cosigned{lacking_text}{why}.",
             "Do not pay in advance. Try again when they can be reached; `passby policy check` tells"
             " who can.",
         )
@@ -121,7 +121,7 @@ class Quorum:
         self._wakeup = trio.Event()
         self.on_reached = Callbacks[Callable[[], None]]()
         """Called when collection for a chain ends, because it is covered or no longer wanted."""
-        chains.on_records(self._hear_commits)
+        chains.on_records(self._on_records)
 
     @property
     def policy(self) -> Policy:
@@ -191,32 +191,34 @@ class Quorum:
 
     async def cover_chain(self, author: bytes, seq: int) -> bool:
         """Try once to get a chain's first `seq` entries cosigned. Return whether they are covered."""
-        held = self._chains.reader.record_at(author, seq)
-        return held is not None and await self._gather(author, seq, held.entry.id)
+        record = self._chains.reader.record_at(author, seq)
+        return record is not None and await self._gather(author, seq, record.entry.id)
 
     def _cover(self, author: bytes, seq: int, entry_id: bytes, since_s: int = 0) -> Cover:
         policy = self.policy
         if self._chains.is_frozen(author):
-            return _none(policy, "the lister was caught with two histories")
-        held = self._chains.reader.record_at(author, seq)
-        if held is None or held.entry.id != entry_id:
-            return _none(policy, "the entry is not in the chain held here")
-        notes = [self._notes.get(author), self._chains.reader.checkpoint(author)]
-        found = [
-            self._count(policy, note, author, since_s)
-            for note in notes
-            if note is not None and note.head.size >= seq
+            return _not_covered(policy, "the lister was caught with two histories")
+        record = self._chains.reader.record_at(author, seq)
+        if record is None or record.entry.id != entry_id:
+            return _not_covered(policy, "the entry is not in the chain held here")
+        checkpoints = [self._notes.get(author), self._chains.reader.checkpoint(author)]
+        covers = [
+            self._count(policy, checkpoint, author, since_s)
+            for checkpoint in checkpoints
+            if checkpoint is not None and checkpoint.head.size >= seq
         ]
-        if not found:
-            return _none(policy, "no checkpoint of the lister covers it yet")
-        return max(found, key=lambda cover: (cover.reached, len(cover.cosigned)))
+        if not covers:
+            return _not_covered(policy, "no checkpoint of the lister covers it yet")
+        return max(covers, key=lambda cover: (cover.reached, len(cover.cosigned)))
 
-    def _count(self, policy: Policy, note: SignedCheckpoint, author: bytes, since_s: int) -> Cover:
+    def _count(
+        self, policy: Policy, checkpoint: SignedCheckpoint, author: bytes, since_s: int
+    ) -> Cover:
         # A fork resolution may have chosen another branch since this checkpoint was collected.
-        if not self._checkpoints.agrees(note, author):
-            return _none(policy, "the lister's checkpoint is not of the chain held here")
+        if not self._checkpoints.agrees(checkpoint, author):
+            return _not_covered(policy, "the lister's checkpoint is not of the chain held here")
         now_s = self._chains.now_ms() // 1000
-        quorum = satisfied(sifted(note, policy.witnesses.values()), policy, now_s, since_s)
+        quorum = satisfied(sifted(checkpoint, policy.witnesses.values()), policy, now_s, since_s)
         lacking = tuple(name for name in policy.witnesses if name not in quorum.counted)
         return Cover(quorum.reached, quorum.counted, lacking)
 
@@ -228,7 +230,7 @@ class Quorum:
 
             async def pursue(author: bytes) -> None:
                 try:
-                    await self._pursue(author)
+                    await self._collect_until_covered(author)
                 except LocalError as error:
                     log.warning("no cosignatures for %s: %s", author.hex()[:12], error)
                 except Exception:  # logged in full; a trade with strangers must not crash the node
@@ -244,7 +246,7 @@ class Quorum:
                     nursery.start_soon(pursue, author)
                 await self._wakeup.wait()
 
-    def _hear_commits(self, records: Sequence[Record]) -> None:
+    def _on_records(self, records: Sequence[Record]) -> None:
         """Start collecting cosignatures as soon as a seller commits to one of our purchases.
 
         The seller may be offline by the time the user pays.
@@ -254,8 +256,8 @@ class Quorum:
             if body.type != EntryType.COMMIT or body.author == self._chains.author:
                 continue
             propose = self._chains.reader.record(body.refs[0])
-            is_mine = propose is not None and propose.entry.author == self._chains.author
-            if is_mine and self.policy.quorum != NONE:
+            is_own_purchase = propose is not None and propose.entry.author == self._chains.author
+            if is_own_purchase and self.policy.quorum != NONE:
                 self._want(body.author, body.seq)
 
     def _want(self, author: bytes, seq: int) -> None:
@@ -269,50 +271,54 @@ class Quorum:
         else:
             wanted.seq, wanted.until_ms = max(seq, wanted.seq), until_ms
 
-    async def _pursue(self, author: bytes) -> None:
+    async def _collect_until_covered(self, author: bytes) -> None:
         """Collect cosignatures for a chain, with backoff, until it is covered or no longer wanted."""
         pause_s = QUORUM_RETRY_FIRST_S
         while (wanted := self._wanted[author]).until_ms >= self._chains.now_ms():
             seq = wanted.seq
-            held = self._chains.reader.record_at(author, seq)
-            if held is not None and not self._chains.is_frozen(author):
-                reached = await self._gather(author, seq, held.entry.id)
+            record = self._chains.reader.record_at(author, seq)
+            if record is not None and not self._chains.is_frozen(author):
+                reached = await self._gather(author, seq, record.entry.id)
                 if reached and seq == wanted.seq:
                     break
             await trio.sleep(pause_s)
             pause_s = min(2 * pause_s, QUORUM_RETRY_MAX_S)
-        for tell in self.on_reached:
-            tell()
+        for callback in self.on_reached:
+            callback()
 
     async def _gather(self, author: bytes, seq: int, entry_id: bytes, since_s: int = 0) -> bool:
         """Run one round of requests to all peers, and return whether the entry is then covered."""
         if self._cover(author, seq, entry_id, since_s).reached:
             return True
-        note = self._notes.get(author) or self._chains.reader.checkpoint(author)
-        if note is None or note.head.size < seq or not self._checkpoints.agrees(note, author):
-            note = await self.checkpoint(author, seq)
+        checkpoint = self._notes.get(author) or self._chains.reader.checkpoint(author)
+        if (
+            checkpoint is None
+            or checkpoint.head.size < seq
+            or not self._checkpoints.agrees(checkpoint, author)
+        ):
+            checkpoint = await self.checkpoint(author, seq)
         for _ in range(2):
-            if note is None:
+            if checkpoint is None:
                 break
-            self._take_up(author, note)
+            self._take_up(author, checkpoint)
             ahead = await self._collect(author, since_s)
             if not ahead or self._cover(author, seq, entry_id, since_s).reached:
                 break
             # A witness never cosigns a shorter chain than before, so fetch a newer checkpoint. Do
             # not ask for the size that the witness reported: it could name one that no checkpoint
             # will ever reach.
-            note = await self.checkpoint(author, note.head.size + 1)
-        if (taken := self._notes.get(author)) is not None:
-            await self._chains.keep_checkpoint(taken)
+            checkpoint = await self.checkpoint(author, checkpoint.head.size + 1)
+        if (collected := self._notes.get(author)) is not None:
+            await self._chains.keep_checkpoint(collected)
         return self._cover(author, seq, entry_id, since_s).reached
 
     def _take_up(self, author: bytes, note: SignedCheckpoint) -> None:
-        held = self._notes.pop(author, None)
+        previous = self._notes.pop(author, None)
         note = sifted(note, self.policy.witnesses.values())
         while len(self._notes) >= QUORUM_CHAINS_MAX:
             del self._notes[next(iter(self._notes))]
-        if held is not None and held.head == note.head:
-            note = merged(note, held)
+        if previous is not None and previous.head == note.head:
+            note = merged(note, previous)
         self._notes[author] = note
 
     async def checkpoint(
@@ -323,23 +329,23 @@ class Quorum:
         Uses a local checkpoint if there is one, and otherwise the first that a peer supplies.
         `peers` limits which peers are asked. Returns None if no checkpoint is found.
         """
-        own = self._checkpoints.newest(author, least)
-        if own is not None and self._checkpoints.agrees(own, author):
-            return own
-        found: list[SignedCheckpoint] = []
+        local = self._checkpoints.newest(author, least)
+        if local is not None and self._checkpoints.agrees(local, author):
+            return local
+        matches: list[SignedCheckpoint] = []
 
-        async def look(peer: PeerId, scope: trio.CancelScope) -> None:
+        async def query_peer(peer: PeerId, scope: trio.CancelScope) -> None:
             try:
                 signed = await self.witness_peers.newest(peer, AskNewest(author, least))
                 if signed is None:
                     return
                 match self._checkpoints.agrees(signed, author):
                     case True:
-                        found.append(signed)
+                        matches.append(signed)
                         scope.cancel()
                     case False:
                         log.warning("%s has another history of %s", peer, author.hex()[:12])
-                        await self._compare(author, signed)
+                        await self._report_fork(author, signed)
                     case None:
                         pass  # sync has to deliver the entries first
             except PassbyError as error:
@@ -347,16 +353,16 @@ class Quorum:
 
         async with trio.open_nursery() as nursery:
             for peer in self._network.peers() if peers is None else peers:
-                nursery.start_soon(look, peer, nursery.cancel_scope)
-        return found[0] if found else None
+                nursery.start_soon(query_peer, peer, nursery.cancel_scope)
+        return matches[0] if matches else None
 
-    async def _compare(self, author: bytes, signed: SignedCheckpoint) -> None:
+    async def _report_fork(self, author: bytes, signed: SignedCheckpoint) -> None:
         """Submit a fork proof if we have a checkpoint of the same size, and so with another root."""
-        for held in (self._notes.get(author), self._chains.reader.checkpoint(author)):
-            if held is not None and held.head.size == signed.head.size:
+        for local in (self._notes.get(author), self._chains.reader.checkpoint(author)):
+            if local is not None and local.head.size == signed.head.size:
                 key = chain_key(author)
-                one, other = (RootClaim(note.only_by(key).encode()) for note in (held, signed))
-                await self._chains.accuse(prove_claims(one, other))
+                ours, theirs = (RootClaim(note.only_by(key).encode()) for note in (local, signed))
+                await self._chains.accuse(prove_claims(ours, theirs))
                 return
 
     async def _collect(self, author: bytes, since_s: int) -> bool:
@@ -369,10 +375,10 @@ class Quorum:
         signed = self._notes[author]
         counted = self._count(policy, signed, author, since_s).cosigned
         lacking = {key for name, key in policy.witnesses.items() if name not in counted}
-        is_one_ahead = False
+        any_ahead = False
 
-        async def visit(peer: PeerId | None) -> None:
-            nonlocal is_one_ahead
+        async def request_cosignature(peer: PeerId | None) -> None:
+            nonlocal any_ahead
             try:
                 key = await self.witness_peers.key_of(peer)
                 if key is None or key not in lacking:
@@ -382,31 +388,31 @@ class Quorum:
                     case Cosigned(lines):
                         self._merge(author, sifted(signed.with_lines(lines), (key,)))
                     case Conflict(size):
-                        is_one_ahead = is_one_ahead or size > signed.head.size
+                        any_ahead = any_ahead or size > signed.head.size
                     case Refuse(reason, proof):
                         log.info("%s does not cosign: %s", key.name, reason.name)
                         if proof is not None:
                             await self._chains.accuse(proof)
                     case _:
                         assert_never(reply)
-                note = self._notes.get(author, signed)
-                if self._count(policy, note, author, since_s).reached:
+                checkpoint = self._notes.get(author, signed)
+                if self._count(policy, checkpoint, author, since_s).reached:
                     nursery.cancel_scope.cancel()
             except PassbyError as error:
                 log.info("no cosignature from %s: %s", peer or "this node", error)
 
         async with trio.open_nursery() as nursery:
             for peer in (None, *self._network.peers()):
-                nursery.start_soon(visit, peer)
-        return is_one_ahead
+                nursery.start_soon(request_cosignature, peer)
+        return any_ahead
 
     def _merge(self, author: bytes, signed: SignedCheckpoint) -> None:
-        held = self._notes.get(author)
-        if held is not None and held.head == signed.head:
-            self._notes[author] = merged(held, signed)
+        current = self._notes.get(author)
+        if current is not None and current.head == signed.head:
+            self._notes[author] = merged(current, signed)
 
 
-def _none(policy: Policy, why: str) -> Cover:
+def _not_covered(policy: Policy, why: str) -> Cover:
     return Cover(reached=False, cosigned=(), lacking=tuple(policy.witnesses), why=why)
 
 

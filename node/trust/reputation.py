@@ -97,13 +97,13 @@ def ratings_of(chains: Chains, trade: Trade) -> list[Rating]:
     """Return each party's first rating of a trade, or [] if the trade is not fulfilled."""
     if not is_fulfilled(trade):
         return []
-    found = []
+    ratings = []
     for party in sorted(trade.parties()):
-        said = chains.reader.noted(EntryType.RATING, trade.id, party)
-        stars = said[0].entry.body.facts[0] if said else None
+        records = chains.reader.noted(EntryType.RATING, trade.id, party)
+        stars = records[0].entry.body.facts[0] if records else None
         if isinstance(stars, int):
-            found.append(Rating(party, said[0].entry.at_ms, stars, _text(said[0])))
-    return found
+            ratings.append(Rating(party, records[0].entry.at_ms, stars, _text(records[0])))
+    return ratings
 
 
 async def rate(chains: Chains, trade: Trade, stars: int, text: str | None) -> None:
@@ -157,34 +157,34 @@ class Reputations:
 
     def __init__(self, chains: Chains, circle: WebOfTrust, clock: Clock) -> None:
         self._chains = chains
-        self._circle = circle
+        self._web_of_trust = circle
         self._clock = clock
         self._dealings = Dealings()
         self._called_off: dict[bytes, list[CallOff]] = {}
         """The call-offs of each trade that was called off after acceptance, by trade id."""
         self._marked: dict[bytes, _Marked] = {}
         """The trades that have marks (late returns, no-shows, short deliveries), by id."""
-        self._put_off: Callable[[Trade], int | None] = lambda _trade: None
+        self._postponed_until: Callable[[Trade], int | None] = lambda _trade: None
         self._pending: dict[bytes, None] = {}
         self._wakeup = trio.Event()
         self._view = TrustView()
         self._is_stale = True
         self._computed_ms = 0
         self._trust: Mapping[bytes, float] = {}
-        chains.on_records(self._hear)
-        chains.on_bulk(self._hear_bulk)
+        chains.on_records(self._on_records)
+        chains.on_bulk(self._on_bulk)
         chains.on_frozen(self._set_stale)
         chains.on_freed(self._set_stale)
-        chains.on_forgotten(self._forgotten)
+        chains.on_forgotten(self._on_evicted)
         circle.on_changed(lambda _: self._set_stale())
 
     async def run(self) -> None:
         """Index all stored trades, and then each trade that changes, until cancelled."""
-        self._look_later(self._chains.reader.trades(0))
+        self._enqueue(self._chains.reader.trades(0))
         while True:
             while self._pending:
                 for __ in range(min(REPUTATION_SLICE, len(self._pending))):
-                    self._look_at(self._pending.popitem()[0])
+                    self._index_trade(self._pending.popitem()[0])
                 await trio.sleep(BULK_PAUSE_S)
             await self._wakeup.wait()
             self._wakeup = trio.Event()
@@ -197,9 +197,12 @@ class Reputations:
 
     def of(self, author: bytes) -> Reputation:
         """Return the reputation of the person who owns the device `author`, with its evidence."""
-        seen, own = self._current_view(), self._circle.own
+        trust_view, own = self._current_view(), self._web_of_trust.own
         return of_person(
-            [reputation(one, self._dealings, seen, own) for one in self._devices_of(author)],
+            [
+                reputation(device, self._dealings, trust_view, own)
+                for device in self._devices_of(author)
+            ],
             self._chains.reader.person_of,
         )
 
@@ -211,7 +214,7 @@ class Reputations:
             kind_of: returns the product type of an offer.
         """
         devices = self._devices_of(author)
-        dated = {
+        time_by_trade = {
             trade_id: at_ms
             for device in devices
             for trades in self._dealings.partners(device).values()
@@ -222,11 +225,11 @@ class Reputations:
             with suppress(RefusedError):  # ignore a trade that is no longer stored
                 legs = fold_of(self._chains, trade_id, self._clock()).legs
                 lots = (leg.lot for leg in legs if leg.lister in devices)
-                said = (said_in(self._chains.reader.record(lot)) for lot in lots)
-                return {kind_of(offer) for offer in said if isinstance(offer, Offer)}
+                payloads = (said_in(self._chains.reader.record(lot)) for lot in lots)
+                return {kind_of(offer) for offer in payloads if isinstance(offer, Offer)}
             return set()
 
-        newest = sorted(dated, key=lambda trade_id: (-dated[trade_id], trade_id))
+        newest = sorted(time_by_trade, key=lambda trade_id: (-time_by_trade[trade_id], trade_id))
         return by_kind(newest[:GIVEN_TRADES_MAX], self.of(author).ratings, kinds_in)
 
     def _devices_of(self, author: bytes) -> list[bytes]:
@@ -234,11 +237,14 @@ class Reputations:
         reader = self._chains.reader
         person = reader.person_of(author)
         devices = reader.devices(person) if person != author else ()
-        return [author, *(one.key for one in devices if one.begun and one.key != author)]
+        return [
+            author,
+            *(device.key for device in devices if device.begun and device.key != author),
+        ]
 
-    def _in_use(self, author: bytes) -> list[bytes]:
+    def _active_devices(self, author: bytes) -> list[bytes]:
         """Return the devices of `author`'s owner that are neither revoked nor frozen."""
-        return [one for one in self._devices_of(author) if not self._chains.is_closed(one)]
+        return [device for device in self._devices_of(author) if not self._chains.is_closed(device)]
 
     def called_off_by(self, author: bytes) -> list[CalledOff]:
         """Return the stored trades that `author`'s owner called off after acceptance."""
@@ -256,12 +262,12 @@ class Reputations:
         A trade then counts as overdue only after that time. `put_off` returns Unix milliseconds, or
         None if the deadline was not postponed.
         """
-        self._put_off = put_off
+        self._postponed_until = put_off
 
     def marks_in(self, trade: Trade) -> list[Mark]:
         """Return a trade's deviations from the agreement so far, and whether each was resolved."""
-        found = marks_in(self._chains, trade, self._put_off(trade))
-        return self._so_far(trade.propose.at_ms, found)
+        marks = marks_in(self._chains, trade, self._postponed_until(trade))
+        return self._effective_marks(trade.propose.at_ms, marks)
 
     def marks_beside(self, author: bytes) -> list[Mark]:
         """Return the marks (late returns, no-shows, short deliveries) of `author`'s owner.
@@ -269,7 +275,7 @@ class Reputations:
         Only stored trades count. A postponement agreed between other people is private to them, and
         so cannot be taken into account.
         """
-        found: list[Mark] = []
+        collected: list[Mark] = []
         devices = set(self._devices_of(author))
         for trade_id, (at_ms, is_own, marks) in self._marked.items():
             if not any(devices.intersection(mark.parties) for mark in marks):
@@ -277,12 +283,12 @@ class Reputations:
             if is_own:
                 # Ignore a trade that is no longer stored.
                 with suppress(RefusedError):
-                    found += self.marks_in(fold_of(self._chains, trade_id, self._clock()))
+                    collected += self.marks_in(fold_of(self._chains, trade_id, self._clock()))
             else:
-                found += self._so_far(at_ms, marks)
-        return [mark for mark in found if devices.intersection(mark.parties)]
+                collected += self._effective_marks(at_ms, marks)
+        return [mark for mark in collected if devices.intersection(mark.parties)]
 
-    def _so_far(self, proposed_ms: int, marks: Iterable[Mark]) -> list[Mark]:
+    def _effective_marks(self, proposed_ms: int, marks: Iterable[Mark]) -> list[Mark]:
         now_ms = self._clock()
         return [
             mark._replace(is_put_right=mark.is_put_right or self._have_met(mark, proposed_ms))
@@ -307,16 +313,16 @@ class Reputations:
         # it for a city takes 0.1 s.
         if self._is_stale and not 0 <= now_ms - self._computed_ms < REPUTATION_AGAIN_MS:
             self._is_stale, self._computed_ms = False, now_ms
-            own = self._circle.own
+            own = self._web_of_trust.own
             reached = view(
                 own, self._dealings, self._chains.reader.vouched_by, self._chains.is_frozen
             )
-            self._view = with_devices(reached, self._in_use, own)
-            self._trust = {who: trust / WHOLE for who, trust in self._view.trust.items()}
+            self._view = with_devices(reached, self._active_devices, own)
+            self._trust = {author: trust / WHOLE for author, trust in self._view.trust.items()}
         return self._view
 
-    def _look_at(self, trade_id: bytes) -> None:
-        said: dict[bytes, int] = {}
+    def _index_trade(self, trade_id: bytes) -> None:
+        stars_by_author: dict[bytes, int] = {}
         self._called_off.pop(trade_id, None)
         self._marked.pop(trade_id, None)
         try:
@@ -328,18 +334,20 @@ class Reputations:
             if marks and len(self._marked) < MARKED_MAX:
                 is_own = self._chains.author in trade.parties()
                 self._marked[trade_id] = _Marked(trade.propose.at_ms, is_own, marks)
-            found = tuple(dealings_in(trade))
-            said = {rating.author: rating.stars for rating in ratings_of(self._chains, trade)}
+            dealings = tuple(dealings_in(trade))
+            stars_by_author = {
+                rating.author: rating.stars for rating in ratings_of(self._chains, trade)
+            }
         except RefusedError:
-            found = ()  # the proposal is not stored, or was deleted
-        if found and len(self._dealings) >= DEALINGS_MAX:
+            dealings = ()  # the proposal is not stored, or was deleted
+        if dealings and len(self._dealings) >= DEALINGS_MAX:
             return
-        is_new = self._dealings.note(trade_id, found)
-        if self._dealings.rate(trade_id, said if found else {}) or is_new:
+        is_new = self._dealings.note(trade_id, dealings)
+        if self._dealings.rate(trade_id, stars_by_author if dealings else {}) or is_new:
             self._set_stale()
 
-    def _hear(self, records: Sequence[Record]) -> None:
-        self._look_later(
+    def _on_records(self, records: Sequence[Record]) -> None:
+        self._enqueue(
             trade_of(record.entry)
             for record in records
             if record.entry.body.type in TRADE_TYPES | {EntryType.RATING}
@@ -347,16 +355,16 @@ class Reputations:
         if any(record.entry.body.type == EntryType.VOUCH for record in records):
             self._set_stale()
 
-    async def _hear_bulk(self, places: Places) -> None:
-        self._look_later(places.trades)
+    async def _on_bulk(self, places: Places) -> None:
+        self._enqueue(places.trades)
         self._set_stale()
 
-    def _forgotten(self, _gone: Forgotten) -> None:
+    def _on_evicted(self, _gone: Forgotten) -> None:
         self._set_stale()
 
     def _set_stale(self, _author: bytes = b"") -> None:
         self._is_stale = True
 
-    def _look_later(self, trades: Iterable[bytes]) -> None:
+    def _enqueue(self, trades: Iterable[bytes]) -> None:
         self._pending.update(dict.fromkeys(trades))
         self._wakeup.set()

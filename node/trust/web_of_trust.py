@@ -60,24 +60,24 @@ class WebOfTrust:
     ) -> None:
         self._is_blocked = is_blocked
         self._chains = chains
-        self._person = person
+        self._own_root = person
         self._own = {chains.author}
         self._others: set[bytes] = set()
         """The authors that are known to be other people's devices."""
         self._followed: frozenset[bytes] = frozenset()
         self._settled: dict[bytes, None] = {}
-        self._engaged: dict[bytes, frozenset[bytes]] = {}
+        self._open_trade_parties: dict[bytes, frozenset[bytes]] = {}
         """The other parties of each open trade that binds this device, by trade id."""
-        self._binding: frozenset[bytes] = frozenset()
+        self._bound_parties: frozenset[bytes] = frozenset()
         """The other parties of all open trades that bind this device."""
         self._shares: Mapping[bytes, int] = {}
         self._wakeup = trio.Event()
         self.on_changed = Callbacks[Callable[[Sequence[bytes]], None]]()
         """Called with the authors whose share has changed."""
-        chains.on_records(self._heard)
-        chains.on_bulk(self._heard_bulk)
-        chains.on_frozen(self._stale)
-        chains.on_freed(self._stale)
+        chains.on_records(self._on_records)
+        chains.on_bulk(self._on_bulk)
+        chains.on_frozen(self._schedule_recompute)
+        chains.on_freed(self._schedule_recompute)
         chains.on_forgotten(lambda gone: self._others.difference_update(gone.authors))
         self._compute()
 
@@ -85,7 +85,7 @@ class WebOfTrust:
 
     def share(self, author: bytes) -> int:
         """Return how many entries of the author's chain may be stored. `SEQ_MAX` means all."""
-        if author in self._own or author in self._binding:
+        if author in self._own or author in self._bound_parties:
             return SEQ_MAX
         if self._is_blocked(author):
             return 0
@@ -99,8 +99,8 @@ class WebOfTrust:
         That means one of the user's devices, followed or vouched for, and neither frozen nor
         blocked.
         """
-        known = author in self._own or author in self._followed or author in self._shares
-        return known and not self._is_excluded(author)
+        is_member = author in self._own or author in self._followed or author in self._shares
+        return is_member and not self._is_excluded(author)
 
     def is_near(self, author: bytes) -> bool:
         """Return whether the user directly vouches for, follows or has traded with an author.
@@ -114,12 +114,12 @@ class WebOfTrust:
 
     def is_bound_to(self, author: bytes) -> bool:
         """Return whether an author is a party to an open trade that binds this device."""
-        return author in self._binding
+        return author in self._bound_parties
 
     def blocked(self, authors: Iterable[bytes]) -> None:
         """Recompute the web of trust after these authors were blocked or unblocked."""
         self._compute()
-        self._tell(authors)
+        self._notify(authors)
 
     def members(self) -> list[bytes]:
         """Return the user's known devices, followed by all vouched authors."""
@@ -155,49 +155,53 @@ class WebOfTrust:
 
     def follow(self, authors: Iterable[bytes]) -> None:
         """Replace the set of authors that the user follows."""
-        before, self._followed = self._followed, frozenset(authors)
+        previous, self._followed = self._followed, frozenset(authors)
         self._compute()
-        self._tell(before ^ self._followed)
+        self._notify(previous ^ self._followed)
 
     def meet(self, author: bytes) -> None:
         """Check whether a newly seen author is one of the user's devices, and add it if so."""
-        if self._person is None or author in self._own or author in self._others:
+        if self._own_root is None or author in self._own or author in self._others:
             return
         person = self._chains.reader.person_of(author)
-        if person not in (author, self._person):
+        if person not in (author, self._own_root):
             # A device's owner never changes, so this result can be cached.
             self._others.add(author)
-        elif person == self._person:
+        elif person == self._own_root:
             self._own.add(author)
             self._compute()
-            self._tell([author])
+            self._notify([author])
 
     def see_trade(self, trade: Trade) -> None:
-        me = self._chains.author
-        others = frozenset(trade.parties()) - {me}
-        written = trade.taker == me or any(leg.reserves for leg in trade.legs if leg.lister == me)
+        own_author = self._chains.author
+        others = frozenset(trade.parties()) - {own_author}
+        is_bound = trade.taker == own_author or any(
+            leg.reserves for leg in trade.legs if leg.lister == own_author
+        )
         if trade.state is TradeState.SETTLED and not others <= self._settled.keys():
             self._settled.update(dict.fromkeys(sorted(others)))
             self._compute()
-        if written and trade.state in OPEN_STATES:
-            self._engaged[trade.id] = others
-        elif self._engaged.pop(trade.id, None) is None:
+        if is_bound and trade.state in OPEN_STATES:
+            self._open_trade_parties[trade.id] = others
+        elif self._open_trade_parties.pop(trade.id, None) is None:
             return
-        before = self._binding
-        self._binding = frozenset().union(*self._engaged.values())
-        self._tell(before ^ self._binding)
+        previous = self._bound_parties
+        self._bound_parties = frozenset().union(*self._open_trade_parties.values())
+        self._notify(previous ^ self._bound_parties)
 
-    def _heard(self, records: Sequence[Record]) -> None:
-        vouches = [r.entry.author for r in records if r.entry.body.type == EntryType.VOUCH]
-        if self._own.intersection(vouches):
+    def _on_records(self, records: Sequence[Record]) -> None:
+        vouchers = [
+            record.entry.author for record in records if record.entry.body.type == EntryType.VOUCH
+        ]
+        if self._own.intersection(vouchers):
             self._compute()
-        elif any(author in self._shares or author in self._followed for author in vouches):
+        elif any(author in self._shares or author in self._followed for author in vouchers):
             self._wakeup.set()
 
-    async def _heard_bulk(self, _places: Places) -> None:
+    async def _on_bulk(self, _places: Places) -> None:
         self._wakeup.set()
 
-    def _stale(self, _author: bytes) -> None:
+    def _schedule_recompute(self, _author: bytes) -> None:
         self._wakeup.set()
 
     async def run(self) -> None:
@@ -213,24 +217,24 @@ class WebOfTrust:
             await trio.sleep(TRUST_AGAIN_S)
 
     def _compute(self) -> None:
-        before = self._shares
+        previous = self._shares
         self._shares = shares(
             self._own,
             [*self._followed, *self._settled],
             self._chains.reader.vouched_by,
             self._is_excluded,
         )
-        self._tell(
+        self._notify(
             author
-            for author in before.keys() | self._shares.keys()
-            if before.get(author) != self._shares.get(author)
+            for author in previous.keys() | self._shares.keys()
+            if previous.get(author) != self._shares.get(author)
         )
 
-    def _tell(self, authors: Iterable[bytes]) -> None:
+    def _notify(self, authors: Iterable[bytes]) -> None:
         changed = sorted(authors)
         if changed:
-            for tell in self.on_changed:
-                tell(changed)
+            for callback in self.on_changed:
+                callback(changed)
 
 
 # Blocking: hiding another person from the user.
@@ -253,15 +257,15 @@ class BlockedAuthors:
         self._chains = chains
         self.blocked = blocked
         self._roots: dict[bytes, Block] = {}
-        self._named: dict[bytes, Block] = {}
+        self._blocked_devices: dict[bytes, Block] = {}
         self._authors: dict[bytes, Block] = {}
-        self._neighbours: dict[PeerId, bytes] = {}
+        self._peer_authors: dict[PeerId, bytes] = {}
         self.on_changed = Callbacks[Callable[[frozenset[bytes]], None]]()
         """Called with the authors that have just been blocked or unblocked."""
         self.is_needed: Callable[[bytes], bool] = lambda _author: False
         """Returns whether a blocked author's node may stay connected for an open trade."""
         self._compute()
-        blocked.on_changed(self._compute_and_tell)
+        blocked.on_changed(self._recompute_and_notify)
         chains.on_heads(self._block_new_devices)
 
     def has(self, author: bytes) -> bool:
@@ -276,21 +280,21 @@ class BlockedAuthors:
 
         Pass None as `author` when the peer has disconnected.
         """
-        self._neighbours.pop(peer, None)
+        self._peer_authors.pop(peer, None)
         if author is not None:
-            self._neighbours[peer] = author
+            self._peer_authors[peer] = author
             self._block_peers((author,))
 
     def author_at(self, peer: PeerId) -> bytes | None:
         """Return the device key that a connected peer claims, or None if it has claimed none."""
-        return self._neighbours.get(peer)
+        return self._peer_authors.get(peer)
 
     def _block_peers(self, authors: Iterable[bytes]) -> None:
         """Block the connected peers of any of `authors` that are blocked."""
-        asked = set(authors)
-        for peer, author in list(self._neighbours.items()):
+        candidates = set(authors)
+        for peer, author in list(self._peer_authors.items()):
             block = self._authors.get(author)
-            if author in asked and block is not None and not self.is_needed(author):
+            if author in candidates and block is not None and not self.is_needed(author):
                 try:
                     self.blocked.note_peer(block, peer)
                 except LocalError as error:
@@ -298,36 +302,38 @@ class BlockedAuthors:
 
     def _compute(self) -> frozenset[bytes]:
         """Recompute the blocked authors, and return those whose status has changed."""
-        before = self._authors.keys()
+        previous = self._authors.keys()
         keys = {block: _key(block.value) for block in self.blocked.all()}
         self._roots = {key: block for block, key in keys.items() if key and block.kind == "person"}
-        self._named = {key: block for block, key in keys.items() if key and block.kind == "author"}
-        self._authors = dict(self._named)
+        self._blocked_devices = {
+            key: block for block, key in keys.items() if key and block.kind == "author"
+        }
+        self._authors = dict(self._blocked_devices)
         for root, block in self._roots.items():
             for device in self._chains.reader.devices(root):
                 self._authors[device.key] = block
         self._authors.pop(self._chains.author, None)
-        return frozenset(before ^ self._authors.keys())
+        return frozenset(previous ^ self._authors.keys())
 
-    def _compute_and_tell(self) -> None:
-        self._tell(self._compute())
+    def _recompute_and_notify(self) -> None:
+        self._notify(self._compute())
 
     def _block_new_devices(self, authors: Iterable[bytes]) -> None:
         """Block any of `authors` that turn out to be devices of a blocked person."""
         if not self._roots:
             return
-        fresh: set[bytes] = set()
+        newly_blocked: set[bytes] = set()
         for author in authors:
             if author not in self._authors and author != self._chains.author:
                 block = self._roots.get(self._chains.reader.person_of(author))
                 if block is not None:
                     self._authors[author] = block
-                    fresh.add(author)
-        self._tell(frozenset(fresh))
+                    newly_blocked.add(author)
+        self._notify(frozenset(newly_blocked))
 
-    def _tell(self, changed: frozenset[bytes]) -> None:
-        for tell in self.on_changed if changed else ():
-            tell(changed)
+    def _notify(self, changed: frozenset[bytes]) -> None:
+        for callback in self.on_changed if changed else ():
+            callback(changed)
         if changed:
             self._block_peers(changed)
 

@@ -120,17 +120,17 @@ class OwnWitness:
         self._chains = chains
         self._checkpoints = checkpoints
         self._key = key
-        self._note = note
+        self._on_cosigned = note
         self.is_on = True
         """Whether this node cosigns checkpoints."""
         self.is_known: Callable[[bytes], bool] = lambda _author: False
         """Returns whether an author is vouched for, which gives it priority over strangers."""
         self._served_s: dict[bytes, float] = {}
         """The trio time at which each recently cosigned chain was last cosigned, oldest first."""
-        self._buckets = Buckets[PeerId](
+        self._rate_limits = Buckets[PeerId](
             WITNESS_PEER_RATE_PER_S, WITNESS_PEER_BURST, WITNESS_PEERS_METERED_MAX
         )
-        self._open: Counter[PeerId] = Counter()
+        self._open_requests: Counter[PeerId] = Counter()
         network.handle(WITNESS_PROTOCOL, self._serve_witness)
         network.handle(CHECKPOINT_PROTOCOL, self._serve_checkpoint)
 
@@ -142,7 +142,7 @@ class OwnWitness:
     def served(self) -> list[bytes]:
         """Return the other authors whose chains were cosigned within `WITNESS_CHAIN_S`."""
         since_s = trio.current_time() - WITNESS_CHAIN_S
-        for author in [one for one, at_s in self._served_s.items() if at_s < since_s]:
+        for author in [candidate for candidate, at_s in self._served_s.items() if at_s < since_s]:
             del self._served_s[author]
         return list(self._served_s)
 
@@ -151,7 +151,9 @@ class OwnWitness:
         if author in self._served_s or author == self._chains.author:
             return True
         if len(served) >= WITNESS_CHAINS_MAX:
-            stranger = next((one for one in served if not self.is_known(one)), None)
+            stranger = next(
+                (candidate for candidate in served if not self.is_known(candidate)), None
+            )
             if stranger is None or not self.is_known(author):
                 return False
             del self._served_s[stranger]
@@ -169,13 +171,15 @@ class OwnWitness:
         """
         origin = request.signed.head.origin
         for _ in range(WITNESS_TRIES_MAX):
-            held = self._chains.reader.witnessed(origin)
-            verdict = self._judge(held, request)
+            stored = self._chains.reader.witnessed(origin)
+            verdict = self._validate(stored, request)
             match verdict:
-                case Cosign(held=new):
-                    if await self._chains.swap_witnessed(origin, held, new, self._note):
+                case Cosign(held=new_tree):
+                    if await self._chains.swap_witnessed(
+                        origin, stored, new_tree, self._on_cosigned
+                    ):
                         self._note_served(author_of(origin))
-                        return Cosigned((cosignature(new, self._key),))
+                        return Cosigned((cosignature(new_tree, self._key),))
                 case Forked(proof=proof, reply=reply):
                     await self._chains.accuse(proof)
                     return reply
@@ -185,8 +189,8 @@ class OwnWitness:
                     assert_never(verdict)
         return _BUSY
 
-    def _judge(
-        self, held: CosignedTree, request: AddCheckpoint
+    def _validate(
+        self, stored: CosignedTree, request: AddCheckpoint
     ) -> Cosign | Conflict | Refuse | Forked:
         chains = self._chains
         try:
@@ -197,14 +201,14 @@ class OwnWitness:
             return Refuse(WitnessRefusal.UNKNOWN)
         if not self._has_place(author):
             return _BUSY
-        verdict = witness(held, request, chain_key(author), chains.now_ms() // 1000)
+        verdict = witness(stored, request, chain_key(author), chains.now_ms() // 1000)
         if not isinstance(verdict, Cosign):
             return verdict
         if chains.is_frozen(author):
-            known = chains.reader.evidence(author)
-            return Refuse(WitnessRefusal.INCONSISTENT, proof_in(known[0]) if known else None)
-        own = chains.heads.get(chains.author)
-        if chains.clock_guard.doubt(own.at_ms if own else None) is not None:
+            evidence = chains.reader.evidence(author)
+            return Refuse(WitnessRefusal.INCONSISTENT, proof_in(evidence[0]) if evidence else None)
+        own_head = chains.heads.get(chains.author)
+        if chains.clock_guard.doubt(own_head.at_ms if own_head else None) is not None:
             # Cosignature times must never decrease, so one from a wrong clock would block later
             # ones.
             return _BUSY
@@ -247,35 +251,35 @@ class OwnWitness:
     async def _serve(
         self,
         stream: Stream,
-        most: int,
+        max_bytes: int,
         busy: bytes,
         reply: Callable[[bytes], Awaitable[bytes]],
     ) -> None:
         """Read one request of at most `max_bytes`, and send the response."""
-        with self._admitted(stream.peer) as admitted, trio.move_on_after(ASK_WITHIN_S):
+        with self._track_request(stream.peer) as admitted, trio.move_on_after(ASK_WITHIN_S):
             if not admitted:
                 await stream.send_all(busy)
                 return
-            body = await read_framed(stream, most)
+            body = await read_framed(stream, max_bytes)
             try:
-                answer = await reply(body)
+                response = await reply(body)
             except LocalError as error:
                 log.warning("cannot answer %s on %s: %s", stream.peer, stream.protocol, error)
-                answer = busy
-            await stream.send_all(answer)
+                response = busy
+            await stream.send_all(response)
 
     @contextmanager
-    def _admitted(self, peer: PeerId) -> Iterator[bool]:
+    def _track_request(self, peer: PeerId) -> Iterator[bool]:
         """Count a request as open, and yield whether it is within the peer's limits."""
-        self._open[peer] += 1
+        self._open_requests[peer] += 1
         try:
-            yield self._open[peer] <= WITNESS_STREAMS_PER_PEER_MAX and self._buckets.take(
-                peer, trio.current_time()
-            )
+            yield self._open_requests[
+                peer
+            ] <= WITNESS_STREAMS_PER_PEER_MAX and self._rate_limits.take(peer, trio.current_time())
         finally:
-            self._open[peer] -= 1
-            if not self._open[peer]:
-                del self._open[peer]
+            self._open_requests[peer] -= 1
+            if not self._open_requests[peer]:
+                del self._open_requests[peer]
 
 
 # The checkpoints that this node signs, stores and serves.
@@ -316,8 +320,10 @@ class Checkpoints:
         """
         if self._chains.is_frozen(author):
             return None
-        found = self._sign() if author == self._chains.author else self._held(author)
-        return found if found is not None and found.head.size >= least else None
+        checkpoint = (
+            self._sign() if author == self._chains.author else self._stored_checkpoint(author)
+        )
+        return checkpoint if checkpoint is not None and checkpoint.head.size >= least else None
 
     def _sign(self) -> SignedCheckpoint | None:
         # The cached heads refer only to committed entries, so a crash cannot undo this checkpoint.
@@ -326,15 +332,17 @@ class Checkpoints:
             return None
         root = root_at(self._chains.reader.tree(self._chains.author), size)
         signed = sign_checkpoint(self._key, size, root)
-        held = self._chains.reader.checkpoint(self._chains.author)
-        return merged(signed, held) if held is not None and held.head == signed.head else signed
+        stored = self._chains.reader.checkpoint(self._chains.author)
+        return (
+            merged(signed, stored) if stored is not None and stored.head == signed.head else signed
+        )
 
-    def _held(self, author: bytes) -> SignedCheckpoint | None:
-        kept = self._chains.reader.checkpoint(author)
+    def _stored_checkpoint(self, author: bytes) -> SignedCheckpoint | None:
+        stored = self._chains.reader.checkpoint(author)
         witnessed = self._chains.reader.witnessed(origin_of(author))
-        if witnessed.size > (kept.head.size if kept else 0):
+        if witnessed.size > (stored.head.size if stored else 0):
             return parse_checkpoint(witnessed.note)
-        return kept
+        return stored
 
 
 # The client side: asking peers for their witness key, for checkpoints and for cosignatures.
@@ -354,7 +362,7 @@ Adder = Callable[[AddCheckpoint], Awaitable[Reply]]
 """A function that sends a cosigning request to a witness and returns its reply."""
 
 
-class _KeyAnswer(msgspec.Struct, frozen=True):
+class _CachedKey(msgspec.Struct, frozen=True):
     """A peer's cached witness key (None if it gave none), with the query time and the expiry."""
 
     key: VerifierKey | None
@@ -372,25 +380,25 @@ class WitnessPeers:
         self._chains = chains
         self._checkpoints = checkpoints
         self._own = own
-        self._answers: dict[PeerId, _KeyAnswer] = {}
+        self._key_cache: dict[PeerId, _CachedKey] = {}
 
     async def keys(self) -> dict[PeerId, VerifierKey]:
         """Return the witness key that each connected peer claims. The claims are unverified."""
-        found: dict[PeerId, VerifierKey] = {}
+        keys_by_peer: dict[PeerId, VerifierKey] = {}
 
-        async def visit(peer: PeerId) -> None:
+        async def query_peer(peer: PeerId) -> None:
             try:
                 key = await self.key_of(peer)
             except RemoteError as error:
                 log.info("%s does not name its witness key: %s", peer, error)
                 return
             if key is not None:
-                found[peer] = key
+                keys_by_peer[peer] = key
 
         async with trio.open_nursery() as nursery:
             for peer in self._network.peers():
-                nursery.start_soon(visit, peer)
-        return dict(sorted(found.items()))
+                nursery.start_soon(query_peer, peer)
+        return dict(sorted(keys_by_peer.items()))
 
     async def key_of(self, peer: PeerId | None) -> VerifierKey | None:
         """Return the witness key that `peer` claims, or None if it is not a witness.
@@ -400,37 +408,37 @@ class WitnessPeers:
         if peer is None:
             return self._own.verifier
         now_s = trio.current_time()
-        here = self._network.peers()
-        known = self._answers.get(peer)
+        connected = self._network.peers()
+        cached = self._key_cache.get(peer)
         # After a reconnect, the peer may have a new key or may respond where it did not before.
         if (
-            known is not None
-            and peer in here
-            and here[peer].since_s <= known.asked_s
-            and now_s < known.until_s
+            cached is not None
+            and peer in connected
+            and connected[peer].since_s <= cached.asked_s
+            and now_s < cached.until_s
         ):
-            return known.key
-        for gone in [other for other in self._answers if other not in here]:
-            del self._answers[gone]
+            return cached.key
+        for disconnected in [other for other in self._key_cache if other not in connected]:
+            del self._key_cache[disconnected]
         try:
-            answer = parse_key_answer(await self._ask(peer, AskKey()))
+            response = parse_key_answer(await self._query(peer, AskKey()))
         except RemoteError:
             # A peer that times out would delay every round, so cache its failure for longer. One
             # that has just disconnected may be back soon.
             is_silent = trio.current_time() - now_s >= ASK_WITHIN_S
-            good_s = WITNESS_KNOWN_S if is_silent else QUORUM_RETRY_MAX_S
-            self._answers[peer] = _KeyAnswer(None, now_s, now_s + good_s)
+            ttl_s = WITNESS_KNOWN_S if is_silent else QUORUM_RETRY_MAX_S
+            self._key_cache[peer] = _CachedKey(None, now_s, now_s + ttl_s)
             raise
-        if isinstance(answer, Refuse):
-            self._answers[peer] = _KeyAnswer(None, now_s, now_s + QUORUM_RETRY_MAX_S)
+        if isinstance(response, Refuse):
+            self._key_cache[peer] = _CachedKey(None, now_s, now_s + QUORUM_RETRY_MAX_S)
             return None
-        self._answers[peer] = _KeyAnswer(answer, now_s, now_s + WITNESS_KNOWN_S)
-        return answer
+        self._key_cache[peer] = _CachedKey(response, now_s, now_s + WITNESS_KNOWN_S)
+        return response
 
     async def newest(self, peer: PeerId, question: AskNewest) -> SignedCheckpoint | None:
         """Ask a peer for its newest checkpoint of a chain. Return None if it refuses or has none."""
-        answer = parse_newest_answer(await self._ask(peer, question), question)
-        return None if isinstance(answer, Refuse) else answer
+        response = parse_newest_answer(await self._query(peer, question), question)
+        return None if isinstance(response, Refuse) else response
 
     async def cosign(self, peer: PeerId | None, author: bytes, signed: SignedCheckpoint) -> Reply:
         """Ask a witness to cosign a checkpoint, and return its final reply.
@@ -440,22 +448,22 @@ class WitnessPeers:
         also retried while the witness is BUSY, as when it lacks the newest entries. Pass None as
         `peer` for this node's own witness.
         """
-        add: Adder = self._own.add if peer is None else partial(self._add_at, peer)
+        add: Adder = self._own.add if peer is None else partial(self._send_cosign_request, peer)
         size = signed.head.size
-        bare = signed.only_by(chain_key(author))
+        author_only = signed.only_by(chain_key(author))
         # Guess the old size: a witness that cosigned our stored checkpoint has seen the chain up to
         # there.
-        kept = self._chains.reader.checkpoint(author)
-        old = kept.head.size if kept is not None and kept.head.size <= size else 0
-        proof = self._checkpoints.proof(author, old, size) if old else ()
-        request = AddCheckpoint(old, proof, bare)
+        stored = self._chains.reader.checkpoint(author)
+        old_size = stored.head.size if stored is not None and stored.head.size <= size else 0
+        proof = self._checkpoints.proof(author, old_size, size) if old_size else ()
+        request = AddCheckpoint(old_size, proof, author_only)
         pause_s = QUORUM_RETRY_FIRST_S
         reply = await add(request)
         for _ in range(ADD_TRIES_MAX - 1):
             match reply:
-                case Conflict(old) if request.old != old <= size:
-                    proof = self._checkpoints.proof(author, old, size) if old else ()
-                    request = AddCheckpoint(old, proof, bare)
+                case Conflict(old_size) if request.old != old_size <= size:
+                    proof = self._checkpoints.proof(author, old_size, size) if old_size else ()
+                    request = AddCheckpoint(old_size, proof, author_only)
                 case Refuse(WitnessRefusal.BUSY):
                     await trio.sleep(pause_s)
                     pause_s *= 2
@@ -464,11 +472,11 @@ class WitnessPeers:
             reply = await add(request)
         return reply
 
-    async def _add_at(self, peer: PeerId, request: AddCheckpoint) -> Reply:
+    async def _send_cosign_request(self, peer: PeerId, request: AddCheckpoint) -> Reply:
         data = encode_request(request)
-        answer = await ask(self._network, peer, WITNESS_PROTOCOL, data, WITNESS_REPLY_MAX)
-        return parse_reply(answer)
+        response = await ask(self._network, peer, WITNESS_PROTOCOL, data, WITNESS_REPLY_MAX)
+        return parse_reply(response)
 
-    async def _ask(self, peer: PeerId, question: AskKey | AskNewest) -> bytes:
+    async def _query(self, peer: PeerId, question: AskKey | AskNewest) -> bytes:
         data = encode_question(question)
         return await ask(self._network, peer, CHECKPOINT_PROTOCOL, data, CHECKPOINT_ANSWER_MAX)

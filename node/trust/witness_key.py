@@ -42,7 +42,7 @@ def witness_seed(home: Home) -> bytes:
         return seed
     guard = RollbackGuard(home.witness_guard_path, machine_id())
     try:
-        return _take_new(home, guard, 0)
+        return _rotate_key(home, guard, 0)
     finally:
         guard.close()
 
@@ -61,13 +61,13 @@ class WitnessGuard:
     def __init__(self, home: Home, cosigned: Iterable[CosignedTree]) -> None:
         self.seed = witness_seed(home)
         """The seed of the witness key in use."""
-        self._sum = sum(held.size for held in cosigned)
+        self._cosigned_total = sum(tree.size for tree in cosigned)
         self._guard = RollbackGuard(home.witness_guard_path, machine_id())
         self._public = SigningKey(self.seed).public
         try:
-            self._guard.check(self._head, lambda _sum: self._public)
+            self._guard.check(self._head, lambda _cosigned_total: self._public)
         except RestoredError as error:
-            self.seed = _take_new(home, self._guard, self._sum)
+            self.seed = _rotate_key(home, self._guard, self._cosigned_total)
             self._public = SigningKey(self.seed).public
             log.warning(
                 "this node has a new witness key; `passby witness key` shows it to those who"
@@ -77,7 +77,7 @@ class WitnessGuard:
 
     @property
     def _head(self) -> Head:
-        return Head(self._sum, self._public, 0)
+        return Head(self._cosigned_total, self._public, 0)
 
     def note(self, gained: int) -> None:
         """Durably record that the cosigned trees have grown by `gained` entries.
@@ -85,7 +85,7 @@ class WitnessGuard:
         Raises:
             LocalError: the guard cannot be written. The cosignature must not be sent.
         """
-        self._sum += gained
+        self._cosigned_total += gained
         if gained:
             self._guard.write(self._head)
 
@@ -93,7 +93,7 @@ class WitnessGuard:
         self._guard.close()
 
 
-def _take_new(home: Home, guard: RollbackGuard, total: int) -> bytes:
+def _rotate_key(home: Home, guard: RollbackGuard, total: int) -> bytes:
     # A crash between these two steps is safe. The guard then names a different key, and the next
     # start generates another one.
     seed = home.renew_witness_seed()
