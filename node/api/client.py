@@ -54,7 +54,7 @@ class Unanswered:
         self._path = path
 
     def key_of(self, said: bytes) -> str:
-        """Return the saved idempotency key for the serialised request `said`, or a new random key."""
+        """Return the saved idempotency key of the serialised request `said`, or a new key."""
         return self._kept(said) or os.urandom(16).hex()
 
     def keep(self, said: bytes, key: str) -> None:
@@ -237,7 +237,7 @@ class Client:
         within_s: float,
         key: str = "",
     ) -> Iterator[bytes]:
-        """Send one request and yield the response body in chunks. Raises `LocalError` on failure."""
+        """Send one request and yield the response body in chunks, or raise `LocalError`."""
         params = {key: str(value) for key, value in (query or {}).items() if value is not None}
         if params:
             from urllib.parse import urlencode

@@ -160,7 +160,7 @@ class LedgerApi(RunningApiComponent):
         return self._node.names.find(text, self._node.chains.heads)
 
     def _entry_json(self, record: Record) -> Json:
-        """Return the JSON representation of an entry, with its decoded payload if that is stored."""
+        """Return an entry as JSON, including its decoded payload if the payload is stored."""
         body = record.entry.body
         return {
             "id": record.entry.id.hex(),
@@ -189,7 +189,7 @@ class LedgerApi(RunningApiComponent):
 
 
 def find_entry(chains: Chains, text: str) -> Record:
-    """Return the record whose entry ID starts with the hex prefix `text`, or raise `RefusedError`."""
+    """Return the record whose entry ID, in hex, starts with `text`, or raise `RefusedError`."""
     record = chains.reader.find(text.strip().lower())
     if record is None:
         raise RefusedError(
@@ -200,7 +200,7 @@ def find_entry(chains: Chains, text: str) -> Record:
 
 
 def find_lot(node: Participant, text: str) -> Record:
-    """Return the newest version of a listing, given a hex prefix of the ID of any of its versions."""
+    """Return the newest version of a listing, given an ID prefix of any of its versions."""
     record = find_entry(node.chains, text)
     newest = node.chains.reader.record(node.own_offers.newest(record.entry.id))
     return record if newest is None else newest
@@ -228,7 +228,7 @@ class RecountApi(ApiComponent):
 
     @route("GET /v1/lots/{id}/recount")
     async def count(self, id: str) -> Json:
-        """Recompute an offer's remaining stock from its seller's chain, listing each stock change."""
+        """Recompute an offer's remaining stock from its seller's chain, listing each change."""
         node = self._node
         offer = find_lot(node, id).entry
         if offer.body.type != EntryType.OFFER:

@@ -130,7 +130,7 @@ class LotsApi(ApiComponent):
 
     @route("POST /v1/lots")
     async def add(self, body: LotsBody) -> Json:
-        """Publish listings. With a `source`, the imports feature syncs them with that file's rows."""
+        """Publish listings. With a `source`, the imports feature syncs them with that file."""
         if body.source is None or self.keep is None:
             return await self.open(body.lots, body.run, is_dry=body.dry_run)
         return await self.keep(body.source, body)
@@ -223,7 +223,7 @@ class LotsApi(ApiComponent):
 
     @route("GET /v1/cells")
     async def on_map(self, res: int | None = None, side: str | None = None) -> Json:
-        """Return the number of other people's listings in each H3 cell around the user's location."""
+        """Count other people's listings in each H3 cell around the user's location."""
         resolution = _MAP_RESOLUTIONS[0] if res is None else res
         if resolution not in _MAP_RESOLUTIONS:
             raise UsageError("A map has cells of resolution 8, 7 or 6.")
@@ -502,7 +502,7 @@ def _listed_amount(record: Record | None) -> int | None:
 
 
 def shown_way(said: Offer | Request | None) -> Json | None:
-    """Return the start town, destination and time window of a ride or transport listing, else None."""
+    """Return the origin, destination and time window of a ride or transport, or else None."""
     if said is None or said.carriage is None:
         return None
     endpoints = {"from": place_near(said.cell), "to": place_near(said.carriage.to)}

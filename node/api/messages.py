@@ -40,7 +40,7 @@ from passby.protocol.trade import Trade
 
 
 class QuoteBody(msgspec.Struct, forbid_unknown_fields=True):
-    """Request body of `POST /v1/quotes`: a price for an own offer, and optionally a place and time."""
+    """Request body of `POST /v1/quotes`: a price for our offer, with optional place and time."""
 
     about: str
     lot: str
@@ -326,7 +326,7 @@ class NewsApi(RunningApiComponent):
 
     @route("GET /v1/news")
     async def news(self, limit: int = 50) -> Json:
-        """Return the trades that need the user's action and the notifications, both newest first."""
+        """Return the notifications and the trades that need the user's action, newest first."""
         node = self._node
         trades = await a_piece(node.desk.open_trades)
         needs_action = await in_pieces(awaits_person(node, trade) for trade in trades)
@@ -358,7 +358,7 @@ class NewsApi(RunningApiComponent):
 
     @route("POST /v1/notify/test")
     async def test(self) -> Json:
-        """Send a test notification through every channel, and return each channel's error, if any."""
+        """Send a test notification through every channel, and return any error per channel."""
         text = _("This is how passby tells you what is new.")
         notice = Notice(notice_id("test"), "message", text, self._node.clock())
         outcome = await self._running.teller.tell([notice])

@@ -217,7 +217,7 @@ class ParsePreviewApi(RunningApiComponent):
 
 
 class _InputParser:
-    """Parses user input with the node's currency, language conventions, time zone and current time."""
+    """Parses user input with the node's currency, language conventions, time zone and clock."""
 
     def __init__(self, config: Config, now_ms: int, measure: Measure | None) -> None:
         self.currency = config.currency
@@ -277,7 +277,7 @@ def _configured_measure(config: Config) -> Measure | None:
 
 
 def _ambiguity_json(error: TwoReadings | AmbiguousMeasure, words: str) -> Json:
-    """Return a clarifying question for ambiguous input, with the values that select each meaning."""
+    """Return a clarifying question for ambiguous input, with values that select each meaning."""
     readings: list[Json]
     if isinstance(error, AmbiguousMeasure):
         readings = [

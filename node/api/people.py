@@ -77,7 +77,7 @@ class PeopleApi(ApiComponent):
 
     @route("GET /v1/invite")
     async def new_invite(self, *, open: bool = False) -> Json:
-        """Create an invite with `invite`, after waiting for port mapping and reachability results."""
+        """Create an invite link, after waiting for port mapping and reachability results."""
         await self._node.router_ports.answered()
         await self._node.reachability.known()
         return self.invite(is_open=open)

@@ -335,7 +335,7 @@ class ResolveApi(ApiComponent):
         )
 
     def _withheld_amount(self, lot: BookLot) -> int:
-        """Return the quantity that a pause withholds from an offer, or else the reserved quantity."""
+        """Return the quantity that a pause withholds from an offer, else the reserved quantity."""
         stock = self._node.chains.reader.lot(lot.id)
         return (put_by(self._node.chains, lot.author, stock) or stock.reserved) if stock else 0
 
@@ -422,7 +422,7 @@ class ResolveApi(ApiComponent):
                 return purpose in _TURN_STEPS and any(line[1:2] == [purpose] for line in commands)
 
     def _has_reschedule_request(self, trade: Json) -> bool:
-        """Return whether another party has requested a new handover date that we have not accepted."""
+        """Return whether another party is waiting for us to agree to a new handover date."""
         request = trade["day_asked"]
         return trade["state"] in _MEETING_STATES and request is not None and not request["said"]
 

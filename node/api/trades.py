@@ -1,8 +1,8 @@
 """API routes for proposing a trade, taking its steps and viewing it.
 
-A proposal may omit the offer or the amount. `_resolve_lots` fills them in from a quote, from the user's
-request that the body names, or from the only request that the offer matches. Steps are dispatched
-through two tables, keyed by the step's name in the route.
+A proposal may omit the offer or the amount. `_resolve_lots` fills them in from a quote, from the
+user's request that the body names, or from the only request that the offer matches. Steps are
+dispatched through two tables, keyed by the step's name in the route.
 """
 
 from __future__ import annotations
@@ -175,11 +175,11 @@ class TradesApi(ApiComponent):
 
     @route("POST /v1/trades")
     async def propose(self, body: ProposeBody) -> Json:
-        """Propose a trade for an offer, a quote, or the offers suggested for one of our requests."""
+        """Propose a trade for an offer, a quote, or the offers suggested for our request."""
         return shown_trade(self._node, await self._propose(body))
 
     async def begin(self, body: ProposeBody) -> Json:
-        """Propose a trade like `propose`, but return only its ID, for callers that fetch it next."""
+        """Propose a trade and return only its ID, for callers that fetch the trade next."""
         return {"id": (await self._propose(body)).id.hex()}
 
     async def _propose(self, body: ProposeBody) -> Trade:
@@ -216,7 +216,7 @@ class TradesApi(ApiComponent):
         return trade
 
     async def _resolve_lots(self, body: ProposeBody) -> _ProposedLots:
-        """Determine a proposal's offers, amounts and request, filling in values that `body` omits."""
+        """Determine a proposal's offers, amounts and request, filling in omitted values."""
         request = self._own_request(body.request) if body.request else None
         if body.quote is not None:
             wanted = self._lots_from_quote(body.quote)
@@ -252,7 +252,7 @@ class TradesApi(ApiComponent):
         return request
 
     def _lots_from_quote(self, quote: str) -> _ProposedLots:
-        """Return the offer, amount and price of a received quote, and the request that it answers."""
+        """Return the offer, amount and price of a received quote, and the request it answers."""
         message = self._node.messenger.find(quote)
         body = message.body
         if not isinstance(body, Quote):
@@ -297,7 +297,7 @@ class TradesApi(ApiComponent):
         return [(lot, part.amount) for lot, part in resolved]
 
     def _check_lot(self, lot: bytes, unit: Unit | None) -> None:
-        """Reject an offer whose seller is blocked or is another own device, or with another unit."""
+        """Reject an offer from a blocked seller or our other device, or not counted in `unit`."""
         record = find_entry(self._node.chains, lot.hex())
         lister = record.entry.author
         if self._node.blocking.has(lister):
@@ -440,7 +440,7 @@ class TradesApi(ApiComponent):
         await self._node.kept_ratings.give(trade_id, body.stars or 0, body.text)
 
     async def _later(self, trade_id: bytes, body: StepBody) -> None:
-        """Request a new handover or return date, or agree to the one that another party requested."""
+        """Request a new handover or return date, or agree to one that another party requested."""
         node = self._node
         trade = node.desk.trade(trade_id)
         self._terms_check("later", body)(trade)
@@ -522,7 +522,7 @@ class TradesApi(ApiComponent):
         ]
 
     def _of_other_devices(self, *, only_open: bool) -> list[Trade]:
-        """Return the trades in which another of the user's devices is a party and this one is not."""
+        """Return the trades of the user's other devices in which this device is not a party."""
         node, me = self._node, self._node.chains.author
         others = node.circle.own - {me}
         if not others:
@@ -536,12 +536,12 @@ class TradesApi(ApiComponent):
 
     @route("GET /v1/trades/{id}")
     async def agreed_trade(self, id: str) -> Json:
-        """Return one trade like `trade`, but wait briefly for confirmation if it was just accepted."""
+        """Return one trade in full, waiting briefly for confirmation if it was just accepted."""
         await self._confirmations.agreed(self._node.desk.trade(self._find_entry_id(id)))
         return self.trade(id)
 
     def trade(self, text: str) -> Json:
-        """Return one trade by ID prefix, with its entries, messages, payment details and ratings."""
+        """Return a trade by ID prefix, with its entries, messages, payment details and ratings."""
         node = self._node
         trade = node.desk.trade(self._find_entry_id(text))
         return {

@@ -30,7 +30,7 @@ class WitnessesApi(ApiComponent):
 
     @route("GET /v1/witnesses")
     async def show(self) -> Json:
-        """Return the checkpoints that this node has cosigned, and the peers that act as witnesses."""
+        """Return the checkpoints that this node has cosigned, and the peers that are witnesses."""
         node = self._node
         names = {str(key): readable(name) for name, key in node.quorum.policy.witnesses.items()}
         peer_witnesses = await node.quorum.known()
@@ -82,7 +82,7 @@ class WitnessesApi(ApiComponent):
         }
 
     def _position_to_witness(self, entry: Entry) -> tuple[bytes, int]:
-        """Return the author and sequence number up to which a chain must be witnessed for `entry`."""
+        """Return the `(author, sequence number)` that witnesses must have seen for `entry`."""
         if entry.body.type == EntryType.PROPOSE:
             leg = self._node.desk.trade(entry.id).legs[0]
             if (promise := newest_promise(leg)) is not None:

@@ -256,7 +256,7 @@ class BrowserSessions:
         return held if is_fresh and is_user_recorded else self._renew(held, user)
 
     def _renew(self, session: BrowserSession, user: int | None) -> BrowserSession:
-        """Extend a session by a year from now, consume its link, and bind it to `user` if unbound."""
+        """Renew a session for a year, consume its link, and bind it to `user` if it is unbound."""
         until_ms = self._clock() + PASS_VALID_MS
         bound_user = user if session.user is None else session.user
         renewed = msgspec.structs.replace(session, until_ms=until_ms, user=bound_user)

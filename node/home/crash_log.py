@@ -64,7 +64,7 @@ class DaemonRuns:
         self._file.write([*earlier, DaemonRun(pid, now_ms)][-RUNS_KEPT:])
 
     def end(self, fault: str = "") -> None:
-        """Record the end of the current run. `fault` is the error, or "" for a requested shutdown."""
+        """Record the end of the current run. `fault` is the error, or "" for a clean shutdown."""
         *earlier, current = self._file.read() or [DaemonRun(0, self._clock())]
         ended = msgspec.structs.replace(current, ended_ms=self._clock(), fault=fault)
         self._file.write([*earlier, ended])

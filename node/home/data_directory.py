@@ -356,7 +356,7 @@ class Home:
 
     @property
     def awaited_root(self) -> bytes | None:
-        """The public root key whose certificate this device is waiting for, or None if it has one."""
+        """The public root key whose certificate this device awaits, or None if it has one."""
         if is_there(self.path / "certificate") or not is_there(self.path / "person"):
             return None
         return _read_seed(self.path / "person")
@@ -440,7 +440,7 @@ class Home:
                 raise unwritable(self.worked_path, error) from error
 
     def make_way(self) -> None:
-        """Set aside objects of the wrong type at the node's paths, such as a directory for a file."""
+        """Set aside any directory where the node expects a file, or vice versa."""
         for descriptor in vars(Home).values():
             if isinstance(descriptor, _HomePath) and not descriptor.is_asked:
                 make_way(descriptor.__get__(self, Home), is_folder=descriptor.is_folder)

@@ -216,7 +216,7 @@ _DAY_MS: Final = 24 * 3600 * 1000
 
 
 def trip_certificate(root: SigningKey, device: bytes, now_ms: int) -> Certificate:
-    """Issue a trip device's certificate, dated midnight UTC so that `opening_of` can recreate it."""
+    """Issue a trip device's certificate, dated midnight UTC so `opening_of` can recreate it."""
     return Certificate.issue(root, device, now_ms - now_ms % _DAY_MS)
 
 

@@ -209,7 +209,7 @@ class OwnPlaces:
         return _to_typed_place(find_place(text, self._around))
 
     def cell_of(self, text: str) -> int:
-        """Return the publishable H3 cell of a place. Cached, because imported files repeat places."""
+        """Return the publishable H3 cell of a place. Cached, as imported files repeat places."""
         if text not in self._cells:
             if len(self._cells) >= LANDMARKS_MAX:
                 self._cells.clear()
@@ -236,7 +236,7 @@ class OwnPlaces:
         ][:most]
 
     def _find_local(self, text: str) -> TypedPlace | None:
-        """Resolve one of the user's named places or a local term such as "station", or return None."""
+        """Resolve a named place of the user or a local term such as "station", or return None."""
         names = {fold(text), _ARTICLE.sub("", fold(text), count=1)}
         if names & _HOME_PHRASES:
             names.add(_HOME)

@@ -249,7 +249,7 @@ class RollbackGuard:
         )
 
     def renew(self, head: Head | None) -> None:
-        """Recreate the guard file. Call this only if `head` is certainly the chain's newest entry."""
+        """Recreate the guard file. Call this only if `head` is certainly our newest entry."""
         try:
             self.close()
             self._path.unlink(missing_ok=True)

@@ -85,7 +85,7 @@ class PageCertificate:
         return self._loaded
 
     def wrong(self) -> ConfigError | None:
-        """Return the error in the current files, or None. An older certificate may still be in use."""
+        """Return any error in the current files, even if an older certificate is still in use."""
         try:
             self.now()
         except ConfigError as error:
