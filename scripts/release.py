@@ -129,7 +129,7 @@ class Target(NamedTuple):
         return {name for name, _ in seen} - {"passby"}
 
     def wheels(self) -> dict[str, Path | None]:
-        """Map each dependency to its best cached wheel for this target, or None if there is none."""
+        """Map each dependency to its best cached wheel for this target, or to None."""
         python, platforms = (3, self.minor), self.platforms()
         supported_tags = [
             *tags.cpython_tags(python, [f"cp3{self.minor}"], platforms),
@@ -224,7 +224,7 @@ def unpacked(wheel: Path, scratch: Path) -> Path:
 
 # --- Packages ----------------------------------------------------------------------------
 
-_INSTALL_DIR: Final = "/usr/lib/passby"
+_PREFIX: Final = "/usr/lib/passby"
 _CONTROL: Final = """\
 Package: passby
 Version: {version}
@@ -240,11 +240,11 @@ Description: buy, sell, lend and give in your neighbourhood, with nobody in the 
  opens in the browser.
 {remark}"""
 _SCRIPTS: Final = {
-    "usr/bin/passby": f'exec {_INSTALL_DIR}/bin/python3 -P -m passby.node.cli "$@"',
+    "usr/bin/passby": f'exec {_PREFIX}/bin/python3 -P -m passby.node.cli "$@"',
     # Precompile, because users cannot write bytecode there and would recompile at every start.
-    "DEBIAN/postinst": f"{_INSTALL_DIR}/bin/python3 -I -m compileall -qq -j 0 -x '{NOT_COMPILED}'"
-    f" {_INSTALL_DIR}/lib || true",
-    "DEBIAN/prerm": f"find {_INSTALL_DIR} -name __pycache__ -type d -prune -exec rm -rf {{}} +",
+    "DEBIAN/postinst": f"{_PREFIX}/bin/python3 -I -m compileall -qq -j 0 -x '{NOT_COMPILED}'"
+    f" {_PREFIX}/lib || true",
+    "DEBIAN/prerm": f"find {_PREFIX} -name __pycache__ -type d -prune -exec rm -rf {{}} +",
 }
 
 
@@ -259,14 +259,14 @@ def debian_package(target: Target, parts: list[Path], version: str, out: Path) -
     path = out / f"passby_{version}_{DISTROS[target.minor]}_{architecture}.deb"
     with tempfile.TemporaryDirectory() as scratch:
         root = Path(scratch) / "root"
-        install_dir = root / _INSTALL_DIR[1:]
+        install_dir = root / _PREFIX[1:]
         for part in parts:
             packages = install_dir / f"lib/python3.{target.minor}/site-packages"
             shutil.copytree(part, packages, dirs_exist_ok=True, copy_function=os.link)
         (install_dir / "bin").mkdir()
         (install_dir / "bin/python3").symlink_to("/usr/bin/python3")
         texts = {
-            f"{_INSTALL_DIR[1:]}/pyvenv.cfg": "home = /usr/bin\ninclude-system-site-packages = false\n",
+            f"{_PREFIX[1:]}/pyvenv.cfg": "home = /usr/bin\ninclude-system-site-packages = false\n",
             "usr/share/applications/passby.desktop": _read("scripts/passby.desktop"),
             "usr/share/doc/passby/CHANGELOG.md": _read("CHANGELOG.md"),
             "usr/share/doc/passby/copyright": _read("LICENSE") + _read("NOTICE"),

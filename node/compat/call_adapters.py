@@ -5,7 +5,7 @@ name. Each function implements a removed member, computes a new argument from th
 post-processes the result of a call. The parameter `said` is a namespace that contains the arguments
 of the deprecated call under their old names.
 """
-# ruff: noqa: D103, SLF001 - the table says what each is for; members read what is their own
+# ruff: noqa: D103, SLF001 - the tables document each adapter, and adapters need private state
 
 from __future__ import annotations
 

@@ -37,13 +37,13 @@ def tag(name: str, /, *children: object, **attributes: object) -> Markup:
     value is None are omitted. Element and attribute names are not escaped, so they must never come
     from untrusted text.
     """
-    rendered_attributes = "".join(
+    attrs = "".join(
         f' {key.rstrip("_").replace("_", "-")}="{escape(clean(str(value)))}"'
         for key, value in attributes.items()
         if value is not None
     )
-    body_and_end_tag = "" if name in _VOID else f"{join(*children)}</{name}>"
-    return Markup(f"<{name}{rendered_attributes}>{body_and_end_tag}")  # noqa: S704 - all values are escaped
+    tail = "" if name in _VOID else f"{join(*children)}</{name}>"
+    return Markup(f"<{name}{attrs}>{tail}")  # noqa: S704 - all values are escaped
 
 
 def join(*parts: object) -> Markup:

@@ -225,7 +225,7 @@ class Pictures:
             await self.store.run()
 
     async def get(self, picture: bytes, size: PictureSize) -> bytes | None:
-        """Return a photo's JPEG from the store or a peer, or None if it is not available in time."""
+        """Return a photo's JPEG from the store or a peer, or None if it does not arrive in time."""
         key = picture, size
         response = await self.store.read(picture, size)
         if response is None and not self._recently_missed(key):

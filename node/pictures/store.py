@@ -45,7 +45,7 @@ log = logging.getLogger(__name__)
 
 @dataclass(slots=True)
 class _StoredFile:
-    """Index record of a photo file: size in bytes, expiry (Unix ms) and whether it is the user's."""
+    """A stored photo file: size in bytes, expiry (Unix ms) and whether it is the user's."""
 
     size: int
     until_ms: int

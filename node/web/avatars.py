@@ -161,34 +161,32 @@ def _draw_house(facade: _Facade, *, is_lit: bool, x: int, ground: int) -> str:
 def _roof_path(kind: str, width: int, x: int, y: int) -> str:
     """Return the SVG path data of a roof on a wall whose top left corner is at (x, y)."""
 
-    def width_percent(percent: int) -> str:
+    def span(percent: int) -> str:
         return f"{width * percent / 100:.1f}"
 
     match kind:
         case "step":
-            side, step = width_percent(18), width_percent(16)
-            return f"M{x} {y}v-6h{side}v-6h{step}v-7h{width_percent(32)}v7h{step}v6h{side}v6z"
+            side, step = span(18), span(16)
+            return f"M{x} {y}v-6h{side}v-6h{step}v-7h{span(32)}v7h{step}v6h{side}v6z"
         case "neck":
-            curve = f"c{width_percent(10)}-2 {width_percent(24)}-6 {width_percent(26)}-18"
-            return f"M{x} {y}{curve}h{width_percent(48)}c{width_percent(2)} 12 {width_percent(16)} 16 {width_percent(26)} 18z"
+            curve = f"c{span(10)}-2 {span(24)}-6 {span(26)}-18"
+            return f"M{x} {y}{curve}h{span(48)}c{span(2)} 12 {span(16)} 16 {span(26)} 18z"
         case "bell":
-            half = width_percent(50)
-            return f"M{x} {y}c0-14 {width_percent(20)}-20 {half}-20s{half} 6 {half} 20z"
+            half = span(50)
+            return f"M{x} {y}c0-14 {span(20)}-20 {half}-20s{half} 6 {half} 20z"
         case "peak":
             return f"M{x - 1} {y}l{width / 2 + 1}-20 {width / 2 + 1} 20z"
         case "flat":
             return f"M{x - 2} {y}v-6h{width + 4}v6z"
         case "barn":
-            low, high = width_percent(14), width_percent(36)
+            low, high = span(14), span(36)
             return f"M{x - 1} {y}l{low}-12 {high}-8h2l{high} 8 {low} 12z"
         case "hip":
-            return (
-                f"M{x - 1} {y}l{width_percent(16)}-16h{width_percent(68)}l{width_percent(16)} 16h2z"
-            )
+            return f"M{x - 1} {y}l{span(16)}-16h{span(68)}l{span(16)} 16h2z"
         case "slope":
             return f"M{x - 1} {y}v-18l{width + 2} 13v5z"
         case _:
-            side = width_percent(25)
+            side = span(25)
             return f"M{x} {y}l{side}-16 {side} 16 {side}-16 {side} 16z"
 
 

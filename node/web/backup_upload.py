@@ -39,7 +39,7 @@ class UploadedBackup(NamedTuple):
     unwritten: str
 
     def told(self, now_ms: int) -> dict[str, str]:
-        """Return the template values that describe this backup on the page shown after a restore."""
+        """Return the template values that describe this backup on the "restored" page."""
         return {
             "name": self.backup.config.name,
             "when": formatting.ago(self.backup.made_at_ms, now_ms, local_zone()),

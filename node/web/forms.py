@@ -102,7 +102,8 @@ def typed_again(page: str, path: str, typed: Mapping[str, str], refusal: str) ->
     fields = _DETAILS.sub(
         lambda details: _open_if_filled(details[0], typed), _fill_fields(fields, typed)
     )
-    return f"{_open_enclosing_details(page[: submitted.start()])}{start_tag}>{refusal}{fields}{page[submitted.end() :]}"
+    prefix = _open_enclosing_details(page[: submitted.start()])
+    return f"{prefix}{start_tag}>{refusal}{fields}{page[submitted.end() :]}"
 
 
 def _of(tag: str, name: str) -> str | None:

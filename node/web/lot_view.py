@@ -316,8 +316,9 @@ def facts_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[Fact]:
         yield Fact("lock", _("For now, only people whom its owner trusts can have it."))
     if lot["swap"]:
         wanted = (
-            f"{formatting.amount(swap_item['amount'], swap_item['unit'])} {swap_item['category'].rpartition('/')[2]}"
-            for swap_item in lot["swap"]
+            f"{formatting.amount(item['amount'], item['unit'])} "
+            f"{item['category'].rpartition('/')[2]}"
+            for item in lot["swap"]
         )
         yield Fact("gift", _("For {things} in return", things=_(" or ").join(wanted)))
 

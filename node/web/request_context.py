@@ -36,7 +36,7 @@ from passby.protocol.i18n import gettext as _
 
 
 class HomeStep(NamedTuple):
-    """A button on a home page row that submits a form: its path, label and whether it is primary."""
+    """A submit button on a home page row: its form's path, its label and whether it is primary."""
 
     path: str
     words: str
@@ -204,7 +204,7 @@ class RequestContext:
 
     @property
     def theme(self) -> str:
-        """The colour theme setting: "light", "dark", or "device" to follow the device's preference."""
+        """The colour theme setting: "light", "dark", or "device" to follow the system."""
         return self._whole_node.settings.theme
 
     @property

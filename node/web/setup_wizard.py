@@ -117,7 +117,7 @@ class SetupWizard:
         )
 
     async def made(self) -> None:
-        """Wait until the data directory exists and the browser has had time to load the last page."""
+        """Wait until the data directory exists and the browser has had time to load its page."""
         await self._created.wait()
         with trio.move_on_after(_LEAVE_AFTER_S):
             await self._browser_ready.wait()
@@ -205,7 +205,7 @@ class SetupWizard:
         return self._starting_page(home, request)
 
     def _starting_page(self, home: Home, request: Request) -> Response:
-        """Render the "node is starting" page, giving a signed-in browser a web app session token."""
+        """Render the "node is starting" page, and give a signed-in browser a session token."""
         response = self._page("moving_in", path="/", note=self._note)
         if self._is_signed_in(request):
             if self._restored_summary and request.url.path == RESTORE:

@@ -224,7 +224,7 @@ class Turn(NamedTuple):
 
 
 class Settling(NamedTuple):
-    """A possible payment after a short delivery, pro rata or in full: minor units and display text."""
+    """A possible payment after a short delivery (pro rata or full), in minor units and as text."""
 
     minor: int
     text: str

@@ -35,7 +35,7 @@ _REFS_FOLLOWED: Final = 2
 
 
 class SignedLine(NamedTuple):
-    """One entry of a device's log, as display text: a summary, the author's own text and the time."""
+    """One entry of a device's log for display: a summary, the author's own text and the time."""
 
     heading: str
     text: str
