@@ -1,6 +1,9 @@
-"""`python -m passby.node.features.guest_hosting HOME NEIGHBOUR`: run the nodes of a home's guests.
+"""Entry point of the fork server, the process that runs the nodes of all hosted guests.
 
-The operator's node starts this, and keeps a pipe to its stdin: when that closes, all ends.
+    python -m passby.node.features.guest_hosting HOME NEIGHBOUR
+
+The operator's node starts this process and holds a pipe to its stdin. When the pipe closes, the
+fork server stops all its children and exits.
 """
 
 from __future__ import annotations
@@ -13,13 +16,14 @@ from typing import NoReturn
 
 
 def main(home: str, neighbour: str) -> None:
-    """Load all that a node needs, then launch guests' nodes until the operator's node ends.
+    """Preload the node's code, then run the guests' nodes until the operator's node exits.
 
     Args:
-        home: the operator's home folder.
-        neighbour: the address of the operator's node on this machine.
+        home: the operator's data directory.
+        neighbour: the multiaddr at which guests' nodes reach the operator's node on this machine.
     """
-    # What is loaded here is shared by all, as long as nobody writes to it.
+    # Forked children share the memory of these imports (copy-on-write) as long as nothing writes to
+    # it, so keep the garbage collector away from it.
     gc.disable()
     from passby.node.daemon.logging_setup import log_to_stderr
     from passby.node.features.guest_hosting.fork_server import ForkServer, load_all

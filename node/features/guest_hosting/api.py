@@ -1,8 +1,12 @@
-"""A machine for neighbours who have none: the nodes of guests, and how browsers reach them.
+"""Guest hosting: run nodes for neighbours who have only a browser and no computer of their own.
 
-`launcher` is the process that all others are forked from. Its first child answers browsers
-(`way_in`), and each other one is a guest's node, like any other node but for its settings.
-`guests` is what lies on the disk, `first_page` how somebody becomes a guest.
+A *guest* is such a user, and the *operator* is the owner of the hosting node. The main modules are:
+
+- `fork_server`: the process from which the gateway and every guest's node are forked. A guest's
+  node is an ordinary node with restricted settings.
+- `gateway`: the web server that routes each browser request to the right guest's node.
+- `guest_store`: the guests' data directories and sign-up links on disk.
+- `signup`: the pages and routes with which a person becomes a guest.
 """
 
 from __future__ import annotations
@@ -16,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class GuestBackupsFeature(NodeFeature):
-    """Has neighbours keep the backups of guests, if there are any."""
+    """Feature that copies guests' backups to other nodes while guest hosting is enabled."""
 
     def __init__(self, node: Service) -> None:
         if node.config().guests != "off":

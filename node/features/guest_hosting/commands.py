@@ -1,4 +1,4 @@
-"""host: neighbours without a machine of their own live on yours."""
+"""Commands for hosting guests, such as `passby host on` and `passby host add`."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ host_command.examples = (
     "passby host list",
 )
 _HERE: Final = "127.0.0.1"
-_EVERYWHERE: Final = "0.0.0.0"  # noqa: S104 - with a certificate, guests call from anywhere
+_EVERYWHERE: Final = "0.0.0.0"  # noqa: S104 - with a certificate, guests connect remotely
 _PORT: Final = 4490
 _ENDS_WITHIN_S: Final = 20.0
 _LOOK_EVERY_S: Final = 0.1
@@ -87,7 +87,7 @@ def host_off(session: Session) -> None:
 
 
 def _set(session: Session, changed: dict[str, str]) -> None:
-    """Change settings, and have the node begin anew with them if it runs."""
+    """Write the changed settings, and restart the node if it is running."""
     from passby.node.cli.options import change
 
     for key, value in changed.items():
@@ -126,7 +126,7 @@ def _state(session: Session) -> dict[str, Any]:
 
 
 def _beside(guests: Guests) -> set[int]:
-    """Return the processes that work for all guests."""
+    """Return the PIDs of the processes shared by all guests: the fork server and the gateway."""
     from passby.node.features.guest_hosting.limits import children_of
 
     launcher = guests.launcher()
@@ -221,10 +221,10 @@ def host_add(session: Session, *, name: tuple[str, ...], anyway: bool) -> None:
 
 
 def _base(session: Session) -> str:
-    """Return what the links of guests begin with.
+    """Return the origin (scheme, host and port) for the links that are given to guests.
 
     Raises:
-        RefusedError: this machine takes no guests.
+        RefusedError: guest hosting is off.
     """
     config = session.home.config()
     if config.guests == "off":
@@ -233,7 +233,7 @@ def _base(session: Session) -> str:
 
 
 def _way_back(session: Session, guests: Guests, name: str) -> str:
-    """Return the path that lets one more browser of a guest in."""
+    """Return the URL path of a new single-use link that signs a browser in as an existing guest."""
     from passby.node.api.client import Client
 
     home = guests.home(name)

@@ -1,8 +1,9 @@
-"""The process from which all guests' nodes are forked, so that they share what it has loaded.
+"""The process from which all guests' nodes are forked, so that they share its loaded code.
 
-It has one thread, no event loop and no open store: only that can be forked safely. So it only looks
-at the folder of guests, starts whose node does not run, and notes whose has ended. Its first child
-answers browsers; that one can die and come back like any other.
+Forking is safe only in a process with one thread, no event loop and no open database. The fork
+server therefore does very little: it scans the guests directory, starts the nodes that are not
+running, and reaps the ones that have exited. Its first child is the web gateway, which is restarted
+like any other child if it dies.
 """
 
 from __future__ import annotations
@@ -37,19 +38,20 @@ from passby.node.web.http_base import make_environment
 
 log = logging.getLogger(__name__)
 _BROWSERS: Final = ""
-"""Stands for the child that answers browsers; no guest has an empty name."""
+"""Key of the gateway process in the table of children. No guest can have an empty name."""
 _ENDING: Final = (signal.SIGTERM, signal.SIGINT)
-"""What tells this process, and each child, to end."""
+"""Signals that make the fork server, or any of its children, shut down."""
 
 
 @dataclass
 class _Child:
-    """A process that is to run, and since when it does.
+    """The state of one supervised child process.
 
     Attributes:
-        pid: of the process; 0 while it does not run.
-        at_s: when it was started; or, while it does not run, when it is to be.
-        wait_s: how long to wait if it ends early again.
+        pid: the process ID, or 0 while the child is not running.
+        at_s: the monotonic time at which the child was started or, while it is not running, at
+            which it is due to start.
+        wait_s: the delay before the next restart if the child exits early again.
     """
 
     pid: int = 0
@@ -58,13 +60,14 @@ class _Child:
 
 
 class ForkServer:
-    """Keeps the nodes of all guests running.
+    """Supervisor that forks the gateway and each guest's node, and restarts them when they exit.
 
     Args:
-        neighbour: the address of the operator's node on this machine.
-        link: how the addresses of guests' pages begin; None if there is no way by HTTPS.
-        answer_browsers: runs in a child of its own, and does not return.
-        operator: a pipe that closes when the operator's node ends.
+        guests: the guests whose nodes to run.
+        neighbour: the multiaddr at which guests' nodes reach the operator's node on this machine.
+        link: the public HTTPS origin of the guests' web UI, or None if there is none.
+        answer_browsers: runs the gateway. It is called in a child process and never returns.
+        operator: the file descriptor of a pipe that closes when the operator's node exits.
     """
 
     def __init__(
@@ -84,7 +87,10 @@ class ForkServer:
         self._ends = False
 
     def run(self) -> None:
-        """Run until told to end, or until the operator's node does; then no child is left."""
+        """Supervise the children until SIGTERM, SIGINT or the exit of the operator's node.
+
+        All children have exited when this returns.
+        """
         woken, wake = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.set_wakeup_fd(wake, warn_on_full_buffer=False)
         for number in (signal.SIGCHLD, signal.SIGHUP):
@@ -106,7 +112,7 @@ class ForkServer:
         self._ends = True
 
     def _bury(self) -> None:
-        """Note which children have ended, and when they are to be started again."""
+        """Reap the children that have exited, and schedule their restart with exponential backoff."""
         now_s = time.monotonic()
         while True:
             try:
@@ -136,7 +142,7 @@ class ForkServer:
                 del self._children[name]
 
     def _start_whoever_is_due(self) -> float:
-        """Start children; return how long there is nothing more to do, in seconds."""
+        """Start the children that are due, and return the seconds to sleep before the next check."""
         now_s = time.monotonic()
         starting = sum(self._is_starting(name, now_s) for name in self._children)
         wait_s: float = LOOK_EVERY_S
@@ -159,12 +165,13 @@ class ForkServer:
         return is_new and not self._guests.home(name).socket_path.exists()
 
     def _fork(self, name: str) -> int:
-        """Start a child; return its process, or 0 while the machine has no room for one."""
-        # Until a child answers signals in its own way, they wait: in this one's they would be lost.
+        """Fork a child and return its PID, or 0 if the fork failed for lack of resources."""
+        # Block shutdown signals until the child has reset its handlers. The handlers that it
+        # inherits from this process would swallow them.
         signal.pthread_sigmask(signal.SIG_BLOCK, _ENDING)
         try:
             pid = os.fork()
-        except OSError as error:  # those who run go on
+        except OSError as error:  # the running children are not affected
             log.warning("%s cannot start now: %s", name or "the way in for browsers", error)
             pid = -1
         if pid == 0 and name:
@@ -175,7 +182,7 @@ class ForkServer:
         return max(pid, 0)
 
     def _end_all(self, woken: int) -> None:
-        """Tell all children to end, and wait; after LEAVE_WITHIN_S they are killed."""
+        """Send SIGTERM to all children and wait for them, killing any left after `LEAVE_WITHIN_S`."""
         until_s = time.monotonic() + LEAVE_WITHIN_S
         self._signal_all(signal.SIGTERM)
         while any(child.pid for child in self._children.values()):
@@ -198,19 +205,22 @@ def _tell(pid: int, number: signal.Signals) -> None:
         os.kill(pid, number)
 
 
-# All that guests' nodes need, loaded once.
+# Preloading: everything that guests' nodes need is loaded once, before the first fork.
 
 _ROOMS: Final = (
     "api daemon home market messages net_libp2p network notifications parsing pictures storage"
     " sync trade trust web"
 )
-"""Rooms of which a node loads some modules only when it first needs them."""
+"""Subpackages of `passby.node` to import in full, because a node imports parts of them lazily."""
 _LATE: Final = ("encodings.ascii", "multiaddr.codecs.cid", "numpy.ma")
-"""What libraries load only when they first need it."""
+"""Library modules to preload, because their libraries import them only on first use."""
 
 
 def load_all() -> None:
-    """Import what nodes import, also late, and read what they read of the package's own files."""
+    """Import the modules that a node uses, even lazily, and load product names and templates.
+
+    Call this before forking, so that all guests' nodes share one copy in memory.
+    """
     there = (manifest.package for manifest in manifests() if manifest.package != "passby.node.lab")
     for room in (*(f"passby.node.{room}" for room in _ROOMS.split()), *there):
         package = import_module(room)

@@ -1,8 +1,9 @@
-"""The way in for guests' browsers: each request goes to the node of whoever has the pass.
+"""The web gateway, which routes each browser request to the node of the signed-in guest.
 
-A guest's pass is a cookie, whose digest stands in the guest's home. Without a good one nothing
-reaches any guest's node, but for the links that give one. Passes and keys are only taken over HTTPS
-or from this machine itself: on any other way they could be read.
+A guest's session token is a cookie whose digest is stored in the guest's data directory. Without a
+valid token, only sign-in links, invitation pages and shared offers reach a guest's node. Requests
+are accepted only over HTTPS or from this machine, because tokens and link keys could be intercepted
+on any other connection.
 """
 
 from __future__ import annotations
@@ -65,28 +66,32 @@ log = logging.getLogger(__name__)
 _NO_STORE: Final = {"Cache-Control": "no-store"}
 _ENTER: Final = re.compile(r"/enter/([0-9a-f]{8})-([\w-]{1,100})", re.ASCII)
 _SHARED: Final = re.compile(r"/see/([0-9a-f]{8})/([0-9a-f]{12})(?:\.jpg|(/ask))?")
-"""Offers with a page for everybody; each node bounds how often its own are looked at."""
+"""Path of a shared offer's public page. Each node rate-limits the views of its own offers."""
 _HELLO: Final = re.compile(r"/hello/([0-9a-f]{8})/([\w-]{32})(/[\w.+~-]{1,120})?", re.ASCII)
-"""An invitation, and what belongs to it."""
+"""Path of an invitation page, or of a resource that belongs to that page."""
 _THING: Final = re.compile("[0-9a-f]{12,64}")
 _OF_THE_MACHINE: Final = re.compile(
     r"/(?:sensors|join|invite|sheet|street|node/phones|node/restore)(?:/|$)"
 )
-"""What speaks of files, addresses and ports of the machine, which are its operator's."""
+"""Paths closed to guests, because they concern the operator's files, addresses and ports."""
 _TAKES_ROOM: Final = re.compile(
     r"/(?:offer|look|at-home/(?:add|got|[^/]+/(?:offer|note))|thing/[^/]+/(?:change|name)"
     r"|things/[^/]+/again|photo(?:/names|/offers)?)"
 )
-"""Forms that put something new on the disk, also photos. Trades go on where it is full."""
+"""Paths of the forms that add data, such as photos, and are refused over the disk quota.
+
+Trade actions are not included, so a guest who is over quota can still finish trades.
+"""
 
 
 class GuestGateway:
-    """Answers browsers of guests.
+    """Web application that authenticates guests' browsers and proxies them to their nodes.
 
     Args:
-        neighbour: the address of the operator's node on this machine.
-        names: by which guests call by HTTPS.
-        is_open: whether somebody may come whom nobody has invited.
+        guests: the guests hosted on this machine.
+        neighbour: the multiaddr at which guests' nodes reach the operator's node on this machine.
+        names: the host names under which guests connect over HTTPS.
+        is_open: whether people can sign up without an invitation from the operator.
     """
 
     def __init__(self, guests: Guests, neighbour: str, names: PageNames, *, is_open: bool) -> None:
@@ -136,7 +141,11 @@ class GuestGateway:
                 await answer(scope, receive, send)
 
     def _refusal(self, scope: Scope, headers: Headers) -> Response | None:
-        """Return the answer to a request that is not from these pages, or not for them."""
+        """Return a 403 response if the request is unsafe to serve, or None if it may proceed.
+
+        A request is refused if it is unencrypted and not local, names an unknown host, or comes
+        from another origin. Also sets `scope["scheme"]` to the scheme that the browser used.
+        """
         host = headers.get("host", "")
         scheme = scope["scheme"] = self._names.scheme(scope, host)
         is_private = scheme == "https" or is_here(scope["server"])
@@ -149,10 +158,10 @@ class GuestGateway:
         return None
 
     async def _lead(self, scope: Scope, headers: Headers, receive: Receive, send: Send) -> None:
-        """Lead a request to whoever answers it.
+        """Route a request to one of the gateway's own pages or to the responsible node.
 
         Raises:
-            LocalError: nobody can; with the reason.
+            LocalError: the request is refused or rate-limited, or the node is not running.
         """
         path, now_s = scope["path"], time.monotonic()
         if path.startswith("/static/") or path == "/kept":
@@ -160,7 +169,8 @@ class GuestGateway:
             return
         cookies = _cookies(headers.get("cookie", ""))
         guest = self._passes.holder(cookies)
-        # A stranger's form could take an hour to come, and one of the guest's answers with it.
+        # Forward only GET and HEAD for sign-in links and shared offers. An unauthenticated POST
+        # could take an hour to upload, and would occupy one of the guest's request slots meanwhile.
         is_read = scope["method"] in {"GET", "HEAD"}
         if path.startswith("/begin/"):
             self._take_stranger(scope)
@@ -221,7 +231,11 @@ class GuestGateway:
         receive: Receive,
         send: Send,
     ) -> None:
-        """Have a guest's node let a browser in; of a used link, say what helps a guest."""
+        """Forward a sign-in link to the guest's node, which gives the browser a session token.
+
+        If the node rejects the link as used or expired, show a page that tells the guest to ask for
+        a new link instead of the node's own response.
+        """
         remembering, is_used = _remember_choice(send), False
 
         async def sending(message: Message) -> None:
@@ -245,7 +259,12 @@ class GuestGateway:
         receive: Receive,
         send: Send,
     ) -> None:
-        """Show an invitation, or begin by it. That of a guest counts where anybody may come."""
+        """Show an invitation page (GET), or accept the invitation and redirect (POST).
+
+        A signed-in guest is redirected to their own node, and anyone else to sign-up. Invitations
+        from guests are honoured only with open sign-up. Otherwise the invitation must be the
+        operator's.
+        """
         inviter = self._passes.called(f"passby-{asked[1]}") if self._is_open else None
         if scope["method"] in {"GET", "HEAD"}:
             name = inviter.name if inviter else OPERATOR
@@ -266,7 +285,7 @@ class GuestGateway:
     async def _show_shared(
         self, asked: re.Match[str], scope: Scope, receive: Receive, send: Send
     ) -> None:
-        """Show an offer's page for everybody."""
+        """Serve the public page of a guest's shared offer, or a 404 if it has been taken down."""
         lister = self._passes.called(f"passby-{asked[1]}")
         if lister is None or is_taken_down(self._guests.operator, asked[2]):
             await self._gone()(scope, receive, send)
@@ -274,7 +293,11 @@ class GuestGateway:
         await self._pass_on.answer(lister.name, asked[0].encode(), "", scope, receive, send)
 
     async def _ways_to_ask(self, asked: re.Match[str], guest: KnownGuest | None) -> Response:
-        """Lead a guest to the offer on their own node, and others to a node of theirs."""
+        """Respond to a visitor who wants to request a shared offer.
+
+        A signed-in guest is redirected to the offer on their own node. Anyone else gets a page that
+        explains how to get a node.
+        """
         if guest is not None:
             return RedirectResponse(f"/thing/{asked[2]}", 303)
         lister = self._passes.called(f"passby-{asked[1]}")
@@ -285,7 +308,11 @@ class GuestGateway:
         return self._page("shared_ask", 200, invite=await self._open_invite(), come=come)
 
     async def _open_invite(self) -> str:
-        """Return the way to the operator's node: nobody reaches a guest's from elsewhere."""
+        """Return an open invite link to the operator's node.
+
+        Invites always name the operator's node, because a guest's node is unreachable from other
+        machines.
+        """
         return str((await self._ask(Home(self._guests.operator), "/v1/invite", open=1))["link"])
 
     async def _ask(self, home: Home, path: str, **query: int) -> Any:
@@ -293,7 +320,7 @@ class GuestGateway:
         return await trio.to_thread.run_sync(call)
 
     async def _invite(self, guest: KnownGuest, scope: Scope) -> Response:
-        """Show a guest how neighbours come in."""
+        """Render the page on which a guest invites neighbours, with a link and a QR code."""
         link = await self._open_invite()
         called = f"{scope['scheme']}://{Headers(scope=scope).get('host', '')}"
         come = None
@@ -310,7 +337,7 @@ class GuestGateway:
         )
 
     async def _come(self, request: Request) -> Response:
-        """Give somebody a place whom nobody has invited, if the operator wants that."""
+        """Show (GET) or submit (POST) the open sign-up form, if the operator has enabled it."""
         if not self._is_open:
             return self._whose()
         thing = _thing_in(request.query_params)
@@ -325,13 +352,13 @@ class GuestGateway:
         return self._page("scanned_nothing", 404, message=_("This is no longer on offer."))
 
     def _whose(self) -> Response:
-        """Answer a browser without a pass, which may have kept a guest's things."""
+        """Return the 401 page for a browser with no session, which may still hold a guest's backup."""
         heading = _("Whose browser is this?")
         text = _("Open the link that you were given, or ask whoever runs this machine.")
         return self._page("kept", 401, heading=heading, text=text)
 
     async def _kept(self, __: Request) -> Response:
-        """Show what a browser shows for this machine once it cannot be reached."""
+        """Serve the offline page that a browser caches and shows when the host is unreachable."""
         heading = _("The machine on which you live does not answer")
         text = _("This page goes on by itself once it does.")
         return self._page("kept", 200, heading=heading, text=text, is_away=True)
@@ -353,11 +380,14 @@ class GuestGateway:
 
 
 class _TooOftenError(RefusedError):
-    """More requests than a person makes."""
+    """A client has exceeded its request rate limit. Reported as HTTP 429."""
 
 
 def _thing_in(said: Mapping[str, str]) -> str:
-    """Return the query that names the offer for which somebody comes; "" if there is none."""
+    """Return the query string `?thing=ID` for the offer named in `params`, or "" if none is valid.
+
+    The query string carries the offer that a visitor came for through the sign-up pages.
+    """
     thing = said.get("thing", "")
     return f"?thing={thing}" if _THING.fullmatch(thing) else ""
 
@@ -370,13 +400,16 @@ def _cookies(header: str) -> dict[str, str]:
 
 
 def _only(guest: KnownGuest, cookies: dict[str, str]) -> str:
-    """Return the guest's own cookie as a browser sends it; "" if it has none yet."""
+    """Return a Cookie header value with only this guest's session cookie, or "" if there is none."""
     value = cookies.get(guest.cookie, "")
     return f"{guest.cookie}={value}" if re.fullmatch(r"[\w-]{1,100}", value, re.ASCII) else ""
 
 
 def _remember_choice(send: Send) -> Send:
-    """Have the browser show the pages of whoever has just come in, if several share it."""
+    """Wrap `send` to set the `CHOSEN` cookie whenever the response sets a session cookie.
+
+    A browser that several guests share then shows the pages of the guest who signed in last.
+    """
 
     async def remembering(message: Message) -> None:
         if message["type"] == "http.response.start":
@@ -391,7 +424,7 @@ def _remember_choice(send: Send) -> Send:
 
 
 def _by_https_alone(send: Send) -> Send:
-    """Have the browser never send a pass on a way where it could be read."""
+    """Wrap `send` to mark all cookies `Secure`, so that the browser sends them only over HTTPS."""
 
     async def sending(message: Message) -> None:
         if message["type"] == "http.response.start":
@@ -405,26 +438,28 @@ def _by_https_alone(send: Send) -> Send:
 
 
 def is_shared(home: Home, named: str) -> bool:
-    """Tell whether a home has given an offer a page for everybody, by what its address says."""
+    """Return whether a node has shared an offer as a public page.
+
+    Args:
+        home: the node's data directory.
+        named: the first 12 hex digits of the offer's ID, as they appear in the page's URL.
+    """
     kept = PrivateFile[tuple[str, ...]](home.shared_path, tuple[str, ...], ())
     return any(one[:12] == named for one in kept.read())
 
 
-# How much of the disk each guest takes, and who may take no more.
-
-
 class TakenDisk:
-    """Remembers for DISK_LOOK_S how large a guest's folder is."""
+    """Enforces the per-guest disk quota, caching each directory size for `DISK_LOOK_S` seconds."""
 
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
         self._sizes: dict[str, tuple[float, int]] = {}
 
     async def check(self, name: str) -> None:
-        """Refuse a guest whose folder is full.
+        """Check that the named guest's data directory is within the disk quota.
 
         Raises:
-            RefusedError: it is.
+            RefusedError: the directory is larger than `GUEST_DISK_MAX`.
         """
         looked_s, size = self._sizes.get(name, (float("-inf"), 0))
         if looked_s + DISK_LOOK_S < time.monotonic():

@@ -1,4 +1,4 @@
-"""The process that answers guests' browsers, and makes new guests known to the operator's node."""
+"""The gateway process, which serves guests' browsers and introduces new guests to the operator."""
 
 from __future__ import annotations
 
@@ -33,10 +33,12 @@ from passby.protocol.i18n import gettext as _
 
 
 def listen_for_browsers(address: str) -> socket.socket:
-    """Return the port for guests' browsers. It outlives the process that answers on it.
+    """Return a socket listening on `address` ("host:port") for guests' browsers.
+
+    The fork server owns the socket, so it stays open while the gateway process restarts.
 
     Raises:
-        LocalError: the port is taken.
+        LocalError: the port is in use, or the address cannot be bound.
     """
     host, __, port = address.rpartition(":")
     try:
@@ -54,20 +56,20 @@ def listen_for_browsers(address: str) -> socket.socket:
 def answer_browsers(
     guests: Guests, neighbour: str, port: socket.socket, settings: Settings
 ) -> NoReturn:
-    """Answer browsers in this process, which was just forked, and end with it.
+    """Run the web gateway in this newly forked process, and exit the process when it stops.
 
     Args:
-        guests: who lives here.
-        neighbour: the address of the operator's node on this machine.
-        port: as `listen_for_browsers` returns it.
-        settings: of the operator.
+        guests: the guests hosted on this machine.
+        neighbour: the multiaddr at which guests' nodes reach the operator's node on this machine.
+        port: the listening socket from `listen_for_browsers`.
+        settings: the operator's configuration.
     """
     code = Exit.FAILED
     try:
         end_with_parent()
         trio.run(_serve, guests, neighbour, port, settings)
         code = Exit.DONE
-    except BaseException:  # noqa: BLE001 - a bug, for the log; the parent's code must not go on here
+    except BaseException:  # noqa: BLE001 - log the bug, never return to the parent's code
         traceback.print_exc()
     finally:
         sys.stderr.flush()
@@ -76,7 +78,7 @@ def answer_browsers(
 
 async def _serve(guests: Guests, neighbour: str, port: socket.socket, settings: Settings) -> None:
     link = (settings.guests_link or "").removeprefix("https://")
-    # A server that leads here has the certificate.
+    # With `guests_link` set, a reverse proxy terminates TLS.
     certificate = None if link else PageCertificate.of(settings)
     config = PageServer(certificate)
     config.bind = [f"fd://{port.fileno()}"]
@@ -96,28 +98,28 @@ async def _told_to_end() -> None:
             return
 
 
-# A new guest and the operator get to know each other: each vouches for the other, once.
-#
-# The operator's node also holds the guest's mail while the guest's node does not run.
+# Introducing new guests: the guest and the operator vouch for each other once. The operator's node
+# also becomes the guest's mailbox, which stores messages while the guest's node is not running.
 
 log = logging.getLogger(__name__)
 
 
 async def settle_guests(guests: Guests) -> None:
-    """Make every guest known who is not yet; go on for those who come."""
+    """Set up the vouches and the mailbox for each current and future guest, until cancelled."""
     settled: set[str] = set()
     waiting: set[str] = set()
     while True:
         here = guests.to_run()
-        settled.intersection_update(here)  # another guest may have the same name later
+        settled.intersection_update(here)  # a later guest may reuse a departed guest's name
         for name in here:
             if name in settled:
                 continue
             try:
-                # What a node that is ending does not answer holds up nobody's end.
+                # Abandon the thread on cancellation, so that a call to a node that is shutting down
+                # cannot delay our own exit.
                 await trio.to_thread.run_sync(_settle, guests, name, abandon_on_cancel=True)
-            except LocalError as error:  # one of the two nodes is just starting
-                if name not in waiting:  # said once, however often it is tried
+            except LocalError as error:  # one of the two nodes is still starting
+                if name not in waiting:  # log once, however often we retry
                     log.info("%s is not settled yet: %s", name, error)
                 waiting.add(name)
             else:
@@ -126,10 +128,12 @@ async def settle_guests(guests: Guests) -> None:
 
 
 def _settle(guests: Guests, name: str) -> None:
-    """Have two nodes vouch for each other, unless they have.
+    """Make a guest and the operator vouch for each other, and set up the guest's mailbox.
+
+    Does nothing if the guest already has a mailbox, which is the last step.
 
     Raises:
-        LocalError: one of them does not answer, or refuses.
+        LocalError: one of the two nodes is not running or refuses a request.
     """
     guest = Client(guests.home(name), "")
     if guest.call("GET", "/v1/mailbox")["uses"] is not None:
@@ -137,7 +141,7 @@ def _settle(guests: Guests, name: str) -> None:
     operator = Client(Home(guests.operator), "")
     me = operator.call("GET", "/v1/id")
     author = guest.call("GET", "/v1/id")["author"]
-    # The guest's node reaches the operator's over loopback, whatever else the invite names.
+    # The guest's node must connect over loopback, whichever addresses the invite contains.
     (neighbour,) = guests.home(name).config().bootstrap
 
     def join(link: str) -> bool:

@@ -1,4 +1,4 @@
-"""A new child of the launcher becomes a guest's node, and keeps to its share of the processor."""
+"""Turns a child of the fork server into a guest's node, with limits on its CPU, memory and files."""
 
 from __future__ import annotations
 
@@ -32,16 +32,16 @@ log = logging.getLogger(__name__)
 
 
 _PR_SET_PDEATHSIG: Final = 1
-"""Of prctl(2)."""
+"""The prctl(2) option that sets the signal a process receives when its parent dies."""
 
 
 def run_guest(home: Home, neighbour: str, link: str | None) -> NoReturn:
-    """Run a guest's node in this process, which was just forked, and end with it.
+    """Run a guest's node in this newly forked process, and exit the process when it stops.
 
     Args:
-        home: the guest's.
-        neighbour: the address of the operator's node on this machine.
-        link: how the addresses of guests' pages begin; None if there is no way by HTTPS.
+        home: the guest's data directory.
+        neighbour: the multiaddr at which the guest's node reaches the operator's node.
+        link: the public HTTPS origin of the guests' web UI, or None if there is none.
     """
     code = Exit.FAILED
     try:
@@ -52,9 +52,9 @@ def run_guest(home: Home, neighbour: str, link: str | None) -> NoReturn:
         serve(home)
         code = Exit.DONE
     except LocalError as error:
-        log.error("%s %s", error.message, error.hint)  # noqa: TRY400 - the person can mend it
+        log.error("%s %s", error.message, error.hint)  # noqa: TRY400 - the user can fix this
         code = error.exit_code
-    except BaseException:  # noqa: BLE001 - a bug, for the log; the parent's code must not go on here
+    except BaseException:  # noqa: BLE001 - log the bug, never return to the parent's code
         traceback.print_exc()
     finally:
         with suppress(OSError, ValueError):
@@ -64,14 +64,15 @@ def run_guest(home: Home, neighbour: str, link: str | None) -> NoReturn:
 
 
 def _leave_parent(home: Home) -> None:
-    """Keep nothing of the parent's but what it has loaded."""
+    """Drop the signal handlers, files and random state of the parent, and set resource limits."""
     end_with_parent()
     os.setsid()
     _write_to_log(home)
     os.closerange(3, resource.getrlimit(resource.RLIMIT_NOFILE)[0])
     resource.setrlimit(resource.RLIMIT_NOFILE, (GUEST_FILES_MAX, GUEST_FILES_MAX))
     resource.setrlimit(resource.RLIMIT_DATA, (GUEST_MEMORY_MAX, GUEST_MEMORY_MAX))
-    # Photos on their way in are no memory, as the system's folder for such files may be.
+    # Spool uploaded photos in the data directory, because the system's temporary directory may be
+    # held in memory.
     tempfile.tempdir = str(home.path)
     random.seed()
     if (chance := sys.modules.get("numpy.random")) is not None:
@@ -79,7 +80,10 @@ def _leave_parent(home: Home) -> None:
 
 
 def end_with_parent() -> None:
-    """Have this process end, as if told to, when its parent dies; Linux alone can do that."""
+    """Reset signal handling after a fork, and request SIGTERM when the parent process dies.
+
+    The parent-death signal is available only on Linux.
+    """
     signal.set_wakeup_fd(-1)
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGCHLD):
         signal.signal(number, signal.SIG_DFL)
@@ -87,12 +91,15 @@ def end_with_parent() -> None:
     parent = os.getppid()
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGTERM)
-    if os.getppid() != parent:  # it died before it was asked to
+    if os.getppid() != parent:  # the parent died before prctl() took effect
         os._exit(Exit.FAILED)
 
 
 def _write_to_log(home: Home) -> None:
-    """Read nothing, and write to the home's log; a long one begins anew."""
+    """Redirect stdin to /dev/null, and stdout and stderr to the guest's log file.
+
+    A log larger than `GUEST_LOG_MAX` is truncated first.
+    """
     flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NOFOLLOW
     with suppress(OSError):
         if home.log_path.stat().st_size > GUEST_LOG_MAX:
@@ -103,15 +110,19 @@ def _write_to_log(home: Home) -> None:
         os.dup2(stream, number)
 
 
-# What a guest's node may take of the processor: a share on average, and more for a while.
+# CPU throttling: a guest's node gets an average share of one core, plus a burst allowance.
 #
-# The system tells a process how long it has worked (ITIMER_PROF of setitimer(2)). A node that has
-# used up its share rests in between, for as long as it goes on so. Its own pages come slowly then,
-# and those of other guests as ever.
+# ITIMER_PROF (see setitimer(2)) signals the process when it has used a given amount of CPU time.
+# Once the allowance is spent, the signal handler sleeps between short slices of work for as long as
+# the load lasts. That guest's pages then load slowly, but other guests are not affected.
 
 
 class ProcessorShare:
-    """Keeps this process, and those that it has started, to its share."""
+    """Token bucket that throttles this process to `WORK_SHARE` of one core.
+
+    The CPU time of child processes counts too, once they have exited. Call `keep` to start
+    throttling.
+    """
 
     def __init__(self) -> None:
         self._left_s = float(WORK_AT_ONCE_S)
@@ -135,10 +146,10 @@ class ProcessorShare:
     def _tell(self) -> None:
         if not self._has_told:
             self._has_told = True
-            # Not by `logging`, in the middle of which this may be called.
+            # Avoid `logging` here, because this signal handler may have interrupted a logging call.
             os.write(sys.stderr.fileno(), b"this node has used up its share of the processor\n")
 
 
 def _worked_s() -> float:
-    """Return the processor time of this process and of its children that have ended, seconds."""
+    """Return the CPU seconds used by this process and by its children that have exited."""
     return sum(os.times()[:4])

@@ -1,14 +1,15 @@
-"""Guests on the disk: who is invited, who lives here with which settings, and who has left.
+"""On-disk state of hosted guests: sign-up links, data directories, settings and removals.
 
-    HOME/guests/            0700, in the home of the operator
-      NAME/                 the home of a guest, as every node has one
-        came-by.json        the operator's invite, if the guest has come by one
-      .invited/NAME.json    0600, who has a link and no home yet
-      .coming/NAME/         a home that is being made
-      .leaving/NAME         whose node must not be started again
-      .left/NAME-MOMENT/    the home of a guest who has left, until the operator deletes it
+    HOME/guests/            mode 0700, inside the operator's data directory
+      NAME/                 a guest's data directory, laid out like that of any node
+        came-by.json        the operator's invite, if the guest signed up with one
+      .invited/NAME.json    mode 0600, a sign-up link that has not been used yet
+      .coming/NAME/         a data directory that is being created
+      .leaving/NAME         marks a guest whose node must not be started again
+      .left/NAME-MOMENT/    a removed guest's data directory, until the operator deletes it
 
-The launcher looks here for whom to run. So whatever dies in between, the folder says what is to be.
+The fork server reads this directory to decide which nodes to run. The directory always describes
+the desired state, so any of the processes can crash without losing it.
 """
 
 from __future__ import annotations
@@ -51,14 +52,15 @@ _CAME_BY: Final = "came-by.json"
 
 
 class InvitedGuest(msgspec.Struct, frozen=True):
-    """Somebody who may become a guest.
+    """A pending sign-up link, with which one person can become a guest.
 
     Attributes:
-        name: what the operator calls them; the name of their folder.
-        digest: of the key in their link, hex.
-        seed: of the key of the device that they will have here, hex.
-        until_ms: when the link ends, Unix milliseconds.
-        invite: the operator's invite by which they come, without a name yet; else "".
+        name: the operator's name for the guest, which also names the guest's directory.
+        digest: the hash of the secret key in the link, in hex.
+        seed: the seed of the guest's future device key, in hex.
+        until_ms: when the link expires, in Unix milliseconds.
+        invite: the operator's invite link, if the person is signing up with one, or "". In that
+            case `name` is a placeholder until the person enters a name.
     """
 
     name: str
@@ -68,17 +70,17 @@ class InvitedGuest(msgspec.Struct, frozen=True):
     invite: str = ""
 
     def device(self) -> bytes:
-        """Return the public key of the device, which the guest's root has to certify."""
+        """Return the guest's public device key, which the guest's root key has to certify."""
         from passby.protocol.keys import SigningKey
 
         return SigningKey(bytes.fromhex(self.seed)).public
 
 
 class Guests:
-    """The guests of one operator.
+    """The directory of guests and sign-up links inside one operator's data directory.
 
     Args:
-        operator: the operator's home folder.
+        operator: the operator's data directory.
     """
 
     def __init__(self, operator: Path) -> None:
@@ -87,9 +89,9 @@ class Guests:
         self._invited = self.path / ".invited"
         self._leaving = self.path / ".leaving"
 
-    # --- who is here -----------------------------------------------------------------
+    # --- Listing guests ---
     def names(self) -> list[str]:
-        """Return who lives here, those who are just leaving included."""
+        """Return the sorted names of all guests, including those that are being removed."""
         return sorted(one for one in _names_in(self.path) if is_there(self._config_of(one)))
 
     def to_run(self) -> list[str]:
@@ -101,22 +103,23 @@ class Guests:
         return name in {one.rpartition("-")[0] for one in left}
 
     def home(self, name: str) -> Home:
-        """Return the home of a guest, not checked."""
+        """Return the named guest's data directory, without checking that it exists."""
         return Home(self.path / name)
 
     def _config_of(self, name: str) -> Path:
         return self.path / name / "config.toml"
 
-    # --- inviting --------------------------------------------------------------------
+    # --- Sign-up links ---
     def invite(self, name: str, now_ms: int, for_ms: int = INVITED_FOR_MS, invite: str = "") -> str:
-        """Return the key of a new link by which somebody becomes a guest, once.
+        """Create a single-use sign-up link for `name` and return its secret key.
 
-        A link that the same person was given before ends. See `InvitedGuest` for `invite`.
+        The link expires `for_ms` milliseconds after `now_ms`, and replaces any earlier link for the
+        same name. See `InvitedGuest` for `invite`.
 
         Raises:
-            UsageError: the name does not do.
-            RefusedError: somebody of that name lives here, or there are too many.
-            LocalError: the disk.
+            UsageError: the name is not valid.
+            RefusedError: a guest with this name exists, or `GUESTS_MAX` is reached.
+            LocalError: the link cannot be written to disk.
         """
         name = _checked(name)
         if is_there(self._config_of(name)):
@@ -135,14 +138,14 @@ class Guests:
         return key
 
     def invited(self, now_ms: int) -> list[InvitedGuest]:
-        """Return who has a link that is still good."""
+        """Return the sign-up links that are unused and have not expired."""
         found = (
             self._read_invitation(path.removesuffix(".json")) for path in _names_in(self._invited)
         )
         return [one for one in found if one is not None and one.until_ms > now_ms]
 
     def invited_by(self, key: str, now_ms: int) -> InvitedGuest | None:
-        """Return whom a link is for; None if it is used up, or was never given."""
+        """Return the sign-up link with this secret key, or None if it is used, expired or unknown."""
         digest = _digest(key)
         held = self.invited(now_ms)
         return next((one for one in held if hmac.compare_digest(one.digest, digest)), None)
@@ -153,10 +156,10 @@ class Guests:
     def _read_invitation(self, name: str) -> InvitedGuest | None:
         try:
             return self._invitation(name).read()
-        except LocalError:  # a file that was damaged invites nobody
+        except LocalError:  # treat a damaged file as no link
             return None
 
-    # --- moving in, and leaving ------------------------------------------------------
+    # --- Adding and removing guests ---
     def move_in(
         self,
         guest: InvitedGuest,
@@ -165,18 +168,18 @@ class Guests:
         now_ms: int,
         fill: Callable[[Home], object] | None = None,
     ) -> Home:
-        """Make the home of somebody who was invited; the link is used up.
+        """Create and return the data directory of an invited guest, using up the sign-up link.
 
         Args:
-            guest: who moves in.
-            certificate: of the guest's root, for the device's key.
-            config: the settings of the home.
-            now_ms: Unix milliseconds.
-            fill: puts into the new home what the guest brings along.
+            guest: the sign-up link being used.
+            certificate: the certificate for the device key, signed by the guest's root key.
+            config: the settings of the new node.
+            now_ms: the current time in Unix milliseconds.
+            fill: a callback that restores the guest's existing data into the new directory.
 
         Raises:
-            RefusedError: the certificate is for another device, or the guest has a home already.
-            LocalError: the disk.
+            RefusedError: the certificate is for another device, or the guest already exists.
+            LocalError: the directory cannot be written.
         """
         from passby.node.home.initialize import accept_certificate, create_home_for
 
@@ -193,9 +196,11 @@ class Guests:
                 fill(made)
             if guest.invite:
                 PrivateFile(coming / _CAME_BY, str, "").write(guest.invite)
-            # Left by somebody of that name, if the machine went down in the middle of `put_away`.
+            # An earlier guest with this name leaves a stale marker if the machine crashed during
+            # `put_away`.
             (self._leaving / name).unlink(missing_ok=True)
-            # A crash before this is safe: the link is still good. After it the home is whole.
+            # A crash before the rename leaves the link valid. After the rename, the data directory
+            # is complete.
             coming.rename(self.path / name)
             (self._invited / f"{guest.name}.json").unlink(missing_ok=True)
         except OSError as error:
@@ -203,17 +208,19 @@ class Guests:
         return self.home(name)
 
     def came_by(self, name: str) -> str:
-        """Return the operator's invite by which a guest has come; "" for any other way."""
+        """Return the operator's invite link with which a guest signed up, or "" if there was none."""
         try:
             return PrivateFile(self.path / name / _CAME_BY, str, "").read()
         except LocalError:
             return ""
 
     def free_name(self, typed: str, now_ms: int, otherwise: str = "") -> str:
-        """Return a name that no guest and no link has: "Marta", "Marta 2".
+        """Return a name based on `typed` that no guest or sign-up link uses, such as "Marta 2".
+
+        If `typed` is not a valid guest name, return `otherwise`.
 
         Raises:
-            UsageError: no folder can be called as it is typed, and there is no other name.
+            UsageError: `typed` is not valid and `otherwise` is empty.
         """
         try:
             name = _checked(as_called(typed)[: NAME_MAX - 3])
@@ -226,18 +233,18 @@ class Guests:
         return next(each for each in names if each not in taken)
 
     def uninvite(self, name: str) -> bool:
-        """End a link that nobody has used; return whether there was one."""
+        """Revoke the unused sign-up link for `name`, and return whether there was one."""
         path = self._invited / f"{_checked(name)}.json"
         was_there = path.exists()
         path.unlink(missing_ok=True)
         return was_there
 
     def leave(self, name: str) -> None:
-        """Have a guest's node end, and not be started again.
+        """Mark a guest for removal, so that the fork server stops their node for good.
 
         Raises:
-            RefusedError: nobody of that name lives here.
-            LocalError: the disk.
+            RefusedError: there is no guest with this name.
+            LocalError: the marker file cannot be written.
         """
         if name not in self.names():
             raise RefusedError(
@@ -251,10 +258,12 @@ class Guests:
             raise unwritable(self._leaving, error) from error
 
     def put_away(self, name: str, now_ms: int) -> Path:
-        """Put the home of a guest whose node has ended among those who left; return where.
+        """Move a removed guest's data directory into `.left` and return its new path.
+
+        The guest's node must have stopped.
 
         Raises:
-            LocalError: the disk.
+            LocalError: the directory cannot be moved.
         """
         left = self.path / ".left" / f"{name}-{now_ms}"
         try:
@@ -264,10 +273,13 @@ class Guests:
             raise unwritable(left, error) from error
         return left
 
-    # --- the processes ---------------------------------------------------------------
+    # --- The fork server's lock ---
     @contextmanager
     def hold(self) -> Iterator[None]:
-        """Be the only launcher of these guests; wait for one that is just ending."""
+        """Hold the lock that allows only one fork server, and record our PID in the lock file.
+
+        Blocks until a previous fork server has exited.
+        """
         self._make_folders()
         handle = os.open(self._lock, os.O_RDWR | os.O_CREAT, 0o600)
         try:
@@ -285,7 +297,7 @@ class Guests:
         return self.path / ".launcher"
 
     def launcher(self) -> int | None:
-        """Return the process that runs the guests' nodes, None if there is none."""
+        """Return the PID of the fork server that runs the guests' nodes, or None if none runs."""
         with suppress(OSError, ValueError), self._lock.open("rb") as file:
             try:
                 fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
@@ -294,7 +306,7 @@ class Guests:
         return None
 
     def wake(self) -> None:
-        """Have the launcher look at once who came and who left."""
+        """Signal the fork server to check for added and removed guests immediately."""
         if (pid := self.launcher()) is not None:
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGHUP)
@@ -308,15 +320,16 @@ class Guests:
 
 
 def as_called(name: str) -> str:
-    """Return a name in the one form that stands for it, however it was typed."""
+    """Return a guest's name in canonical form: Unicode NFC, with whitespace collapsed."""
     return " ".join(unicodedata.normalize("NFC", name).split())
 
 
 def _checked(name: str) -> str:
-    """Return a name as a folder can have it.
+    """Normalise a guest's name and validate it for use as a directory name.
 
     Raises:
-        UsageError: it is empty, too long, or has other signs than letters, digits and a few more.
+        UsageError: the name is empty, is too long, starts with a dot, or has characters other than
+            letters, digits, spaces and a few punctuation marks.
     """
     name = as_called(name)
     fits = all(letter.isalnum() or letter in " -_.'’" for letter in name)
@@ -339,11 +352,12 @@ def _digest(key: str) -> str:
     return hashlib.blake2b(key.encode("utf-8", "replace"), digest_size=32).hexdigest()
 
 
-# The settings of a guest's home: a guest chooses name, place and language, the host the rest.
+# Guest settings: a guest chooses personal settings such as name, location and language, and the
+# host enforces all others.
 #
-# A guest's node speaks with the operator's node alone, over loopback, and does nothing else on this
-# machine or in its network: it reads no folder, starts no program, and asks no router for a port.
-# It tells the guest's phone by the push services of known browsers.
+# A guest's node connects only to the operator's node, over loopback. It has no other access to this
+# machine or its network: it watches no folder, starts no program and maps no router port. It
+# notifies the guest's phone only through the push services of known browsers.
 
 _CHOSEN: Final = (
     *("name", "cell", "place", "pay_to", "language", "currency", "measure", "notify_quiet"),
@@ -389,44 +403,51 @@ _HELD: Final[dict[str, Any]] = {
 
 
 _TELLING: Final = ("listen", "page", "ports", "seek", "offers_max")
-"""By these together a home on a host is recognised: nobody else has reason to choose them so."""
+"""Settings that together identify a guest's configuration when all have the enforced values.
+
+No self-hosted user has a reason to choose that combination.
+"""
 
 
 def guest_config(config: Config, neighbour: str, link: str | None = None) -> Config:
-    """Return settings with all that the host decides.
+    """Return a configuration that combines a guest's own choices with the host's enforced settings.
 
     Args:
-        config: as the guest has chosen.
-        neighbour: the address of the operator's node on this machine.
-        link: how the addresses of guests' pages begin; None if there is no way by HTTPS.
+        config: the source of the settings that a guest may choose.
+        neighbour: the multiaddr at which the guest's node reaches the operator's node.
+        link: the public HTTPS origin of the guests' web UI, or None if there is none.
     """
     chosen = {key: getattr(config, key) for key in _CHOSEN}
     return Config(**chosen, **_HELD, bootstrap=(neighbour,) if neighbour else (), page_link=link)
 
 
 def moved_out(backup: Backup) -> Backup:
-    """Return a backup as a machine of one's own needs it.
+    """Adapt a guest's backup for restoring on the user's own machine.
 
-    One that comes from a host forgets what the host has decided: its node would hear nobody there.
+    The settings that the host enforced are reset to their defaults, because the node could not
+    reach any peer with them. A backup that is not from a guest is returned unchanged.
     """
     config = backup.config
     if any(getattr(config, key) != _HELD[key] for key in _TELLING):
         return backup
     chosen = {key: getattr(config, key) for key in _CHOSEN}
-    # The operator's node was on the same machine, and nobody else was known.
+    # Drop loopback peers. The guest's only peer was the operator's node on the same machine.
     peers = tuple(one for one in backup.peers if not one.startswith("/ip4/127."))
     return replace(backup, config=Config(**chosen), peers=peers)
 
 
 def hold_settings(home: Home, neighbour: str, link: str | None = None) -> None:
-    """Put back what the host decides, whatever a backup from elsewhere has brought.
+    """Enforce the host's settings in a guest's data directory, and delete its sensor sources.
+
+    This overrides any settings that a restored backup brought from another machine. See
+    `guest_config` for `neighbour` and `link`.
 
     Raises:
-        LocalError: the file cannot be read or written.
+        LocalError: the configuration file cannot be read or written.
     """
     chosen = home.config()
     held = guest_config(chosen, neighbour, link)
     if held != chosen:
         home.write_config(render(held))
-    # Sources of sensors are files and addresses of the machine on which a node runs.
+    # Sensor sources name files and addresses on the host, which a guest must not access.
     home.sources_path.unlink(missing_ok=True)
