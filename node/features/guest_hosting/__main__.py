@@ -40,16 +40,16 @@ def main(home: str, neighbour: str) -> None:
     log_to_stderr(config.log_level)
     guests = Guests(Path(home))
     with guests.hold():
-        browsers = listen_for_browsers(config.guests)
+        listener = listen_for_browsers(config.guests)
 
-        def answer() -> NoReturn:
-            answer_browsers(guests, neighbour, browsers, config)
+        def run_gateway() -> NoReturn:
+            answer_browsers(guests, neighbour, listener, config)
 
         gc.freeze()
         gc.enable()
         assert threading.active_count() == 1, "only one thread outlives a fork"
-        link = guests_origin(config)
-        ForkServer(guests, neighbour, link, answer, sys.stdin.fileno()).run()
+        origin = guests_origin(config)
+        ForkServer(guests, neighbour, origin, run_gateway, sys.stdin.fileno()).run()
 
 
 if __name__ == "__main__":

@@ -27,11 +27,11 @@ host_command.examples = (
     "passby host add Marta",
     "passby host list",
 )
-_HERE: Final = "127.0.0.1"
-_EVERYWHERE: Final = "0.0.0.0"  # noqa: S104 - with a certificate, guests connect remotely
-_PORT: Final = 4490
-_ENDS_WITHIN_S: Final = 20.0
-_LOOK_EVERY_S: Final = 0.1
+_LOOPBACK: Final = "127.0.0.1"
+_ALL_INTERFACES: Final = "0.0.0.0"  # noqa: S104 - with a certificate, guests connect remotely
+_DEFAULT_PORT: Final = 4490
+_STOP_TIMEOUT_S: Final = 20.0
+_POLL_INTERVAL_S: Final = 0.1
 
 
 @host_command.add(
@@ -58,16 +58,16 @@ def host_on(session: Session, *, link: str | None, port: int | None, is_open: bo
     if sys.platform != "linux":
         raise RefusedError(_("Only a machine with Linux can take guests."))
     config = session.home.config()
-    before = config.guests.rpartition(":")[2] if config.guests != "off" else _PORT
+    current_port = config.guests.rpartition(":")[2] if config.guests != "off" else _DEFAULT_PORT
     has_proxy = config.guests_link is not None if link is None else True
-    address = _HERE if has_proxy or config.certificate is None else _EVERYWHERE
-    changed = {"guests": f"{address}:{port or before}"}
+    address = _LOOPBACK if has_proxy or config.certificate is None else _ALL_INTERFACES
+    settings = {"guests": f"{address}:{port or current_port}"}
     if is_open is not None:
-        changed["guests_open"] = "true" if is_open else "false"
+        settings["guests_open"] = "true" if is_open else "false"
     if link is not None:
-        changed["guests_link"] = link.strip().rstrip("/")
-    _set(session, changed)
-    session.out(_state(session), lambda: _state_lines(session))
+        settings["guests_link"] = link.strip().rstrip("/")
+    _apply_settings(session, settings)
+    session.out(_status(session), lambda: _status_lines(session))
     if config.guests == "off" and has_unit(session):
         session.note(
             _(
@@ -82,15 +82,15 @@ def host_on(session: Session, *, link: str | None, port: int | None, is_open: bo
 @host_command.add("off", "passby host off")
 def host_off(session: Session) -> None:
     """Take no guests any more. Their homes stay here, and go on after `passby host on`."""
-    _set(session, {"guests": "off"})
-    session.out(_state(session), lambda: _state_lines(session))
+    _apply_settings(session, {"guests": "off"})
+    session.out(_status(session), lambda: _status_lines(session))
 
 
-def _set(session: Session, changed: dict[str, str]) -> None:
+def _apply_settings(session: Session, settings: dict[str, str]) -> None:
     """Write the changed settings, and restart the node if it is running."""
     from passby.node.cli.options import change
 
-    for key, value in changed.items():
+    for key, value in settings.items():
         change(session, key, value)
     if session.home.daemon_pid() is not None:
         session.post("/v1/restart")
@@ -99,16 +99,16 @@ def _set(session: Session, changed: dict[str, str]) -> None:
 @host_command.add("status", "passby host status")
 def host_status(session: Session) -> None:
     """Show how many guests live here, and what they take."""
-    session.out(_state(session), lambda: _state_lines(session))
+    session.out(_status(session), lambda: _status_lines(session))
 
 
-def _state(session: Session) -> dict[str, Any]:
+def _status(session: Session) -> dict[str, Any]:
     from passby.node.features.guest_hosting.limits import GUESTS_MAX, memory_of, room_at, why_full
 
     config, guests = session.home.config(), _guests(session)
-    room = room_at(session.home.path)
+    resources = room_at(session.home.path)
     pids = [guests.home(name).daemon_pid() for name in guests.names()]
-    processes = {pid for pid in pids if pid} | _beside(guests)
+    processes = {pid for pid in pids if pid} | _shared_pids(guests)
     return {
         "on": config.guests != "off",
         "address": None if config.guests == "off" else config.guests,
@@ -118,30 +118,30 @@ def _state(session: Session) -> dict[str, Any]:
         "guests_max": GUESTS_MAX,
         "up": sum(pid is not None for pid in pids),
         "memory": sum(map(memory_of, processes)),
-        "load": room.load,
-        "memory_left": room.memory,
-        "disk_left": room.disk,
-        "full": why_full(room),
+        "load": resources.load,
+        "memory_left": resources.memory,
+        "disk_left": resources.disk,
+        "full": why_full(resources),
     }
 
 
-def _beside(guests: Guests) -> set[int]:
+def _shared_pids(guests: Guests) -> set[int]:
     """Return the PIDs of the processes shared by all guests: the fork server and the gateway."""
     from passby.node.features.guest_hosting.limits import children_of
 
     launcher = guests.launcher()
-    nodes = {guests.home(name).daemon_pid() for name in guests.names()}
-    return set() if launcher is None else {launcher, *children_of(launcher)} - nodes
+    guest_pids = {guests.home(name).daemon_pid() for name in guests.names()}
+    return set() if launcher is None else {launcher, *children_of(launcher)} - guest_pids
 
 
-def _state_lines(session: Session) -> list[str]:
-    state = _state(session)
+def _status_lines(session: Session) -> list[str]:
+    state = _status(session)
     if not state["on"]:
         line = _("You take no guests.")
         return [line, *formatting.facts([("change that", session.line("host on"))])]
-    first = _("Neighbours without a machine can live on yours.")
+    headline = _("Neighbours without a machine can live on yours.")
     if not state["running"]:
-        first = (
+        headline = (
             _("Neighbours can live on your machine once your node is up.")
             if session.home.daemon_pid() is None
             else _("The pages of your guests open in a moment: your node has just begun anew.")
@@ -150,7 +150,7 @@ def _state_lines(session: Session) -> list[str]:
         "{address}, for browsers of this machine alone", address=f"http://{state['address']}"
     )
     return [
-        first,
+        headline,
         *formatting.facts(
             [
                 (
@@ -190,23 +190,23 @@ def host_add(session: Session, *, name: tuple[str, ...], anyway: bool) -> None:
     from passby.node.features.guest_hosting.guest_store import as_called
     from passby.node.features.guest_hosting.limits import check_load, check_space, room_at
 
-    called, guests = as_called(" ".join(name)), _guests(session)
-    base = _base(session)
-    if called in guests.names():
-        link = f"{base}{_way_back(session, guests, called)}"
+    guest_name, guests = as_called(" ".join(name)), _guests(session)
+    origin = _base(session)
+    if guest_name in guests.names():
+        link = f"{origin}{_sign_in_path(session, guests, guest_name)}"
     else:
-        room = room_at(session.home.path)
-        check_space(room)
-        if not anyway and not guests.has_been_here(called):
-            check_load(room)
-        link = f"{base}/begin/{guests.invite(called, formatting.now_ms())}"
-    session.out({"name": called, "link": link}, lambda: [link])
+        resources = room_at(session.home.path)
+        check_space(resources)
+        if not anyway and not guests.has_been_here(guest_name):
+            check_load(resources)
+        link = f"{origin}/begin/{guests.invite(guest_name, formatting.now_ms())}"
+    session.out({"name": guest_name, "link": link}, lambda: [link])
     if not session.as_json and sys.stdout.isatty():
         import segno
 
         segno.make(link, error="l").terminal(compact=True)
     session.note(
-        _("Whoever opens it can do all that {name} can: let nobody else have it.", name=called)
+        _("Whoever opens it can do all that {name} can: let nobody else have it.", name=guest_name)
     )
     if guests_origin(session.home.config()) is None:
         session.note(
@@ -217,7 +217,9 @@ def host_add(session: Session, *, name: tuple[str, ...], anyway: bool) -> None:
             )
         )
         return
-    session.note(_("{name} opens this link on a phone or a computer. It works once.", name=called))
+    session.note(
+        _("{name} opens this link on a phone or a computer. It works once.", name=guest_name)
+    )
 
 
 def _base(session: Session) -> str:
@@ -232,7 +234,7 @@ def _base(session: Session) -> str:
     return guests_origin(config) or f"http://{config.guests}"
 
 
-def _way_back(session: Session, guests: Guests, name: str) -> str:
+def _sign_in_path(session: Session, guests: Guests, name: str) -> str:
     """Return the URL path of a new single-use link that signs a browser in as an existing guest."""
     from passby.node.api.client import Client
 
@@ -251,30 +253,33 @@ def host_list(session: Session) -> None:
     from passby.node.features.guest_hosting.limits import folder_size, memory_of
 
     guests = _guests(session)
-    found: list[dict[str, Any]] = []
+    records: list[dict[str, Any]] = []
     for name in guests.names():
         home = guests.home(name)
         pid = home.daemon_pid()
-        taken = {"memory": memory_of(pid or 0), "disk": folder_size(home.path)}
-        found.append({"name": name, "state": "off" if pid is None else "up", **taken})
-    found += [
-        {"name": one.name, "state": "invited", "until_ms": one.until_ms}
-        for one in guests.invited(formatting.now_ms())
+        usage = {"memory": memory_of(pid or 0), "disk": folder_size(home.path)}
+        records.append({"name": name, "state": "off" if pid is None else "up", **usage})
+    records += [
+        {"name": invitation.name, "state": "invited", "until_ms": invitation.until_ms}
+        for invitation in guests.invited(formatting.now_ms())
     ]
 
     def lines() -> list[str]:
-        words = {"up": _("up"), "off": _("off"), "invited": _("has a link")}
+        state_labels = {"up": _("up"), "off": _("off"), "invited": _("has a link")}
         rows = [
             [
-                clean(one["name"]),
-                words[one["state"]],
-                *(f"{one[key] // 10**6} MB" if key in one else "" for key in ("memory", "disk")),
+                clean(record["name"]),
+                state_labels[record["state"]],
+                *(
+                    f"{record[key] // 10**6} MB" if key in record else ""
+                    for key in ("memory", "disk")
+                ),
             ]
-            for one in found
+            for record in records
         ]
-        if beside := sum(map(memory_of, _beside(guests))):
-            rows.append([_("for all together"), "", f"{beside // 10**6} MB", ""])
-        if not found:
+        if shared_memory := sum(map(memory_of, _shared_pids(guests))):
+            rows.append([_("for all together"), "", f"{shared_memory // 10**6} MB", ""])
+        if not records:
             return [
                 _(
                     "You have no guests. Bring one in: {command}",
@@ -283,7 +288,7 @@ def host_list(session: Session) -> None:
             ]
         return formatting.table(["guest", "state", ">memory", ">disk"], rows, squeeze=0)
 
-    session.out_each(found, lines)
+    session.out_each(records, lines)
 
 
 @host_command.add("remove", "passby host remove Marta")
@@ -295,27 +300,27 @@ def host_remove(session: Session, *, name: tuple[str, ...]) -> None:
     """
     from passby.node.features.guest_hosting.guest_store import as_called
 
-    called, guests = as_called(" ".join(name)), _guests(session)
-    if called not in guests.names() and guests.uninvite(called):
-        answer = {"name": called, "left": None}
-        session.out(answer, lambda: [_("{name}’s link is no longer good.", name=called)])
+    guest_name, guests = as_called(" ".join(name)), _guests(session)
+    if guest_name not in guests.names() and guests.uninvite(guest_name):
+        result = {"name": guest_name, "left": None}
+        session.out(result, lambda: [_("{name}’s link is no longer good.", name=guest_name)])
         return
-    guests.leave(called)
+    guests.leave(guest_name)
     guests.wake()
-    until_s = time.monotonic() + _ENDS_WITHIN_S
-    while guests.home(called).daemon_pid() is not None:
-        if time.monotonic() > until_s:
+    deadline_s = time.monotonic() + _STOP_TIMEOUT_S
+    while guests.home(guest_name).daemon_pid() is not None:
+        if time.monotonic() > deadline_s:
             raise LocalError(
-                _("{name}’s node has not ended yet.", name=called),
-                _("Try it again: {command}", command=session.line(f"host remove {called}")),
+                _("{name}’s node has not ended yet.", name=guest_name),
+                _("Try it again: {command}", command=session.line(f"host remove {guest_name}")),
             )
-        time.sleep(_LOOK_EVERY_S)
-    left = guests.put_away(called, formatting.now_ms())
+        time.sleep(_POLL_INTERVAL_S)
+    archive_path = guests.put_away(guest_name, formatting.now_ms())
     session.out(
-        {"name": called, "left": str(left)},
+        {"name": guest_name, "left": str(archive_path)},
         lambda: [
-            _("{name} lives here no longer.", name=called),
-            _("Everything that was there is in {folder}.", folder=left),
+            _("{name} lives here no longer.", name=guest_name),
+            _("Everything that was there is in {folder}.", folder=archive_path),
         ],
     )
 

@@ -37,9 +37,9 @@ from passby.node.net_libp2p.patches import load_ciphers
 from passby.node.web.http_base import make_environment
 
 log = logging.getLogger(__name__)
-_BROWSERS: Final = ""
+_GATEWAY: Final = ""
 """Key of the gateway process in the table of children. No guest can have an empty name."""
-_ENDING: Final = (signal.SIGTERM, signal.SIGINT)
+_STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 """Signals that make the fork server, or any of its children, shut down."""
 
 
@@ -79,39 +79,39 @@ class ForkServer:
         operator: int,
     ) -> None:
         self._guests = guests
-        self._neighbour = neighbour
-        self._link = link
-        self._answer_browsers = answer_browsers
-        self._operator = operator
-        self._children = {_BROWSERS: _Child()}
-        self._ends = False
+        self._operator_address = neighbour
+        self._origin = link
+        self._run_gateway = answer_browsers
+        self._operator_pipe = operator
+        self._children = {_GATEWAY: _Child()}
+        self._stopping = False
 
     def run(self) -> None:
         """Supervise the children until SIGTERM, SIGINT or the exit of the operator's node.
 
         All children have exited when this returns.
         """
-        woken, wake = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
-        signal.set_wakeup_fd(wake, warn_on_full_buffer=False)
-        for number in (signal.SIGCHLD, signal.SIGHUP):
-            signal.signal(number, lambda *_: None)
-        for number in _ENDING:
-            signal.signal(number, self._end)
-        while not self._ends:
-            self._bury()
-            self._end_whoever_left()
+        wakeup_read_fd, wakeup_write_fd = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        signal.set_wakeup_fd(wakeup_write_fd, warn_on_full_buffer=False)
+        for signum in (signal.SIGCHLD, signal.SIGHUP):
+            signal.signal(signum, lambda *_: None)
+        for signum in _STOP_SIGNALS:
+            signal.signal(signum, self._request_stop)
+        while not self._stopping:
+            self._reap_children()
+            self._reconcile_children()
             wait_s = self._start_whoever_is_due()
-            ready, _, _ = select.select([woken, self._operator], [], [], wait_s)
-            if woken in ready:
-                os.read(woken, 4096)
-            if self._operator in ready and not os.read(self._operator, 4096):
-                self._ends = True
-        self._end_all(woken)
+            ready, _, _ = select.select([wakeup_read_fd, self._operator_pipe], [], [], wait_s)
+            if wakeup_read_fd in ready:
+                os.read(wakeup_read_fd, 4096)
+            if self._operator_pipe in ready and not os.read(self._operator_pipe, 4096):
+                self._stopping = True
+        self._stop_all(wakeup_read_fd)
 
-    def _end(self, *_: object) -> None:
-        self._ends = True
+    def _request_stop(self, *_: object) -> None:
+        self._stopping = True
 
-    def _bury(self) -> None:
+    def _reap_children(self) -> None:
         """Reap the children that have exited, and schedule their restart with exponential backoff."""
         now_s = time.monotonic()
         while True:
@@ -126,13 +126,13 @@ class ForkServer:
                     continue
                 if now_s - child.at_s > STEADY_AFTER_S:
                     child.wait_s = AGAIN_FIRST_S
-                code = os.waitstatus_to_exitcode(status)
-                log.warning("%s ended (%s)", name or "the way in for browsers", code)
+                exit_code = os.waitstatus_to_exitcode(status)
+                log.warning("%s ended (%s)", name or "the way in for browsers", exit_code)
                 child.pid, child.at_s = 0, now_s + child.wait_s
                 child.wait_s = min(2 * child.wait_s, AGAIN_MAX_S)
 
-    def _end_whoever_left(self) -> None:
-        to_run = {_BROWSERS, *self._guests.to_run()}
+    def _reconcile_children(self) -> None:
+        to_run = {_GATEWAY, *self._guests.to_run()}
         for name in to_run - self._children.keys():
             self._children[name] = _Child()
         for name in self._children.keys() - to_run:
@@ -168,36 +168,36 @@ class ForkServer:
         """Fork a child and return its PID, or 0 if the fork failed for lack of resources."""
         # Block shutdown signals until the child has reset its handlers. The handlers that it
         # inherits from this process would swallow them.
-        signal.pthread_sigmask(signal.SIG_BLOCK, _ENDING)
+        signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS)
         try:
             pid = os.fork()
         except OSError as error:  # the running children are not affected
             log.warning("%s cannot start now: %s", name or "the way in for browsers", error)
             pid = -1
         if pid == 0 and name:
-            run_guest(self._guests.home(name), self._neighbour, self._link)
+            run_guest(self._guests.home(name), self._operator_address, self._origin)
         elif pid == 0:
-            self._answer_browsers()
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, _ENDING)
+            self._run_gateway()
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, _STOP_SIGNALS)
         return max(pid, 0)
 
-    def _end_all(self, woken: int) -> None:
+    def _stop_all(self, wakeup_read_fd: int) -> None:
         """Send SIGTERM to all children and wait for them, killing any left after `LEAVE_WITHIN_S`."""
-        until_s = time.monotonic() + LEAVE_WITHIN_S
+        deadline_s = time.monotonic() + LEAVE_WITHIN_S
         self._signal_all(signal.SIGTERM)
         while any(child.pid for child in self._children.values()):
-            left_s = until_s - time.monotonic()
-            if left_s <= 0:
+            remaining_s = deadline_s - time.monotonic()
+            if remaining_s <= 0:
                 self._signal_all(signal.SIGKILL)
-            select.select([woken], [], [], max(left_s, 0.1))
+            select.select([wakeup_read_fd], [], [], max(remaining_s, 0.1))
             with suppress(BlockingIOError):
-                os.read(woken, 4096)
-            self._bury()
+                os.read(wakeup_read_fd, 4096)
+            self._reap_children()
 
-    def _signal_all(self, number: signal.Signals) -> None:
+    def _signal_all(self, signum: signal.Signals) -> None:
         for child in self._children.values():
             if child.pid:
-                _tell(child.pid, number)
+                _tell(child.pid, signum)
 
 
 def _tell(pid: int, number: signal.Signals) -> None:
@@ -207,12 +207,12 @@ def _tell(pid: int, number: signal.Signals) -> None:
 
 # Preloading: everything that guests' nodes need is loaded once, before the first fork.
 
-_ROOMS: Final = (
+_NODE_PACKAGES: Final = (
     "api daemon home market messages net_libp2p network notifications parsing pictures storage"
     " sync trade trust web"
 )
 """Subpackages of `passby.node` to import in full, because a node imports parts of them lazily."""
-_LATE: Final = ("encodings.ascii", "multiaddr.codecs.cid", "numpy.ma")
+_LAZY_LIBRARY_MODULES: Final = ("encodings.ascii", "multiaddr.codecs.cid", "numpy.ma")
 """Library modules to preload, because their libraries import them only on first use."""
 
 
@@ -221,12 +221,17 @@ def load_all() -> None:
 
     Call this before forking, so that all guests' nodes share one copy in memory.
     """
-    there = (manifest.package for manifest in manifests() if manifest.package != "passby.node.lab")
-    for room in (*(f"passby.node.{room}" for room in _ROOMS.split()), *there):
-        package = import_module(room)
+    feature_packages = (
+        manifest.package for manifest in manifests() if manifest.package != "passby.node.lab"
+    )
+    for package_name in (
+        *(f"passby.node.{package_name}" for package_name in _NODE_PACKAGES.split()),
+        *feature_packages,
+    ):
+        package = import_module(package_name)
         for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
             import_module(module.name)
-    for name in _LATE:
+    for name in _LAZY_LIBRARY_MODULES:
         import_module(name)
     load_ciphers()
     shipped_names().meaning("")

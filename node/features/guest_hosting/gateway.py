@@ -64,13 +64,15 @@ from passby.protocol.i18n import use_catalogue
 
 log = logging.getLogger(__name__)
 _NO_STORE: Final = {"Cache-Control": "no-store"}
-_ENTER: Final = re.compile(r"/enter/([0-9a-f]{8})-([\w-]{1,100})", re.ASCII)
-_SHARED: Final = re.compile(r"/see/([0-9a-f]{8})/([0-9a-f]{12})(?:\.jpg|(/ask))?")
+_SIGN_IN_PATH: Final = re.compile(r"/enter/([0-9a-f]{8})-([\w-]{1,100})", re.ASCII)
+_SHARED_OFFER_PATH: Final = re.compile(r"/see/([0-9a-f]{8})/([0-9a-f]{12})(?:\.jpg|(/ask))?")
 """Path of a shared offer's public page. Each node rate-limits the views of its own offers."""
-_HELLO: Final = re.compile(r"/hello/([0-9a-f]{8})/([\w-]{32})(/[\w.+~-]{1,120})?", re.ASCII)
+_INVITATION_PATH: Final = re.compile(
+    r"/hello/([0-9a-f]{8})/([\w-]{32})(/[\w.+~-]{1,120})?", re.ASCII
+)
 """Path of an invitation page, or of a resource that belongs to that page."""
-_THING: Final = re.compile("[0-9a-f]{12,64}")
-_OF_THE_MACHINE: Final = re.compile(
+_OFFER_ID: Final = re.compile("[0-9a-f]{12,64}")
+_OPERATOR_ONLY_PATHS: Final = re.compile(
     r"/(?:sensors|join|invite|sheet|street|node/phones|node/restore)(?:/|$)"
 )
 """Paths closed to guests, because they concern the operator's files, addresses and ports."""
@@ -99,26 +101,26 @@ class GuestGateway:
         self._is_open = is_open
         self._names = names
         self._templates = make_environment()
-        self._passes = PassesOfGuests(guests)
-        self._pass_on = ReverseProxy(guests)
-        self._disk = TakenDisk(guests)
-        first = SignupPage(guests, neighbour, self._templates)
-        self._ours = Starlette(
+        self._sessions = PassesOfGuests(guests)
+        self._proxy = ReverseProxy(guests)
+        self._disk_quota = TakenDisk(guests)
+        signup_page = SignupPage(guests, neighbour, self._templates)
+        self._own_routes = Starlette(
             routes=[
                 Mount("/static", STATIC),
                 Route("/kept", self._kept),
-                *first.routes(),
+                *signup_page.routes(),
             ]
         )
-        self._rates: Buckets[str] = Buckets(
+        self._guest_rate_limits: Buckets[str] = Buckets(
             REQUESTS_PER_MINUTE / 60, REQUESTS_AT_ONCE, 2 * GUESTS_MAX
         )
-        self._strangers = Strangers(guests, is_led=bool(names.link))
+        self._anonymous_rate_limits = Strangers(guests, is_led=bool(names.link))
 
     def app(self) -> WithHeaders:
-        return WithHeaders(self._answer)
+        return WithHeaders(self._handle)
 
-    async def _answer(self, scope: Scope, receive: Receive, send: Send) -> None:
+    async def _handle(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
             for step in ("startup", "shutdown"):
                 await receive()
@@ -129,16 +131,16 @@ class GuestGateway:
         self._names.as_sent(scope)
         headers = Headers(scope=scope)
         with use_catalogue(catalogue(language_in(headers))):
-            answer = self._refusal(scope, headers)
+            response = self._refusal(scope, headers)
             if scope["scheme"] == "https":
-                send = _by_https_alone(send)
-            if answer is None:
+                send = _with_secure_cookies(send)
+            if response is None:
                 try:
-                    await self._lead(scope, headers, receive, send)
+                    await self._route(scope, headers, receive, send)
                 except LocalError as error:
-                    answer = self._error(scope, error)
-            if answer is not None:
-                await answer(scope, receive, send)
+                    response = self._error_page(scope, error)
+            if response is not None:
+                await response(scope, receive, send)
 
     def _refusal(self, scope: Scope, headers: Headers) -> Response | None:
         """Return a 403 response if the request is unsafe to serve, or None if it may proceed.
@@ -157,7 +159,7 @@ class GuestGateway:
             return self._page("error", 403, message=_("That came from another page."), hint="")
         return None
 
-    async def _lead(self, scope: Scope, headers: Headers, receive: Receive, send: Send) -> None:
+    async def _route(self, scope: Scope, headers: Headers, receive: Receive, send: Send) -> None:
         """Route a request to one of the gateway's own pages or to the responsible node.
 
         Raises:
@@ -165,64 +167,75 @@ class GuestGateway:
         """
         path, now_s = scope["path"], time.monotonic()
         if path.startswith("/static/") or path == "/kept":
-            await self._ours(scope, receive, send)
+            await self._own_routes(scope, receive, send)
             return
-        cookies = _cookies(headers.get("cookie", ""))
-        guest = self._passes.holder(cookies)
+        cookies = _parse_cookies(headers.get("cookie", ""))
+        guest = self._sessions.holder(cookies)
         # Forward only GET and HEAD for sign-in links and shared offers. An unauthenticated POST
         # could take an hour to upload, and would occupy one of the guest's request slots meanwhile.
         is_read = scope["method"] in {"GET", "HEAD"}
         if path.startswith("/begin/"):
-            self._take_stranger(scope)
-            await self._ours(scope, receive, _remember_choice(send))
+            self._rate_limit_anonymous(scope)
+            await self._own_routes(scope, receive, _remember_choice(send))
             return
         if path.startswith("/enter/"):
-            link = _ENTER.fullmatch(path) if is_read else None
-            self._take_stranger(scope, f"passby-{link[1]}" if link else "")
-            entered = self._passes.called(f"passby-{link[1]}") if link else None
-            if link is not None and entered is not None:
-                await self._enter(entered, link[2], _only(entered, cookies), scope, receive, send)
-                return
-        if hello := _HELLO.fullmatch(path):
-            await self._show_invitation(hello, guest, scope, receive, send)
-            return
-        shared = _SHARED.fullmatch(path) if is_read else None
-        if shared is not None and not shared[3]:
-            await self._show_shared(shared, scope, receive, send)
-            return
-        if shared is not None or path == OPEN_DOOR:
-            self._take_stranger(scope)
-            answer = await (
-                self._come(Request(scope, receive))
-                if shared is None
-                else self._ways_to_ask(shared, guest)
+            sign_in_match = _SIGN_IN_PATH.fullmatch(path) if is_read else None
+            self._rate_limit_anonymous(scope, f"passby-{sign_in_match[1]}" if sign_in_match else "")
+            signing_in_guest = (
+                self._sessions.called(f"passby-{sign_in_match[1]}") if sign_in_match else None
             )
-            await answer(scope, receive, send)
+            if sign_in_match is not None and signing_in_guest is not None:
+                await self._sign_in(
+                    signing_in_guest,
+                    sign_in_match[2],
+                    _session_cookie(signing_in_guest, cookies),
+                    scope,
+                    receive,
+                    send,
+                )
+                return
+        if invitation_match := _INVITATION_PATH.fullmatch(path):
+            await self._show_invitation(invitation_match, guest, scope, receive, send)
+            return
+        shared_match = _SHARED_OFFER_PATH.fullmatch(path) if is_read else None
+        if shared_match is not None and not shared_match[3]:
+            await self._show_shared(shared_match, scope, receive, send)
+            return
+        if shared_match is not None or path == OPEN_DOOR:
+            self._rate_limit_anonymous(scope)
+            response = await (
+                self._open_signup(Request(scope, receive))
+                if shared_match is None
+                else self._request_shared_offer(shared_match, guest)
+            )
+            await response(scope, receive, send)
             return
         if guest is None:
-            await self._whose()(scope, receive, send)
+            await self._signed_out_page()(scope, receive, send)
             return
-        if not self._rates.take(guest.name, now_s):
-            raise _TooOftenError(_("That was too much at once. Try it again in a minute."))
+        if not self._guest_rate_limits.take(guest.name, now_s):
+            raise _RateLimitError(_("That was too much at once. Try it again in a minute."))
         if path == "/invite":
-            await (await self._invite(guest, scope))(scope, receive, send)
+            await (await self._invite_page(guest, scope))(scope, receive, send)
             return
-        if _OF_THE_MACHINE.match(path):
+        if _OPERATOR_ONLY_PATHS.match(path):
             raise RefusedError(
                 _("Only whoever runs this machine can do that."),
                 _("On a machine of your own you can, too."),
             )
         if scope["method"] == "POST" and _TAKES_ROOM.fullmatch(path):
-            await self._disk.check(guest.name)
+            await self._disk_quota.check(guest.name)
         query = scope["query_string"]
         target = scope["raw_path"].partition(b"?")[0] + (b"?" + query if query else b"")
-        await self._pass_on.answer(guest.name, target, _only(guest, cookies), scope, receive, send)
+        await self._proxy.answer(
+            guest.name, target, _session_cookie(guest, cookies), scope, receive, send
+        )
 
-    def _take_stranger(self, scope: Scope, cookie: str = "") -> None:
-        if not self._strangers.may_try(scope, self._passes.seen(cookie)):
-            raise _TooOftenError(_("That was too much at once. Try it again in a minute."))
+    def _rate_limit_anonymous(self, scope: Scope, cookie: str = "") -> None:
+        if not self._anonymous_rate_limits.may_try(scope, self._sessions.seen(cookie)):
+            raise _RateLimitError(_("That was too much at once. Try it again in a minute."))
 
-    async def _enter(
+    async def _sign_in(
         self,
         guest: KnownGuest,
         key: str,
@@ -236,24 +249,24 @@ class GuestGateway:
         If the node rejects the link as used or expired, show a page that tells the guest to ask for
         a new link instead of the node's own response.
         """
-        remembering, is_used = _remember_choice(send), False
+        send_with_choice, is_rejected = _remember_choice(send), False
 
-        async def sending(message: Message) -> None:
-            nonlocal is_used
-            is_used |= message.get("status") == 401
-            if not is_used:
-                await remembering(message)
+        async def send_unless_rejected(message: Message) -> None:
+            nonlocal is_rejected
+            is_rejected |= message.get("status") == 401
+            if not is_rejected:
+                await send_with_choice(message)
 
         target = f"/enter/{key}".encode()
-        await self._pass_on.answer(guest.name, target, cookie, scope, receive, sending)
-        if is_used:
+        await self._proxy.answer(guest.name, target, cookie, scope, receive, send_unless_rejected)
+        if is_rejected:
             heading = _("This link is used up, or too old.")
             text = _("Ask whoever gave it to you for a new one.")
             await self._page("kept", 401, heading=heading, text=text)(scope, receive, send)
 
     async def _show_invitation(
         self,
-        asked: re.Match[str],
+        path_match: re.Match[str],
         guest: KnownGuest | None,
         scope: Scope,
         receive: Receive,
@@ -265,47 +278,51 @@ class GuestGateway:
         from guests are honoured only with open sign-up. Otherwise the invitation must be the
         operator's.
         """
-        inviter = self._passes.called(f"passby-{asked[1]}") if self._is_open else None
+        inviter = self._sessions.called(f"passby-{path_match[1]}") if self._is_open else None
         if scope["method"] in {"GET", "HEAD"}:
-            name = inviter.name if inviter else OPERATOR
-            await self._pass_on.answer(name, asked[0].encode(), "", scope, receive, send)
+            node_name = inviter.name if inviter else OPERATOR
+            await self._proxy.answer(node_name, path_match[0].encode(), "", scope, receive, send)
             return
-        self._take_stranger(scope)
+        self._rate_limit_anonymous(scope)
         form = await read_form(Request(scope, receive))
-        thing = _thing_in(form.fields)
+        offer_query = _offer_query(form.fields)
         if guest is not None:
-            path = f"/arriving{thing}"
+            path = f"/arriving{offer_query}"
         elif inviter is not None:
-            path = OPEN_DOOR + thing
+            path = OPEN_DOOR + offer_query
         else:
-            found = await self._ask(Home(self._guests.operator), f"/v1/invitation/{asked[2]}")
-            path = let_in(self._guests, found["link"], machine_clock()) + thing
+            invitation = await self._api_get(
+                Home(self._guests.operator), f"/v1/invitation/{path_match[2]}"
+            )
+            path = let_in(self._guests, invitation["link"], machine_clock()) + offer_query
         await RedirectResponse(path, 303)(scope, receive, send)
 
     async def _show_shared(
-        self, asked: re.Match[str], scope: Scope, receive: Receive, send: Send
+        self, path_match: re.Match[str], scope: Scope, receive: Receive, send: Send
     ) -> None:
         """Serve the public page of a guest's shared offer, or a 404 if it has been taken down."""
-        lister = self._passes.called(f"passby-{asked[1]}")
-        if lister is None or is_taken_down(self._guests.operator, asked[2]):
-            await self._gone()(scope, receive, send)
+        seller = self._sessions.called(f"passby-{path_match[1]}")
+        if seller is None or is_taken_down(self._guests.operator, path_match[2]):
+            await self._offer_gone_page()(scope, receive, send)
             return
-        await self._pass_on.answer(lister.name, asked[0].encode(), "", scope, receive, send)
+        await self._proxy.answer(seller.name, path_match[0].encode(), "", scope, receive, send)
 
-    async def _ways_to_ask(self, asked: re.Match[str], guest: KnownGuest | None) -> Response:
+    async def _request_shared_offer(
+        self, path_match: re.Match[str], guest: KnownGuest | None
+    ) -> Response:
         """Respond to a visitor who wants to request a shared offer.
 
         A signed-in guest is redirected to the offer on their own node. Anyone else gets a page that
         explains how to get a node.
         """
         if guest is not None:
-            return RedirectResponse(f"/thing/{asked[2]}", 303)
-        lister = self._passes.called(f"passby-{asked[1]}")
-        is_there = lister and is_shared(self._guests.home(lister.name), asked[2])
-        if not is_there or is_taken_down(self._guests.operator, asked[2]):
-            return self._gone()
-        come = f"{OPEN_DOOR}?thing={asked[2]}" if self._is_open else None
-        return self._page("shared_ask", 200, invite=await self._open_invite(), come=come)
+            return RedirectResponse(f"/thing/{path_match[2]}", 303)
+        seller = self._sessions.called(f"passby-{path_match[1]}")
+        is_public = seller and is_shared(self._guests.home(seller.name), path_match[2])
+        if not is_public or is_taken_down(self._guests.operator, path_match[2]):
+            return self._offer_gone_page()
+        signup_path = f"{OPEN_DOOR}?thing={path_match[2]}" if self._is_open else None
+        return self._page("shared_ask", 200, invite=await self._open_invite(), come=signup_path)
 
     async def _open_invite(self) -> str:
         """Return an open invite link to the operator's node.
@@ -313,45 +330,45 @@ class GuestGateway:
         Invites always name the operator's node, because a guest's node is unreachable from other
         machines.
         """
-        return str((await self._ask(Home(self._guests.operator), "/v1/invite", open=1))["link"])
+        return str((await self._api_get(Home(self._guests.operator), "/v1/invite", open=1))["link"])
 
-    async def _ask(self, home: Home, path: str, **query: int) -> Any:
+    async def _api_get(self, home: Home, path: str, **query: int) -> Any:
         call = partial(Client(home, "").call, "GET", path, query=query)
         return await trio.to_thread.run_sync(call)
 
-    async def _invite(self, guest: KnownGuest, scope: Scope) -> Response:
+    async def _invite_page(self, guest: KnownGuest, scope: Scope) -> Response:
         """Render the page on which a guest invites neighbours, with a link and a QR code."""
         link = await self._open_invite()
-        called = f"{scope['scheme']}://{Headers(scope=scope).get('host', '')}"
-        come = None
+        origin = f"{scope['scheme']}://{Headers(scope=scope).get('host', '')}"
+        signup_url = None
         if self._is_open:
-            made = await self._ask(self._guests.home(guest.name), "/v1/invitation")
-            come = made["page"] or f"{called}{OPEN_DOOR}"
+            invitation = await self._api_get(self._guests.home(guest.name), "/v1/invitation")
+            signup_url = invitation["page"] or f"{origin}{OPEN_DOOR}"
         return self._page(
             "guest_invite",
             200,
             link=link,
-            code=qr_code.drawn(come or link, error="l"),
-            come=come,
+            code=qr_code.drawn(signup_url or link, error="l"),
+            come=signup_url,
             host=Home(self._guests.operator).config().name,
         )
 
-    async def _come(self, request: Request) -> Response:
+    async def _open_signup(self, request: Request) -> Response:
         """Show (GET) or submit (POST) the open sign-up form, if the operator has enabled it."""
         if not self._is_open:
-            return self._whose()
-        thing = _thing_in(request.query_params)
+            return self._signed_out_page()
+        offer_query = _offer_query(request.query_params)
         if request.method == "GET":
             host = Home(self._guests.operator).config().name
-            return self._page("come", 200, host=host, action=OPEN_DOOR + thing)
+            return self._page("come", 200, host=host, action=OPEN_DOOR + offer_query)
         form = await read_form(request)
         path = let_come(self._guests, form.fields.get("name", ""), machine_clock())
-        return RedirectResponse(path + thing, 303)
+        return RedirectResponse(path + offer_query, 303)
 
-    def _gone(self) -> Response:
+    def _offer_gone_page(self) -> Response:
         return self._page("scanned_nothing", 404, message=_("This is no longer on offer."))
 
-    def _whose(self) -> Response:
+    def _signed_out_page(self) -> Response:
         """Return the 401 page for a browser with no session, which may still hold a guest's backup."""
         heading = _("Whose browser is this?")
         text = _("Open the link that you were given, or ask whoever runs this machine.")
@@ -363,15 +380,15 @@ class GuestGateway:
         text = _("This page goes on by itself once it does.")
         return self._page("kept", 200, heading=heading, text=text, is_away=True)
 
-    def _error(self, scope: Scope, error: LocalError) -> Response:
+    def _error_page(self, scope: Scope, error: LocalError) -> Response:
         if isinstance(error, NotRunningError):
             if scope["method"] == "GET":
-                street = "/static/art/street-begin.svg"
-                thing = _thing_in(QueryParams(scope["query_string"]))
-                path = scope["path"] + thing
-                return self._page("moving_in", 503, path=path, note="", street=street)
+                illustration = "/static/art/street-begin.svg"
+                offer_query = _offer_query(QueryParams(scope["query_string"]))
+                path = scope["path"] + offer_query
+                return self._page("moving_in", 503, path=path, note="", street=illustration)
             return self._page("error", 503, message=error.message, hint=_("Try it again."))
-        status = 429 if isinstance(error, _TooOftenError) else 403
+        status = 429 if isinstance(error, _RateLimitError) else 403
         return self._page("error", status, message=error.message, hint=error.hint)
 
     def _page(self, template: str, status: int, **values: object) -> Response:
@@ -379,27 +396,27 @@ class GuestGateway:
         return HTMLResponse(text, status, _NO_STORE)
 
 
-class _TooOftenError(RefusedError):
+class _RateLimitError(RefusedError):
     """A client has exceeded its request rate limit. Reported as HTTP 429."""
 
 
-def _thing_in(said: Mapping[str, str]) -> str:
+def _offer_query(params: Mapping[str, str]) -> str:
     """Return the query string `?thing=ID` for the offer named in `params`, or "" if none is valid.
 
     The query string carries the offer that a visitor came for through the sign-up pages.
     """
-    thing = said.get("thing", "")
-    return f"?thing={thing}" if _THING.fullmatch(thing) else ""
+    offer_id = params.get("thing", "")
+    return f"?thing={offer_id}" if _OFFER_ID.fullmatch(offer_id) else ""
 
 
-def _cookies(header: str) -> dict[str, str]:
+def _parse_cookies(header: str) -> dict[str, str]:
     try:
-        return {name: one.value for name, one in SimpleCookie(header).items()}
+        return {name: morsel.value for name, morsel in SimpleCookie(header).items()}
     except CookieError:
         return {}
 
 
-def _only(guest: KnownGuest, cookies: dict[str, str]) -> str:
+def _session_cookie(guest: KnownGuest, cookies: dict[str, str]) -> str:
     """Return a Cookie header value with only this guest's session cookie, or "" if there is none."""
     value = cookies.get(guest.cookie, "")
     return f"{guest.cookie}={value}" if re.fullmatch(r"[\w-]{1,100}", value, re.ASCII) else ""
@@ -411,22 +428,22 @@ def _remember_choice(send: Send) -> Send:
     A browser that several guests share then shows the pages of the guest who signed in last.
     """
 
-    async def remembering(message: Message) -> None:
+    async def send_with_choice(message: Message) -> None:
         if message["type"] == "http.response.start":
-            given = [value for name, value in message["headers"] if name == b"set-cookie"]
-            for value in given:
-                name, _, rest = value.partition(b"=")
-                chosen = CHOSEN.encode() + b"=" + name + b";" + rest.partition(b";")[2]
-                message["headers"] = [*message["headers"], (b"set-cookie", chosen)]
+            cookies = [value for name, value in message["headers"] if name == b"set-cookie"]
+            for value in cookies:
+                name, _, remainder = value.partition(b"=")
+                choice_cookie = CHOSEN.encode() + b"=" + name + b";" + remainder.partition(b";")[2]
+                message["headers"] = [*message["headers"], (b"set-cookie", choice_cookie)]
         await send(message)
 
-    return remembering
+    return send_with_choice
 
 
-def _by_https_alone(send: Send) -> Send:
+def _with_secure_cookies(send: Send) -> Send:
     """Wrap `send` to mark all cookies `Secure`, so that the browser sends them only over HTTPS."""
 
-    async def sending(message: Message) -> None:
+    async def send_secure(message: Message) -> None:
         if message["type"] == "http.response.start":
             message["headers"] = [
                 (name, value + b"; Secure" if name == b"set-cookie" else value)
@@ -434,7 +451,7 @@ def _by_https_alone(send: Send) -> Send:
             ]
         await send(message)
 
-    return sending
+    return send_secure
 
 
 def is_shared(home: Home, named: str) -> bool:
@@ -444,8 +461,8 @@ def is_shared(home: Home, named: str) -> bool:
         home: the node's data directory.
         named: the first 12 hex digits of the offer's ID, as they appear in the page's URL.
     """
-    kept = PrivateFile[tuple[str, ...]](home.shared_path, tuple[str, ...], ())
-    return any(one[:12] == named for one in kept.read())
+    shared_file = PrivateFile[tuple[str, ...]](home.shared_path, tuple[str, ...], ())
+    return any(offer_id[:12] == named for offer_id in shared_file.read())
 
 
 class TakenDisk:
@@ -461,8 +478,8 @@ class TakenDisk:
         Raises:
             RefusedError: the directory is larger than `GUEST_DISK_MAX`.
         """
-        looked_s, size = self._sizes.get(name, (float("-inf"), 0))
-        if looked_s + DISK_LOOK_S < time.monotonic():
+        measured_at_s, size = self._sizes.get(name, (float("-inf"), 0))
+        if measured_at_s + DISK_LOOK_S < time.monotonic():
             size = await trio.to_thread.run_sync(folder_size, self._guests.home(name).path)
             self._sizes[name] = time.monotonic(), size
         if size > GUEST_DISK_MAX:

@@ -64,35 +64,35 @@ def answer_browsers(
         port: the listening socket from `listen_for_browsers`.
         settings: the operator's configuration.
     """
-    code = Exit.FAILED
+    exit_code = Exit.FAILED
     try:
         end_with_parent()
         trio.run(_serve, guests, neighbour, port, settings)
-        code = Exit.DONE
+        exit_code = Exit.DONE
     except BaseException:  # noqa: BLE001 - log the bug, never return to the parent's code
         traceback.print_exc()
     finally:
         sys.stderr.flush()
-        os._exit(code)
+        os._exit(exit_code)
 
 
 async def _serve(guests: Guests, neighbour: str, port: socket.socket, settings: Settings) -> None:
-    link = (settings.guests_link or "").removeprefix("https://")
+    proxy_host = (settings.guests_link or "").removeprefix("https://")
     # With `guests_link` set, a reverse proxy terminates TLS.
-    certificate = None if link else PageCertificate.of(settings)
+    certificate = None if proxy_host else PageCertificate.of(settings)
     config = PageServer(certificate)
     config.bind = [f"fd://{port.fileno()}"]
-    way_in = GuestGateway(
-        guests, neighbour, PageNames(link, certificate), is_open=settings.guests_open
+    gateway = GuestGateway(
+        guests, neighbour, PageNames(proxy_host, certificate), is_open=settings.guests_open
     )
     async with trio.open_nursery() as nursery:
         nursery.start_soon(settle_guests, guests)
-        app = cast("ASGIFramework", way_in.app())
-        await serve(app, config, mode="asgi", shutdown_trigger=_told_to_end)
+        app = cast("ASGIFramework", gateway.app())
+        await serve(app, config, mode="asgi", shutdown_trigger=_wait_for_stop_signal)
         nursery.cancel_scope.cancel()
 
 
-async def _told_to_end() -> None:
+async def _wait_for_stop_signal() -> None:
     with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
         async for _ in signals:
             return
@@ -107,27 +107,29 @@ log = logging.getLogger(__name__)
 async def settle_guests(guests: Guests) -> None:
     """Set up the vouches and the mailbox for each current and future guest, until cancelled."""
     settled: set[str] = set()
-    waiting: set[str] = set()
+    logged: set[str] = set()
     while True:
-        here = guests.to_run()
-        settled.intersection_update(here)  # a later guest may reuse a departed guest's name
-        for name in here:
+        active = guests.to_run()
+        settled.intersection_update(active)  # a later guest may reuse a departed guest's name
+        for name in active:
             if name in settled:
                 continue
             try:
                 # Abandon the thread on cancellation, so that a call to a node that is shutting down
                 # cannot delay our own exit.
-                await trio.to_thread.run_sync(_settle, guests, name, abandon_on_cancel=True)
+                await trio.to_thread.run_sync(
+                    _introduce_guest, guests, name, abandon_on_cancel=True
+                )
             except LocalError as error:  # one of the two nodes is still starting
-                if name not in waiting:  # log once, however often we retry
+                if name not in logged:  # log once, however often we retry
                     log.info("%s is not settled yet: %s", name, error)
-                waiting.add(name)
+                logged.add(name)
             else:
                 settled.add(name)
         await trio.sleep(SETTLE_EVERY_S)
 
 
-def _settle(guests: Guests, name: str) -> None:
+def _introduce_guest(guests: Guests, name: str) -> None:
     """Make a guest and the operator vouch for each other, and set up the guest's mailbox.
 
     Does nothing if the guest already has a mailbox, which is the last step.
@@ -139,20 +141,20 @@ def _settle(guests: Guests, name: str) -> None:
     if guest.call("GET", "/v1/mailbox")["uses"] is not None:
         return
     operator = Client(Home(guests.operator), "")
-    me = operator.call("GET", "/v1/id")
+    operator_identity = operator.call("GET", "/v1/id")
     author = guest.call("GET", "/v1/id")["author"]
     # The guest's node must connect over loopback, whichever addresses the invite contains.
-    (neighbour,) = guests.home(name).config().bootstrap
+    (operator_address,) = guests.home(name).config().bootstrap
 
     def join(link: str) -> bool:
-        invite = replace(Invite.parse(link), addresses=(neighbour,))
+        invite = replace(Invite.parse(link), addresses=(operator_address,))
         return bool(_post(guest, "/v1/join", address=invite.link())["vouched"])
 
-    if not ((came_by := guests.came_by(name)) and join(came_by)):
+    if not ((signup_invite := guests.came_by(name)) and join(signup_invite)):
         join(operator.call("GET", "/v1/invite")["link"])
     if operator.call("GET", "/v1/mailbox")["serves"] != "vouched":
         _post(operator, "/v1/mailbox/serve", author=author)
-    _post(guest, "/v1/mailbox/use", at=me["peer_id"])
+    _post(guest, "/v1/mailbox/use", at=operator_identity["peer_id"])
 
 
 def _post(client: Client, path: str, **body: Any) -> Any:

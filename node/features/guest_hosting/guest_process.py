@@ -43,31 +43,31 @@ def run_guest(home: Home, neighbour: str, link: str | None) -> NoReturn:
         neighbour: the multiaddr at which the guest's node reaches the operator's node.
         link: the public HTTPS origin of the guests' web UI, or None if there is none.
     """
-    code = Exit.FAILED
+    exit_code = Exit.FAILED
     try:
-        _leave_parent(home)
+        _isolate_from_parent(home)
         ProcessorShare().keep()
         home = Home.open(home.path)
         hold_settings(home, neighbour, link)
         serve(home)
-        code = Exit.DONE
+        exit_code = Exit.DONE
     except LocalError as error:
         log.error("%s %s", error.message, error.hint)  # noqa: TRY400 - the user can fix this
-        code = error.exit_code
+        exit_code = error.exit_code
     except BaseException:  # noqa: BLE001 - log the bug, never return to the parent's code
         traceback.print_exc()
     finally:
         with suppress(OSError, ValueError):
             sys.stdout.flush()
             sys.stderr.flush()
-        os._exit(code)
+        os._exit(exit_code)
 
 
-def _leave_parent(home: Home) -> None:
+def _isolate_from_parent(home: Home) -> None:
     """Drop the signal handlers, files and random state of the parent, and set resource limits."""
     end_with_parent()
     os.setsid()
-    _write_to_log(home)
+    _redirect_stdio(home)
     os.closerange(3, resource.getrlimit(resource.RLIMIT_NOFILE)[0])
     resource.setrlimit(resource.RLIMIT_NOFILE, (GUEST_FILES_MAX, GUEST_FILES_MAX))
     resource.setrlimit(resource.RLIMIT_DATA, (GUEST_MEMORY_MAX, GUEST_MEMORY_MAX))
@@ -75,8 +75,8 @@ def _leave_parent(home: Home) -> None:
     # held in memory.
     tempfile.tempdir = str(home.path)
     random.seed()
-    if (chance := sys.modules.get("numpy.random")) is not None:
-        chance.seed()
+    if (numpy_random := sys.modules.get("numpy.random")) is not None:
+        numpy_random.seed()
 
 
 def end_with_parent() -> None:
@@ -85,17 +85,17 @@ def end_with_parent() -> None:
     The parent-death signal is available only on Linux.
     """
     signal.set_wakeup_fd(-1)
-    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGCHLD):
-        signal.signal(number, signal.SIG_DFL)
+    for signum in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGCHLD):
+        signal.signal(signum, signal.SIG_DFL)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
-    parent = os.getppid()
+    parent_pid = os.getppid()
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGTERM)
-    if os.getppid() != parent:  # the parent died before prctl() took effect
+    if os.getppid() != parent_pid:  # the parent died before prctl() took effect
         os._exit(Exit.FAILED)
 
 
-def _write_to_log(home: Home) -> None:
+def _redirect_stdio(home: Home) -> None:
     """Redirect stdin to /dev/null, and stdout and stderr to the guest's log file.
 
     A log larger than `GUEST_LOG_MAX` is truncated first.
@@ -104,10 +104,10 @@ def _write_to_log(home: Home) -> None:
     with suppress(OSError):
         if home.log_path.stat().st_size > GUEST_LOG_MAX:
             flags |= os.O_TRUNC
-    log = os.open(home.log_path, flags, 0o600)
-    nothing = os.open(os.devnull, os.O_RDONLY)
-    for stream, number in ((nothing, 0), (log, 1), (log, 2)):
-        os.dup2(stream, number)
+    log_fd = os.open(home.log_path, flags, 0o600)
+    null_fd = os.open(os.devnull, os.O_RDONLY)
+    for source_fd, target_fd in ((null_fd, 0), (log_fd, 1), (log_fd, 2)):
+        os.dup2(source_fd, target_fd)
 
 
 # CPU throttling: a guest's node gets an average share of one core, plus a burst allowance.
@@ -125,31 +125,31 @@ class ProcessorShare:
     """
 
     def __init__(self) -> None:
-        self._left_s = float(WORK_AT_ONCE_S)
-        self._looked_s, self._worked_s = time.monotonic(), _worked_s()
-        self._has_told = False
+        self._budget_s = float(WORK_AT_ONCE_S)
+        self._checked_at_s, self._cpu_time_s = time.monotonic(), _cpu_time_s()
+        self._has_warned = False
 
     def keep(self) -> None:
-        signal.signal(signal.SIGPROF, self._look)
-        signal.setitimer(signal.ITIMER_PROF, self._left_s)
+        signal.signal(signal.SIGPROF, self._throttle)
+        signal.setitimer(signal.ITIMER_PROF, self._budget_s)
 
-    def _look(self, *_: object) -> None:
-        now_s, worked_s = time.monotonic(), _worked_s()
-        gained_s = WORK_SHARE * (now_s - self._looked_s) - (worked_s - self._worked_s)
-        self._left_s = min(self._left_s + gained_s, WORK_AT_ONCE_S)
-        self._looked_s, self._worked_s = now_s, worked_s
-        if self._left_s <= 0:
+    def _throttle(self, *_: object) -> None:
+        now_s, cpu_s = time.monotonic(), _cpu_time_s()
+        budget_change_s = WORK_SHARE * (now_s - self._checked_at_s) - (cpu_s - self._cpu_time_s)
+        self._budget_s = min(self._budget_s + budget_change_s, WORK_AT_ONCE_S)
+        self._checked_at_s, self._cpu_time_s = now_s, cpu_s
+        if self._budget_s <= 0:
             self._tell()
             time.sleep(WORK_PIECE_S / WORK_SHARE - WORK_PIECE_S)
-        signal.setitimer(signal.ITIMER_PROF, max(self._left_s, WORK_PIECE_S))
+        signal.setitimer(signal.ITIMER_PROF, max(self._budget_s, WORK_PIECE_S))
 
     def _tell(self) -> None:
-        if not self._has_told:
-            self._has_told = True
+        if not self._has_warned:
+            self._has_warned = True
             # Avoid `logging` here, because this signal handler may have interrupted a logging call.
             os.write(sys.stderr.fileno(), b"this node has used up its share of the processor\n")
 
 
-def _worked_s() -> float:
+def _cpu_time_s() -> float:
     """Return the CPU seconds used by this process and by its children that have exited."""
     return sum(os.times()[:4])

@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from passby.protocol.keys import Certificate
 
 FOLDER: Final = "guests"
-_CAME_BY: Final = "came-by.json"
+_SIGNUP_INVITE_FILE: Final = "came-by.json"
 
 
 class InvitedGuest(msgspec.Struct, frozen=True):
@@ -86,27 +86,27 @@ class Guests:
     def __init__(self, operator: Path) -> None:
         self.operator = operator
         self.path = operator / FOLDER
-        self._invited = self.path / ".invited"
-        self._leaving = self.path / ".leaving"
+        self._invited_dir = self.path / ".invited"
+        self._leaving_dir = self.path / ".leaving"
 
     # --- Listing guests ---
     def names(self) -> list[str]:
         """Return the sorted names of all guests, including those that are being removed."""
-        return sorted(one for one in _names_in(self.path) if is_there(self._config_of(one)))
+        return sorted(name for name in _names_in(self.path) if is_there(self._config_path(name)))
 
     def to_run(self) -> list[str]:
-        leaving = set(_names_in(self._leaving))
-        return [one for one in self.names() if one not in leaving]
+        leaving = set(_names_in(self._leaving_dir))
+        return [name for name in self.names() if name not in leaving]
 
     def has_been_here(self, name: str) -> bool:
-        left = _names_in(self.path / ".left")
-        return name in {one.rpartition("-")[0] for one in left}
+        archived = _names_in(self.path / ".left")
+        return name in {directory.rpartition("-")[0] for directory in archived}
 
     def home(self, name: str) -> Home:
         """Return the named guest's data directory, without checking that it exists."""
         return Home(self.path / name)
 
-    def _config_of(self, name: str) -> Path:
+    def _config_path(self, name: str) -> Path:
         return self.path / name / "config.toml"
 
     # --- Sign-up links ---
@@ -121,11 +121,13 @@ class Guests:
             RefusedError: a guest with this name exists, or `GUESTS_MAX` is reached.
             LocalError: the link cannot be written to disk.
         """
-        name = _checked(name)
-        if is_there(self._config_of(name)):
+        name = _validate_name(name)
+        if is_there(self._config_path(name)):
             raise RefusedError(_("{name} is a guest here already.", name=name))
-        others = {*self.names(), *(one.name for one in self.invited(now_ms))} - {name}
-        if len(others) >= GUESTS_MAX:
+        other_names = {*self.names(), *(invitation.name for invitation in self.invited(now_ms))} - {
+            name
+        }
+        if len(other_names) >= GUESTS_MAX:
             raise RefusedError(
                 _("{most} guests are the most for one machine.", most=GUESTS_MAX),
                 _("Another neighbour’s machine can take more."),
@@ -133,29 +135,41 @@ class Guests:
         key = secrets.token_urlsafe(24)
         seed = secrets.token_hex(SEED_BYTES)
         self._make_folders()
-        given = InvitedGuest(name, _digest(key), seed, now_ms + for_ms, invite)
-        self._invitation(name).write(given)
+        new_invitation = InvitedGuest(name, _digest(key), seed, now_ms + for_ms, invite)
+        self._invitation_file(name).write(new_invitation)
         return key
 
     def invited(self, now_ms: int) -> list[InvitedGuest]:
         """Return the sign-up links that are unused and have not expired."""
-        found = (
-            self._read_invitation(path.removesuffix(".json")) for path in _names_in(self._invited)
+        invitations = (
+            self._read_invitation(file_name.removesuffix(".json"))
+            for file_name in _names_in(self._invited_dir)
         )
-        return [one for one in found if one is not None and one.until_ms > now_ms]
+        return [
+            invitation
+            for invitation in invitations
+            if invitation is not None and invitation.until_ms > now_ms
+        ]
 
     def invited_by(self, key: str, now_ms: int) -> InvitedGuest | None:
         """Return the sign-up link with this secret key, or None if it is used, expired or unknown."""
         digest = _digest(key)
-        held = self.invited(now_ms)
-        return next((one for one in held if hmac.compare_digest(one.digest, digest)), None)
+        invitations = self.invited(now_ms)
+        return next(
+            (
+                invitation
+                for invitation in invitations
+                if hmac.compare_digest(invitation.digest, digest)
+            ),
+            None,
+        )
 
-    def _invitation(self, name: str) -> PrivateFile[InvitedGuest | None]:
-        return PrivateFile(self._invited / f"{name}.json", InvitedGuest, None)
+    def _invitation_file(self, name: str) -> PrivateFile[InvitedGuest | None]:
+        return PrivateFile(self._invited_dir / f"{name}.json", InvitedGuest, None)
 
     def _read_invitation(self, name: str) -> InvitedGuest | None:
         try:
-            return self._invitation(name).read()
+            return self._invitation_file(name).read()
         except LocalError:  # treat a damaged file as no link
             return None
 
@@ -184,33 +198,35 @@ class Guests:
         from passby.node.home.initialize import accept_certificate, create_home_for
 
         name = self.free_name(config.name, now_ms, guest.name) if guest.invite else guest.name
-        coming = self.path / ".coming" / name
+        staging_path = self.path / ".coming" / name
         try:
-            shutil.rmtree(coming, ignore_errors=True)
-            if is_there(self._config_of(name)):
+            shutil.rmtree(staging_path, ignore_errors=True)
+            if is_there(self._config_path(name)):
                 raise RefusedError(_("{name} is a guest here already.", name=name))
             seed = bytes.fromhex(guest.seed)
-            made = create_home_for(coming, config, certificate.root, now_ms=now_ms, seed=seed)
-            accept_certificate(made, certificate)
+            new_home = create_home_for(
+                staging_path, config, certificate.root, now_ms=now_ms, seed=seed
+            )
+            accept_certificate(new_home, certificate)
             if fill is not None:
-                fill(made)
+                fill(new_home)
             if guest.invite:
-                PrivateFile(coming / _CAME_BY, str, "").write(guest.invite)
+                PrivateFile(staging_path / _SIGNUP_INVITE_FILE, str, "").write(guest.invite)
             # An earlier guest with this name leaves a stale marker if the machine crashed during
             # `put_away`.
-            (self._leaving / name).unlink(missing_ok=True)
+            (self._leaving_dir / name).unlink(missing_ok=True)
             # A crash before the rename leaves the link valid. After the rename, the data directory
             # is complete.
-            coming.rename(self.path / name)
-            (self._invited / f"{guest.name}.json").unlink(missing_ok=True)
+            staging_path.rename(self.path / name)
+            (self._invited_dir / f"{guest.name}.json").unlink(missing_ok=True)
         except OSError as error:
-            raise unwritable(coming, error) from error
+            raise unwritable(staging_path, error) from error
         return self.home(name)
 
     def came_by(self, name: str) -> str:
         """Return the operator's invite link with which a guest signed up, or "" if there was none."""
         try:
-            return PrivateFile(self.path / name / _CAME_BY, str, "").read()
+            return PrivateFile(self.path / name / _SIGNUP_INVITE_FILE, str, "").read()
         except LocalError:
             return ""
 
@@ -223,21 +239,21 @@ class Guests:
             UsageError: `typed` is not valid and `otherwise` is empty.
         """
         try:
-            name = _checked(as_called(typed)[: NAME_MAX - 3])
+            name = _validate_name(as_called(typed)[: NAME_MAX - 3])
         except UsageError:
             if otherwise:
                 return otherwise
             raise
-        taken = {*self.names(), *(one.name for one in self.invited(now_ms))}
-        names = (name if number == 1 else f"{name} {number}" for number in count(1))
-        return next(each for each in names if each not in taken)
+        taken = {*self.names(), *(invitation.name for invitation in self.invited(now_ms))}
+        candidates = (name if number == 1 else f"{name} {number}" for number in count(1))
+        return next(candidate for candidate in candidates if candidate not in taken)
 
     def uninvite(self, name: str) -> bool:
         """Revoke the unused sign-up link for `name`, and return whether there was one."""
-        path = self._invited / f"{_checked(name)}.json"
-        was_there = path.exists()
+        path = self._invited_dir / f"{_validate_name(name)}.json"
+        existed = path.exists()
         path.unlink(missing_ok=True)
-        return was_there
+        return existed
 
     def leave(self, name: str) -> None:
         """Mark a guest for removal, so that the fork server stops their node for good.
@@ -253,9 +269,9 @@ class Guests:
             )
         self._make_folders()
         try:
-            (self._leaving / name).touch(mode=0o600)
+            (self._leaving_dir / name).touch(mode=0o600)
         except OSError as error:
-            raise unwritable(self._leaving, error) from error
+            raise unwritable(self._leaving_dir, error) from error
 
     def put_away(self, name: str, now_ms: int) -> Path:
         """Move a removed guest's data directory into `.left` and return its new path.
@@ -265,13 +281,13 @@ class Guests:
         Raises:
             LocalError: the directory cannot be moved.
         """
-        left = self.path / ".left" / f"{name}-{now_ms}"
+        archive_path = self.path / ".left" / f"{name}-{now_ms}"
         try:
-            (self.path / name).rename(left)
-            (self._leaving / name).unlink(missing_ok=True)
+            (self.path / name).rename(archive_path)
+            (self._leaving_dir / name).unlink(missing_ok=True)
         except OSError as error:
-            raise unwritable(left, error) from error
-        return left
+            raise unwritable(archive_path, error) from error
+        return archive_path
 
     # --- The fork server's lock ---
     @contextmanager
@@ -281,24 +297,24 @@ class Guests:
         Blocks until a previous fork server has exited.
         """
         self._make_folders()
-        handle = os.open(self._lock, os.O_RDWR | os.O_CREAT, 0o600)
+        lock_fd = os.open(self._lock_path, os.O_RDWR | os.O_CREAT, 0o600)
         try:
-            fcntl.flock(handle, fcntl.LOCK_EX)
-            os.ftruncate(handle, 0)
+            fcntl.flock(lock_fd, fcntl.LOCK_EX)
+            os.ftruncate(lock_fd, 0)
             with suppress(OSError):  # the disk is full
-                os.pwrite(handle, f"{os.getpid()}\n".encode(), 0)
+                os.pwrite(lock_fd, f"{os.getpid()}\n".encode(), 0)
             yield
-            os.ftruncate(handle, 0)
+            os.ftruncate(lock_fd, 0)
         finally:
-            os.close(handle)
+            os.close(lock_fd)
 
     @property
-    def _lock(self) -> Path:
+    def _lock_path(self) -> Path:
         return self.path / ".launcher"
 
     def launcher(self) -> int | None:
         """Return the PID of the fork server that runs the guests' nodes, or None if none runs."""
-        with suppress(OSError, ValueError), self._lock.open("rb") as file:
+        with suppress(OSError, ValueError), self._lock_path.open("rb") as file:
             try:
                 fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
             except BlockingIOError:
@@ -324,7 +340,7 @@ def as_called(name: str) -> str:
     return " ".join(unicodedata.normalize("NFC", name).split())
 
 
-def _checked(name: str) -> str:
+def _validate_name(name: str) -> str:
     """Normalise a guest's name and validate it for use as a directory name.
 
     Raises:
@@ -332,8 +348,8 @@ def _checked(name: str) -> str:
             letters, digits, spaces and a few punctuation marks.
     """
     name = as_called(name)
-    fits = all(letter.isalnum() or letter in " -_.'’" for letter in name)
-    if not name or len(name) > NAME_MAX or not fits or name.startswith("."):
+    has_valid_characters = all(character.isalnum() or character in " -_.'’" for character in name)
+    if not name or len(name) > NAME_MAX or not has_valid_characters or name.startswith("."):
         raise UsageError(
             _("{name!r} cannot be a guest’s name.", name=name),
             _("Take up to {most} letters and digits, as in “Marta” or “Flat 3”.", most=NAME_MAX),
@@ -343,7 +359,7 @@ def _checked(name: str) -> str:
 
 def _names_in(folder: Path) -> list[str]:
     try:
-        return [one.name for one in os.scandir(folder) if not one.name.startswith(".")]
+        return [entry.name for entry in os.scandir(folder) if not entry.name.startswith(".")]
     except FileNotFoundError:
         return []
 
@@ -402,7 +418,7 @@ _HELD: Final[dict[str, Any]] = {
 }
 
 
-_TELLING: Final = ("listen", "page", "ports", "seek", "offers_max")
+_GUEST_MARKER_SETTINGS: Final = ("listen", "page", "ports", "seek", "offers_max")
 """Settings that together identify a guest's configuration when all have the enforced values.
 
 No self-hosted user has a reason to choose that combination.
@@ -417,8 +433,10 @@ def guest_config(config: Config, neighbour: str, link: str | None = None) -> Con
         neighbour: the multiaddr at which the guest's node reaches the operator's node.
         link: the public HTTPS origin of the guests' web UI, or None if there is none.
     """
-    chosen = {key: getattr(config, key) for key in _CHOSEN}
-    return Config(**chosen, **_HELD, bootstrap=(neighbour,) if neighbour else (), page_link=link)
+    guest_settings = {key: getattr(config, key) for key in _CHOSEN}
+    return Config(
+        **guest_settings, **_HELD, bootstrap=(neighbour,) if neighbour else (), page_link=link
+    )
 
 
 def moved_out(backup: Backup) -> Backup:
@@ -428,12 +446,12 @@ def moved_out(backup: Backup) -> Backup:
     reach any peer with them. A backup that is not from a guest is returned unchanged.
     """
     config = backup.config
-    if any(getattr(config, key) != _HELD[key] for key in _TELLING):
+    if any(getattr(config, key) != _HELD[key] for key in _GUEST_MARKER_SETTINGS):
         return backup
-    chosen = {key: getattr(config, key) for key in _CHOSEN}
+    guest_settings = {key: getattr(config, key) for key in _CHOSEN}
     # Drop loopback peers. The guest's only peer was the operator's node on the same machine.
-    peers = tuple(one for one in backup.peers if not one.startswith("/ip4/127."))
-    return replace(backup, config=Config(**chosen), peers=peers)
+    peers = tuple(address for address in backup.peers if not address.startswith("/ip4/127."))
+    return replace(backup, config=Config(**guest_settings), peers=peers)
 
 
 def hold_settings(home: Home, neighbour: str, link: str | None = None) -> None:
@@ -445,9 +463,9 @@ def hold_settings(home: Home, neighbour: str, link: str | None = None) -> None:
     Raises:
         LocalError: the configuration file cannot be read or written.
     """
-    chosen = home.config()
-    held = guest_config(chosen, neighbour, link)
-    if held != chosen:
-        home.write_config(render(held))
+    current = home.config()
+    enforced = guest_config(current, neighbour, link)
+    if enforced != current:
+        home.write_config(render(enforced))
     # Sensor sources name files and addresses on the host, which a guest must not access.
     home.sources_path.unlink(missing_ok=True)
