@@ -1,6 +1,6 @@
-"""What guests may take of a machine, each with its reason; and whether there is room for one more.
+"""Resource limits for hosted guests, and checks of whether the machine can take another guest.
 
-Sizes are bytes, times carry their unit in the name.
+Sizes are in bytes. Durations have their unit in the name.
 """
 
 from __future__ import annotations
@@ -14,96 +14,119 @@ from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 
 GUESTS_MAX: Final = 50
-"""Guests of one machine: at 40 MiB each they take 2 GiB, beside the operator's own node."""
+"""Maximum number of guests on one machine. At 40 MiB each, they need 2 GiB of extra memory."""
 LOAD_MAX: Final = 5.0
-"""Processes that want to run, on average of a minute: above it pages are slow already."""
+"""One-minute load average at which new guests are refused, because pages are already slow."""
 MEMORY_LEFT_MIN: Final = 200 * 2**20
-"""Free memory with which one more is taken: four times what a guest needs."""
+"""Minimum free memory in bytes for accepting a new guest: four times what one guest needs."""
 DISK_LEFT_MIN: Final = 2**30
-"""Free disk with which one more is taken."""
+"""Minimum free disk space in bytes for accepting a new guest."""
 INVITED_FOR_MS: Final = 7 * 24 * 3600 * 1000
-"""How long a guest's link is good: whoever gets it may be away for the weekend."""
+"""Lifetime of a sign-up link from the operator. The recipient may be away for the weekend."""
 COMING_FOR_MS: Final = 3600 * 1000
-"""The same for somebody who came by a shared offer, and is at the door now."""
+"""Lifetime of a sign-up link created on demand, for a visitor who is signing up right now."""
 COMING_MAX: Final = 5
-"""So many of them at a time: who only tries it holds up nobody for longer than an hour."""
+"""Maximum number of pending short-lived sign-up links before open sign-up is refused.
+
+An abandoned sign-up blocks other people for at most an hour, until its link expires.
+"""
 KEPT_FREE: Final = 10
-"""Places that are left for those whom the operator invites."""
+"""Number of guest places that open sign-up leaves free for people whom the operator invites."""
 NAME_MAX: Final = 40
-"""Characters of what the operator calls a guest; it names a folder, too."""
+"""Maximum length of a guest's name in characters. The name is also used as a directory name."""
 
 DEALINGS_READ_MAX: Final = 256
-"""Entries of somebody who comes back in which it is seen with whom something is open: weeks of a
-busy household. The rest comes by sync."""
+"""Number of a returning guest's newest entries to scan for their trading partners and location.
+
+This covers weeks of activity in a busy household, and sync fetches the rest. Also limits the number
+of partners whose chains are copied.
+"""
 BROUGHT_MAX: Final = 64 * 2**20
-"""A backup that a guest brings along: four times what neighbours keep. It is held in memory."""
+"""Maximum size in bytes of a backup uploaded at sign-up, which is held in memory.
+
+This is four times the size of the largest backup that peers store.
+"""
 
 GUEST_MEMORY_MAX: Final = 768 * 2**20
-"""Private memory that a guest's process may ask the system for. Most of it is never used."""
+"""Limit on the private memory of a guest's process (RLIMIT_DATA). Most of it is never touched."""
 GUEST_FILES_MAX: Final = 512
-"""Open files of a guest's node: it has one neighbour, and a browser or two."""
+"""Maximum number of open files of a guest's node, which has one peer and a browser or two."""
 WORK_SHARE: Final = 0.25
-"""Of one core, on average: a guest who reads, writes and trades needs a hundredth."""
+"""Average fraction of one CPU core that a guest may use. Normal use needs about 1%."""
 WORK_AT_ONCE_S: Final = 5
-"""Processor time beyond that: the start of a node, or a hundred pages."""
+"""CPU seconds that a guest may use in a burst: enough to start the node or serve 100 pages."""
 WORK_PIECE_S: Final = 0.25
-"""How long a node works between two rests once it has used up its share: a few pages."""
+"""CPU seconds that a throttled guest's node runs between two pauses: enough for a few pages."""
 GUEST_DISK_MAX: Final = 500 * 2**20
-"""A guest's folder: ten years of a household's trades, and 256 MiB of photos."""
+"""Disk quota of a guest in bytes: ten years of a household's trades, plus 256 MiB of photos."""
 GUEST_OFFERS_MAX: Final = 200
-"""Offers and requests that a guest has open: a household has some twenty."""
+"""Maximum number of open offers and requests per guest. A household has about 20."""
 GUEST_LOG_MAX: Final = 2**20
-"""A guest's log, begun anew at the next start when it is longer."""
+"""Size in bytes above which a guest's log file is truncated when the node next starts."""
 REQUESTS_PER_MINUTE: Final = 600
-"""Requests of one guest on average: a page and its pictures are thirty, and nobody reads faster."""
+"""Sustained rate limit on one guest's HTTP requests.
+
+A page with its pictures takes about 30 requests, so nobody browses faster than this.
+"""
 REQUESTS_AT_ONCE: Final = 200
-"""And at once: the first visit, with every photo of a long list."""
+"""Burst size of one guest's request rate limit: a first visit to a long list with all its photos.
+"""
 ANSWERS_AT_ONCE: Final = 24
-"""Requests of one guest that are being answered, open pages that wait for news included."""
+"""Maximum number of concurrent requests per guest, including the event streams of open pages."""
 FORM_WAITS_S: Final = 10
-"""How long a form waits for a guest's node that starts again, so that no typed word is lost."""
+"""Seconds that a form submission waits for a guest's node to restart, so that no input is lost."""
 FORM_TRIES_EVERY_S: Final = 0.3
-"""Between two looks whether it answers."""
+"""Seconds between attempts to deliver a form submission to a guest's node that is restarting."""
 STRANGERS_PER_MINUTE: Final = 120
-"""Links and first pages that are opened from one address, or of one good link, on average."""
+"""Sustained rate limit on sign-up and sign-in requests, per IP address or per valid sign-up link.
+"""
 STRANGERS_AT_ONCE: Final = 60
-"""And at once: a street's meeting, where everybody gets a link and has the same address."""
+"""Burst size of the rate limit on sign-up and sign-in requests.
+
+Allows for a neighbourhood meeting at which everyone opens a link from the same IP address.
+"""
 STRANGERS_KNOWN_MAX: Final = 4096
-"""Addresses of which that is remembered; the oldest is forgotten first, and begins anew."""
+"""Maximum number of clients tracked by the rate limit on sign-up and sign-in requests.
+
+The oldest client is evicted first, which resets its limit.
+"""
 DISK_LOOK_S: Final = 60
-"""How often a guest's folder is measured: a thousand files take a few milliseconds."""
+"""Seconds to cache the size of a guest's directory. Measuring 1,000 files takes milliseconds."""
 
 STARTING_AT_ONCE: Final = 2
-"""Guests' nodes that start at the same time: each takes a core for a second."""
+"""Maximum number of guests' nodes starting at the same time. Each needs a core for one second."""
 READY_WITHIN_S: Final = 20
-"""After that a start does not hold up the next one any more."""
+"""Seconds after which a node that is still starting stops counting towards `STARTING_AT_ONCE`."""
 AGAIN_FIRST_S: Final = 0.5
-"""Until a guest's node that ended is started again; doubled each time that it ends early."""
+"""Initial delay before restarting a guest's node that has exited. Doubles on each early exit."""
 AGAIN_MAX_S: Final = 60
-"""The longest such wait: a home that is damaged does not keep the machine busy."""
+"""Maximum delay before restarting a guest's node, so that a damaged one cannot hog the machine."""
 STEADY_AFTER_S: Final = 60
-"""A node that has run for so long did not end early."""
+"""Seconds that a guest's node must run for its restart delay to be reset to `AGAIN_FIRST_S`."""
 LOOK_EVERY_S: Final = 5
-"""How often the launcher looks by itself whether somebody came or went; else it is woken."""
+"""Seconds between the fork server's scans for added and removed guests, unless woken earlier."""
 LEAVE_WITHIN_S: Final = 20
-"""How long guests' nodes have to stop, all together."""
+"""Seconds that all guests' nodes together get to shut down before they are killed."""
 ANSWER_WITHIN_S: Final = 60.0
-"""A silent guest's node is given up after that; an open page hears something every 20 s."""
+"""Timeout for each network operation of a proxied request. Event streams send data every 20 s."""
 SETTLE_EVERY_S: Final = 2
-"""Between two tries to make a new guest known to the operator's node."""
+"""Seconds between attempts to introduce a new guest to the operator's node."""
 HOST_LOOK_S: Final = 2
-"""Between two looks whether the process of the guests' nodes still runs."""
+"""Seconds between checks by the operator's node that the fork server is still running."""
 HOST_AGAIN_S: Final = 2
-"""Until it is started again: one that cannot start fills no log within a night."""
+"""Seconds to wait before restarting the fork server, so that a crash loop cannot flood the log."""
 HOST_ENDS_WITHIN_S: Final = 12
-"""How long the operator's node waits for it at its end: `passby down` waits for 20 s."""
+"""Seconds that the operator's node waits for the fork server to exit.
+
+Must be less than the 20 seconds that `passby down` waits for the operator's node.
+"""
 
 
-# Whether a machine has room for one more guest, and what its guests take.
+# Measuring the machine's free resources and the resources that guests use.
 
 
 class MachineRoom(NamedTuple):
-    """What a machine has left: load on average of a minute, memory and disk in bytes."""
+    """The machine's one-minute load average, and its free memory and disk space in bytes."""
 
     load: float
     memory: int
@@ -111,15 +134,15 @@ class MachineRoom(NamedTuple):
 
 
 def room_at(path: Path) -> MachineRoom:
-    """Return what the machine has left, on the disk that holds `path`."""
+    """Measure the load average, the free memory, and the free space on the disk that holds `path`."""
     return MachineRoom(os.getloadavg()[0], _free_memory(), shutil.disk_usage(path).free)
 
 
 def check_load(room: MachineRoom) -> None:
-    """Refuse to invite one more guest to a machine that is busy.
+    """Check that the machine's load is low enough to invite another guest.
 
     Raises:
-        RefusedError: it is.
+        RefusedError: the load average is `LOAD_MAX` or higher.
     """
     if room.load >= LOAD_MAX:
         raise RefusedError(
@@ -129,7 +152,7 @@ def check_load(room: MachineRoom) -> None:
 
 
 def why_full(room: MachineRoom) -> str | None:
-    """Return why nobody new can come just now; None if somebody can."""
+    """Return a message explaining why the machine cannot take a new guest now, or None if it can."""
     try:
         check_space(room)
         check_load(room)
@@ -139,10 +162,10 @@ def why_full(room: MachineRoom) -> str | None:
 
 
 def check_space(room: MachineRoom) -> None:
-    """Refuse one more guest for whom there is no room.
+    """Check that the machine has enough free memory and disk space for another guest.
 
     Raises:
-        RefusedError: the machine is short of memory or disk.
+        RefusedError: memory or disk space is too low.
     """
     hint = _("Try it again later, or ask another neighbour with a machine.")
     if room.memory < MEMORY_LEFT_MIN:
@@ -152,9 +175,10 @@ def check_space(room: MachineRoom) -> None:
 
 
 def memory_of(pid: int) -> int:
-    """Return the memory that a process takes, bytes: shared pages in parts (PSS, proc(5)).
+    """Return the memory use of a process in bytes, as its proportional set size (PSS, proc(5)).
 
-    0 if there is no such process, or the system does not tell.
+    Shared pages are divided among the processes that share them. Returns 0 if the process does not
+    exist or the system does not report its PSS.
     """
     try:
         text = Path(f"/proc/{pid}/smaps_rollup").read_text("ascii")
@@ -164,7 +188,7 @@ def memory_of(pid: int) -> int:
 
 
 def children_of(pid: int) -> set[int]:
-    """Return the processes that a process has started; none where the system does not tell."""
+    """Return the PIDs of a process's children, or an empty set if /proc does not list them."""
     try:
         return {*map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text("ascii").split())}
     except OSError:
@@ -172,13 +196,13 @@ def children_of(pid: int) -> set[int]:
 
 
 def folder_size(path: Path) -> int:
-    """Return what the files below a folder take on the disk, bytes."""
+    """Return the disk space in bytes allocated to all files under a directory."""
     total = 0
     for folder, __, names in os.walk(path):
         for name in names:
             try:
                 total += (Path(folder) / name).lstat().st_blocks * 512
-            except OSError:  # gone meanwhile
+            except OSError:  # deleted since the directory was listed
                 continue
     return total
 

@@ -1,7 +1,8 @@
-"""Guests' backups, left with neighbours as well: this machine may be lost with all that it holds.
+"""Copies guests' backups to other nodes, so that they survive the loss of the host.
 
-A guest's node knows the operator's alone, which keeps its backup beside the home itself. So the
-operator's node hands each on, as it came, to a neighbour who keeps backups for others.
+A guest's only peer is the operator's node, which stores the guest's backup on the same machine as
+the guest's data. The operator's node therefore forwards each backup, unchanged, to a peer that
+stores backups for others.
 """
 
 from __future__ import annotations
@@ -24,28 +25,28 @@ if TYPE_CHECKING:
     from passby.node.network.interface import PeerId
 
 LOOK_EVERY_S: Final = 20
-"""Between two looks whether a guest has left a new backup here: each leaves one a day."""
+"""Seconds between checks for new guest backups. Each guest makes one backup a day."""
 ASK_AGAIN_S: Final = 3600
-"""Until a neighbour who did not keep one is asked again: they may agree to any time."""
+"""Seconds before offering a backup again to a peer that did not accept it, but may do so later."""
 log = logging.getLogger(__name__)
 
 
 class CopiesElsewhere:
-    """Has a neighbour keep the newest backup of each guest.
+    """Background task that uploads each guest's newest backup to one peer in the web of trust.
 
     Args:
-        node: of the operator.
+        node: the operator's node.
     """
 
     def __init__(self, node: Service) -> None:
         self._node, self._kept = node.participant, node.others_backups
         self._guests, self._folder = Guests(node.home), Home(node.home).backups_path
         self._left: dict[bytes, int] = {}
-        """Device -> when the backup was made that a neighbour has."""
+        """Maps a guest's device key to the creation time of the backup that a peer has accepted."""
         self._asked_s: dict[tuple[bytes, PeerId], float] = {}
 
     async def run(self) -> None:
-        """Hand on what comes, until cancelled."""
+        """Poll for new guest backups and forward them to peers, until cancelled."""
         while True:
             devices = await trio.to_thread.run_sync(self._devices)
             for device in devices:
@@ -57,7 +58,7 @@ class CopiesElsewhere:
     def _devices(self) -> set[bytes]:
         found = set[bytes]()
         for name in self._guests.names():
-            with suppress(LocalError):  # a damaged home leaves no backup
+            with suppress(LocalError):  # a damaged data directory produces no backup
                 found.add(self._guests.home(name).ledger_key().public)
         return found
 
@@ -76,7 +77,7 @@ class CopiesElsewhere:
             if (device, peer) in self._asked_s:
                 continue
             self._asked_s[device, peer] = now_s
-            with suppress(RemoteError):  # it is gone, or knows of no backups
+            with suppress(RemoteError):  # the peer is gone or does not support backups
                 status = await leave_backup(self._node.network, peer, label, data)
                 if status is KeepStatus.KEPT:
                     self._left[device] = label.made_at_ms

@@ -1,4 +1,4 @@
-"""Where a new guest arrives who has come for one thing."""
+"""The landing page for a guest who arrives from a link to a specific offer."""
 
 from __future__ import annotations
 
@@ -12,12 +12,15 @@ from passby.node.web.request_context import Path, RequestContext
 from passby.protocol.errors import LocalError
 
 ARRIVES_WITHIN_S: Final = 20
-"""How long a new node is given to hear of an offer: its first sync takes a few seconds."""
+"""Seconds to wait for a new node to receive an offer. Its first sync takes a few seconds."""
 _LOOK_EVERY_S: Final = 0.2
 
 
 async def arriving(visit: RequestContext) -> Response:
-    """Go to the offer once this node knows it; else to what there is."""
+    """Redirect to the offer in the `thing` query parameter as soon as this node has synced it.
+
+    Redirects to the nearby listings instead if no offer is named or the wait times out.
+    """
     with trio.move_on_after(ARRIVES_WITHIN_S):
         while thing := visit.query.get("thing"):
             with suppress(LocalError):

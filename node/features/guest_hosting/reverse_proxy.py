@@ -1,4 +1,4 @@
-"""A browser's request: whose it is, how it is passed on to that guest's node, and the answer."""
+"""Identifies the guest behind a browser request, and proxies the request to that guest's node."""
 
 from __future__ import annotations
 
@@ -32,48 +32,49 @@ from passby.protocol.errors import LocalError, NotRunningError, RefusedError
 from passby.protocol.i18n import gettext as _
 
 OPERATOR: Final = ""
-"""Stands for the operator's own node, which shows invitations: no guest is called so."""
+"""Pseudo guest name for the operator's node, which serves invitation pages. No guest can use it."""
 
 log = logging.getLogger(__name__)
 _OF_ONE_LINK: Final = frozenset(
     {b"connection", b"keep-alive", b"proxy-connection", b"te", b"transfer-encoding", b"upgrade"}
 )
-"""Headers that are for one connection only (RFC 9110, section 7.6.1)."""
+"""Hop-by-hop headers, which a proxy must not forward (RFC 9110, section 7.6.1)."""
 _REWRITTEN: Final = _OF_ONE_LINK | {b"host", b"origin", b"cookie", b"referer", b"forwarded"}
 _BROKEN: Final = (httpcore.NetworkError, httpcore.ProtocolError, httpcore.TimeoutException)
 
 
 class ReverseProxy:
-    """Speaks with guests' nodes as a browser of this machine does."""
+    """HTTP proxy that forwards requests to guests' nodes as if they came from a local browser."""
 
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
         self._pool = httpcore.AsyncConnectionPool(
             max_connections=GUESTS_MAX * ANSWERS_AT_ONCE, max_keepalive_connections=GUESTS_MAX
         )
-        # Each form has its own connection, and so finds out before it leaves if nobody is there.
+        # POST requests never reuse a connection, so a node that is down is detected before any of
+        # the body is consumed, and the request can be retried.
         self._forms = httpcore.AsyncConnectionPool(None, max_keepalive_connections=0)
         self._addresses: dict[str, str] = {}
         self._busy: dict[str, int] = {}
         self._bringing: defaultdict[str, trio.Lock] = defaultdict(trio.Lock)
-        """Held by the guest's form with photos that is on its way: each may be 64 MiB."""
+        """Per-guest lock that allows one large upload at a time, since each can be 64 MiB."""
 
     async def answer(
         self, guest: str, path: bytes, cookie: str, scope: Scope, receive: Receive, send: Send
     ) -> None:
-        """Have a guest's node answer a request.
+        """Forward a request to a guest's node and stream the response back to the browser.
 
         Args:
-            guest: whose node.
-            path: what is asked for, with the query.
-            cookie: the guest's pass; no other cookie of the browser gets there.
-            scope: the request.
-            receive: gives its body.
-            send: takes the answer.
+            guest: the guest's name, or `OPERATOR` for the operator's node.
+            path: the request target, including the query string.
+            cookie: the guest's session cookie. The browser's other cookies are not forwarded.
+            scope: the ASGI scope of the request.
+            receive: the ASGI callable that yields the request body.
+            send: the ASGI callable that takes the response.
 
         Raises:
-            NotRunningError: the node does not run just now.
-            RefusedError: too much is asked of it at once.
+            NotRunningError: the node is not running.
+            RefusedError: the guest already has `ANSWERS_AT_ONCE` requests in progress.
         """
         if self._busy.get(guest, 0) >= ANSWERS_AT_ONCE:
             raise RefusedError(
@@ -103,10 +104,13 @@ class ReverseProxy:
     async def _ask(
         self, guest: str, path: bytes, cookie: str, scope: Scope, receive: Receive
     ) -> httpcore.Response:
-        """Return the answer of a guest's node as it begins, which comes once the body is there.
+        """Send a request to a guest's node and return the response, with its body still unread.
+
+        If the node is down, a POST is retried for up to `FORM_WAITS_S` seconds, unless part of its
+        body has already been consumed.
 
         Raises:
-            NotRunningError: the node does not run; a form has waited for it, or is lost by half.
+            NotRunningError: the node is not running, or the connection failed.
         """
         pool, waits_s = (
             (self._forms, FORM_WAITS_S) if scope["method"] == "POST" else (self._pool, 0)
@@ -139,7 +143,7 @@ class ReverseProxy:
             raise NotRunningError(_("Your node is just starting.")) from None
 
     async def _address(self, guest: str) -> str:
-        """Return where a guest's node shows its pages: another port after each start."""
+        """Return the cached "host:port" of a guest's web UI. The port changes on each restart."""
         if (known := self._addresses.get(guest)) is not None:
             return known
         home = Home(self._guests.operator) if guest == OPERATOR else self._guests.home(guest)
@@ -154,7 +158,7 @@ class ReverseProxy:
 def _request(
     address: str, path: bytes, cookie: str, scope: Scope, receive: Receive
 ) -> httpcore.Request:
-    """Return a request as it would come from a browser of this machine."""
+    """Build the upstream request, with its headers rewritten to look like a local browser's."""
     headers = [(name, value) for name, value in scope["headers"] if name not in _REWRITTEN]
     headers.append((b"host", address.encode()))
     called = Headers(scope=scope).get("host", "")
@@ -178,14 +182,14 @@ async def _body(receive: Receive) -> AsyncIterator[bytes]:
     while is_more:
         with trio.move_on_after(ANSWER_WITHIN_S) as waited:
             message = await receive()
-        if waited.cancelled_caught:  # a phone that has lost its way holds up the next form
+        if waited.cancelled_caught:  # a stalled upload would block the guest's next one
             raise httpcore.ReadTimeout
         is_more = message["type"] == "http.request" and message.get("more_body", False)
         yield message.get("body", b"")
 
 
 async def _cancel_when_gone(receive: Receive, scope: trio.CancelScope) -> None:
-    """End an answer whose browser has left: a stream of news would go on for ever."""
+    """Cancel `scope` when the browser disconnects. An event stream would otherwise never end."""
     while (await receive())["type"] != "http.disconnect":
         pass
     scope.cancel()
@@ -195,27 +199,28 @@ async def _hand_back(response: httpcore.Response, send: Send) -> None:
     found = ((name.lower(), value) for name, value in response.headers)
     headers = [(name, value) for name, value in found if name not in _OF_ONE_LINK]
     await send({"type": "http.response.start", "status": response.status, "headers": headers})
-    with suppress(*_BROKEN):  # the browser finds no end, and asks again
+    with suppress(*_BROKEN):  # the browser sees a truncated response and retries
         async for part in cast("AsyncIterator[bytes]", response.stream):
             await send({"type": "http.response.body", "body": part, "more_body": True})
         await send({"type": "http.response.body", "body": b""})
 
 
-# Whose browser is this? The passes of all guests, as each guest's home keeps them.
+# Authentication: matching a browser's cookies against the sessions stored in each guest's data
+# directory.
 
 CHOSEN: Final = "passby-guest"
-"""The cookie that names whose pages a browser shows, of several people who share it."""
+"""Name of the cookie that selects the active guest in a browser that several guests share."""
 
 
 class KnownGuest(NamedTuple):
-    """A guest as a browser names one: the folder, and the cookie of the passes."""
+    """A guest's name (also their directory name) and the name of their session cookie."""
 
     name: str
     cookie: str
 
 
 class PassesOfGuests:
-    """Finds the guest that a browser has a pass of."""
+    """Maps a browser's session cookies to the guest who is signed in."""
 
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
@@ -223,10 +228,13 @@ class PassesOfGuests:
         self._read: dict[str, tuple[int, BrowserSessions]] = {}
 
     def holder(self, cookies: Mapping[str, str]) -> KnownGuest | None:
-        """Return whose pages a browser may see, by its cookies; None if nobody's."""
+        """Return the guest for whom `cookies` has a valid session token, or None.
+
+        If there are several such guests, the one selected by the `CHOSEN` cookie is preferred.
+        """
         held = [name for name in cookies if name.startswith("passby-") and name != CHOSEN]
         held.sort(key=lambda name: name != cookies.get(CHOSEN))
-        # Once, however many cookies somebody makes up.
+        # Reload at most once per request, however many unknown cookies a client sends.
         if not self._cookies.keys() >= set(held):
             self._look()
         for cookie in held:
@@ -236,12 +244,15 @@ class PassesOfGuests:
         return None
 
     def seen(self, cookie: str) -> str:
-        """Return the guest whose passes have a cookie of this name; "" if it was not read yet."""
+        """Return the name of the guest whose session cookie has this name, or "" if not cached.
+
+        Unlike `called`, this never reads from disk.
+        """
         found = self._cookies.get(cookie)
         return found.name if found else ""
 
     def called(self, cookie: str) -> KnownGuest | None:
-        """Return the guest whose passes have a cookie of this name."""
+        """Return the guest whose session cookie has this name, or None. Reloads on a cache miss."""
         found = self._cookies.get(cookie)
         if found is None or not self._guests.home(found.name).config_path.exists():
             self._look()
@@ -254,7 +265,7 @@ class PassesOfGuests:
     def _known(self, name: str) -> KnownGuest:
         try:
             return KnownGuest(name, cookie_of(self._guests.home(name).ledger_key().public))
-        except LocalError:  # a damaged home: nobody has a pass to it
+        except LocalError:  # nobody can sign in to a damaged data directory
             return KnownGuest(name, "")
 
     def _is_good(self, guest: KnownGuest, value: str) -> bool:

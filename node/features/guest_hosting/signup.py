@@ -1,8 +1,11 @@
-"""How somebody with a link becomes a guest: the keys are made in the browser.
+"""Guest sign-up: the routes that turn a sign-up link into a guest's data directory.
 
-The host has made the key of a device for each link. The browser makes the person's 24 words and the
-root key from them, certifies that device, and sends the certificate alone. So the words never come
-here, and the host has what any device of the person has, until the person seals it.
+The host generates a device key for each link. The browser generates the recovery phrase, derives
+the root key from it, certifies the device key, and sends only the certificate. The recovery phrase
+therefore never reaches the host. The host has the same powers as any other device of the user,
+until the user revokes that device.
+
+The routes are documented in docs/reference/api/guest-setup.md.
 """
 
 from __future__ import annotations
@@ -76,12 +79,12 @@ _NO_STORE: Final = {"Cache-Control": "no-store"}
 
 
 class MoveInBody(msgspec.Struct, forbid_unknown_fields=True):
-    """What a browser sends once its person has written down the words.
+    """Request body of `POST /begin/KEY/device`, which creates a new guest's account.
 
     Attributes:
-        certificate: of the root for the device's key, hex.
-        name: what neighbours call the guest.
-        place: as people type one; where the operator lives if it is left out.
+        certificate: the certificate for the device key, signed by the guest's root key, in hex.
+        name: the guest's display name.
+        place: the guest's location as free text. Defaults to the operator's location.
     """
 
     certificate: Annotated[str, Meta(max_length=2 * STATEMENT_MAX)]
@@ -90,10 +93,12 @@ class MoveInBody(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class SignupPage:
-    """Answers whoever opens a guest's link.
+    """Serves the sign-up page and its API routes under `/begin/KEY`.
 
     Args:
-        neighbour: the address of the operator's node on this machine.
+        guests: the guests and sign-up links on this machine.
+        neighbour: the multiaddr at which guests' nodes reach the operator's node on this machine.
+        templates: the Jinja environment for rendering pages.
     """
 
     def __init__(self, guests: Guests, neighbour: str, templates: Environment) -> None:
@@ -102,7 +107,7 @@ class SignupPage:
         self._templates = templates
         self._one_at_a_time = trio.Lock()
         self._bringing: set[str] = set()
-        """Guests whose backup is being read: one of each, since it is held in memory."""
+        """Names of guests with a restore in progress. Each gets one at a time, to bound memory."""
 
     def routes(self) -> list[Route]:
         return [
@@ -135,7 +140,7 @@ class SignupPage:
     def _no_link(self, request: Request) -> Response:
         message = _("This link is used up, or too old.")
         hint = _("Ask whoever gave it to you for a new one.")
-        if request.url.path.count("/") > 2:  # a script asks
+        if request.url.path.count("/") > 2:  # an API call from the page's script
             return refusal_answer(RefusedError(message, hint))
         text = self._templates.get_template("error.html").render(message=message, hint=hint)
         return HTMLResponse(text, 404, _NO_STORE)
@@ -149,7 +154,7 @@ class SignupPage:
         return HTMLResponse(text, headers=_NO_STORE)
 
     async def _device(self, _: Request, guest: InvitedGuest) -> Response:
-        """Tell what the browser has to certify."""
+        """Return the device key that the browser must certify, and the guest's and host's names."""
         host = self._operator().config().name
         return json_answer({"name": guest.name, "host": host, "device": guest.device().hex()})
 
@@ -158,7 +163,7 @@ class SignupPage:
         return json_answer(await PlacesApi(self._places_here()).places(text, PLACES_SHOWN))
 
     async def _move_in(self, request: Request, guest: InvitedGuest) -> Response:
-        """Make the home; the browser gets the pass to its pages."""
+        """Create a new guest's data directory and give the browser a session token."""
         data = await whole_body(request.stream(), FORM_MAX)
         try:
             body = msgspec.json.decode(data, type=MoveInBody)
@@ -175,13 +180,17 @@ class SignupPage:
         return await self._make_home(request, guest, certificate, chosen, None)
 
     async def _known(self, request: Request, guest: InvitedGuest) -> Response:
-        """Tell whoever has the words, and no copy, which places neighbours know."""
+        """List the user's earlier devices, for a user who has the recovery phrase but no backup."""
         root = _certificate(request.query_params.get("certificate", ""), guest).root
         found = await trio.to_thread.run_sync(known_places, self._operator(), root)
         return json_answer({"devices": found})
 
     async def _kept(self, request: Request, guest: InvitedGuest) -> Response:
-        """Give whoever has the words the backup that is kept here, which only they open."""
+        """Return the encrypted backup that the host stores for one of the user's devices.
+
+        The request must carry a certificate from the user's root key. Only the recovery phrase can
+        decrypt the backup.
+        """
         root = _certificate(request.query_params.get("certificate", ""), guest).root
         known = await trio.to_thread.run_sync(known_places, self._operator(), root)
         device = request.query_params.get("device", "")
@@ -192,9 +201,10 @@ class SignupPage:
         return Response(data, 200, _NO_STORE, "application/octet-stream")
 
     async def _come_back(self, request: Request, guest: InvitedGuest) -> Response:
-        """Make a home from a backup, which the browser has opened with the person's words.
+        """Create a guest's data directory from a backup that the browser has already decrypted.
 
-        Without one, neighbours tell what they know of the device that the request names.
+        If the request body is empty, rebuild the account from the operator's copy of the chain of
+        the device named in the query.
         """
         certificate = _certificate(request.query_params.get("certificate", ""), guest)
         if guest.name in self._bringing:
@@ -227,12 +237,16 @@ class SignupPage:
         chosen: Config,
         backup: Backup | None,
     ) -> Response:
-        """Make a guest's home; the browser gets the pass, and hears which device it replaces."""
+        """Create the guest's data directory and return a response that sets the session cookie.
+
+        When restoring a backup, the response also names the device that the new one replaces.
+        """
         config = guest_config(chosen, self._neighbour)
         now_ms = machine_clock()
         check_space(room_at(self._guests.path))
         async with self._one_at_a_time:
-            # Two taps on a button: the second finds the link used up.
+            # Check again under the lock. After a double tap, the second request finds the link
+            # already used.
             if self._guests.invited_by(request.path_params["key"], now_ms) is None:
                 return self._no_link(request)
             fill = None if backup is None else partial(self._fill, backup, now_ms)
@@ -250,27 +264,27 @@ class SignupPage:
         return response
 
     def _fill(self, backup: Backup, now_ms: int, home: Home) -> None:
-        """Put into a new home what the guest brings along, and then what neighbours know."""
+        """Restore a backup into a new data directory, then add chains from the operator's ledger."""
         backup.fill(home, now_ms)
         with closing(SqliteStore(home.database_path)) as store:
             try:
                 take_in(store, dealings(self._operator(), backup.device))
-            except LocalError as error:  # sync brings it, and knows what is wrong with it
+            except LocalError as error:  # sync fetches these chains later and handles errors
                 log.info("what neighbours know comes later: %s", error)
 
     def _operator(self) -> Home:
         return Home(self._guests.operator)
 
     def _places_here(self) -> OwnPlaces:
-        """Return what reads places, those near the operator first."""
+        """Return a place-name resolver that ranks places near the operator first."""
         return OwnPlaces(None, None, centre_of(parse_cell(self._operator().config().cell)))
 
 
 def _certificate(text: str, guest: InvitedGuest) -> Certificate:
-    """Return the certificate that a browser has made.
+    """Parse a hex device certificate and check that it is for the invited guest's device key.
 
     Raises:
-        UsageError: it is none, or for another device.
+        UsageError: the certificate is invalid, or is for another device.
     """
     try:
         found = Certificate.parse(bytes.fromhex(text))
@@ -282,20 +296,23 @@ def _certificate(text: str, guest: InvitedGuest) -> Certificate:
     return found
 
 
-# What neighbours know of a person whose home is gone: the chains that the operator's node keeps.
+# Account recovery from the chains in the operator's ledger.
 #
-# Who comes with the 24 words alone, and no copy, gets back from there what stands in the own chain:
-# offers, open trades, and whom the person trusts. What only the home knew is lost, unless a backup
-# is kept here: messages, own things, settings. And whoever comes with a copy need not wait until
-# the chains of the others in open trades have come by sync.
+# A user who has only the recovery phrase gets back everything recorded in their own chain: offers,
+# open trades and the people they trust. Private data (messages, inventory and settings) is lost,
+# unless this host stores a backup. A user who brings a backup also benefits, because the chains of
+# their trading partners are available without waiting for sync.
 
 
 def known_places(operator: Home, root: bytes) -> list[Json]:
-    """Return where a person lives or has lived, as neighbours know it: the last place first.
+    """Return a user's unrevoked devices in the operator's ledger, most recently active first.
+
+    Each element has the keys `device` (the key in hex), `name`, `at_ms` (the time of the newest
+    entry) and `copy` (whether the operator stores a backup of the device).
 
     Args:
-        operator: the home of the node that keeps the chains.
-        root: the person's public root key.
+        operator: the operator's data directory.
+        root: the user's public root key.
     """
     with closing(SqliteReader.open(operator.database_path)) as reader:
         heads, copies = dict(reader.heads()), kept_devices(operator.backups_path)
@@ -314,17 +331,20 @@ def known_places(operator: Home, root: bytes) -> list[Json]:
 def from_neighbours(
     operator: Home, certificate: Certificate, name: str, device: str, now_ms: int
 ) -> Backup:
-    """Return a copy as neighbours can make one.
+    """Build a minimal backup for a user who has none, from the operator's ledger.
+
+    The result has the user's name and last published location, but no chains. `dealings` provides
+    those.
 
     Args:
-        operator: the home of the node that keeps the chains.
-        certificate: of the person's new device.
-        name: of the person, if the old one says none.
-        device: the old one, of `known_places`, hexadecimal.
-        now_ms: Unix milliseconds.
+        operator: the operator's data directory.
+        certificate: the certificate of the user's new device.
+        name: the display name to use if the old device's chain has none.
+        device: the key of the old device in hex, as returned by `known_places`.
+        now_ms: the current time in Unix milliseconds.
 
     Raises:
-        RefusedError: they know of no such device of this person.
+        RefusedError: the ledger has no such device for this user.
     """
     known = {one["device"]: one["name"] for one in known_places(operator, certificate.root)}
     if device not in known:
@@ -352,7 +372,10 @@ def from_neighbours(
 
 
 def dealings(operator: Home, device: bytes) -> Iterator[bytes]:
-    """Yield the chain of a device, and of whom it has dealt with lately, as a backup has chains."""
+    """Yield the chains of a device and of its recent trading partners, encoded as in a backup.
+
+    The chains are read from the operator's ledger.
+    """
     with closing(SqliteReader.open(operator.database_path)) as reader:
         last = [one.entry for one in reader.log(device, None, DEALINGS_READ_MAX)]
         trades = {trade_of(one) for one in last if one.body.type in TRADE_TYPES}
@@ -361,19 +384,22 @@ def dealings(operator: Home, device: bytes) -> Iterator[bytes]:
             yield from runs_of(reader, author)
 
 
-# Whoever comes without a pass: how often each may try, and the place that such a one is given.
+# Rate limiting for visitors who have no session.
 #
-# Nobody guesses a link; this bounds what the tries cost. So whoever opens made-up ones uses up what
-# their own address may do, and shuts out nobody else, nor a good link that comes the same way.
+# Link keys are too long to guess, so the limit only bounds the cost of handling attempts. A client
+# that tries invalid links exhausts the limit of its own IP address. It cannot lock out other
+# addresses, or a valid sign-up link opened from the same address.
 
 _BEGIN: Final = re.compile(r"/begin/([^/]+)")
 
 
 class Strangers:
-    """Counts tries.
+    """Rate limiter for sign-up and sign-in requests, per valid sign-up link or per IP address.
 
     Args:
-        is_led: whether a server with a certificate leads here, which says who calls.
+        guests: the store in which sign-up links are looked up.
+        is_led: whether the gateway is behind a reverse proxy, so that the client's address is taken
+            from `X-Forwarded-For`.
     """
 
     def __init__(self, guests: Guests, *, is_led: bool) -> None:
@@ -384,11 +410,11 @@ class Strangers:
         )
 
     def may_try(self, scope: Scope, called: str = "") -> bool:
-        """Count one more try; return False if it is one too many.
+        """Count a request against its rate limit, and return whether it is allowed.
 
         Args:
-            scope: the request.
-            called: the guest whose node a link leads to.
+            scope: the ASGI scope of the request.
+            called: for a sign-in link, the name of the guest. Each guest is counted separately.
         """
         link = _BEGIN.match(scope["path"])
         invited = link and self._guests.invited_by(link[1], machine_clock())
@@ -396,30 +422,33 @@ class Strangers:
         return self._tries.take(who, time.monotonic())
 
     def _caller(self, scope: Scope) -> str:
-        """Return from where a browser calls; the server that leads here puts it last."""
+        """Return the client's IP address, or its subnet for IPv6.
+
+        Behind a reverse proxy, this is the last address in `X-Forwarded-For`.
+        """
         told = Headers(scope=scope).get("x-forwarded-for", "").rpartition(",")[2].strip()
         is_told = self._is_led and read_ip(told) is not None
         return owner_of(told if is_told else str((scope.get("client") or [""])[0]))
 
 
-# A place for whoever comes by an invitation; or by a shared offer, if the operator wants that.
+# Sign-up links created on demand: for the holder of an invite, or for anyone with open sign-up.
 
 OPEN_DOOR = "/come"
-"""The path at which somebody says a name, and gets a link."""
+"""Path of the open sign-up form, where a visitor enters a name and gets a sign-up link."""
 
 
 def let_come(guests: Guests, name: str, now_ms: int) -> str:
-    """Return the path at which somebody becomes a guest whom nobody has invited.
+    """Create a short-lived sign-up link for an uninvited visitor, and return its URL path.
 
     Args:
-        guests: who lives here.
-        name: as typed.
-        now_ms: Unix milliseconds.
+        guests: the guests and sign-up links on this machine.
+        name: the name that the visitor entered.
+        now_ms: the current time in Unix milliseconds.
 
     Raises:
-        UsageError: the name does not do.
-        RefusedError: there is no room now.
-        LocalError: the disk.
+        UsageError: the name is not valid.
+        RefusedError: too many sign-ups are pending, or the machine is full or busy.
+        LocalError: the link cannot be written to disk.
     """
     invited = guests.invited(now_ms)
     coming = [one for one in invited if one.until_ms <= now_ms + COMING_FOR_MS]
@@ -431,26 +460,27 @@ def let_come(guests: Guests, name: str, now_ms: int) -> str:
     room = room_at(guests.path)
     check_space(room)
     check_load(room)
-    # A link that somebody of that name has must not end by this.
+    # Use an unused name, so that this does not replace the link of someone with the same name.
     return f"/begin/{guests.invite(guests.free_name(name, now_ms), now_ms, COMING_FOR_MS)}"
 
 
 def let_in(guests: Guests, invite: str | None, now_ms: int) -> str:
-    """Return the path at which somebody becomes a guest who has an invite of the operator.
+    """Create a short-lived sign-up link from one of the operator's invites, and return its path.
 
-    An invite gives one place: asked again, it ends the path that it gave before.
+    An invite admits one guest. Calling this again with the same invite replaces the previous link.
 
     Args:
-        guests: who lives here.
-        invite: its link, as the operator's node knows it; None if that is used up.
-        now_ms: Unix milliseconds.
+        guests: the guests and sign-up links on this machine.
+        invite: the invite link from the operator's node, or None if it is used or expired.
+        now_ms: the current time in Unix milliseconds.
 
     Raises:
-        RefusedError: it is used up, or there is no room.
-        LocalError: the disk.
+        RefusedError: the invite is used or expired, or the machine is full.
+        LocalError: the link cannot be written to disk.
     """
     token = Invite.parse(invite).token if invite else None
-    # The operator's node hears of it only once the guest's has started.
+    # Check the guests too, because the operator's node learns that an invite was used only after
+    # the new guest's node has started.
     used = {Invite.parse(one).token for one in map(guests.came_by, guests.names()) if one}
     if invite is None or token is None or token in used:
         raise RefusedError(

@@ -1,4 +1,4 @@
-"""The process beside the operator's node in which the nodes of guests run."""
+"""Starts and supervises the fork server, the subprocess that runs guests' nodes."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ from passby.node.home.data_directory import Home
 
 log = logging.getLogger(__name__)
 _FOR_US_ALONE = ("NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC")
-"""What the service manager tells the operator's node, and no other."""
+"""Environment variables from systemd that child processes of the operator's node must not see."""
 
 
 class GuestSupervisor:
-    """Keeps that process running, also while the operator's node begins anew.
+    """Keeps the guests' fork server running, including across restarts of the operator's node.
 
     Args:
-        home: the operator's.
+        home: the operator's data directory.
     """
 
     name = "the host of guests"
@@ -35,11 +35,15 @@ class GuestSupervisor:
         self._told: tuple[str, ...] = ()
 
     async def run(self, config: Config, addresses: Sequence[str]) -> None:
-        """Run it for as long as the operator's node runs with these settings.
+        """Start the fork server and restart it whenever it exits, until cancelled.
+
+        Cancellation leaves the fork server running. The next call replaces it only if the node's
+        address or the hosting settings have changed. If hosting is off, this stops the fork server
+        and returns.
 
         Args:
-            config: of the operator; guests need another process where theirs have changed.
-            addresses: of the operator's node.
+            config: the operator's configuration.
+            addresses: the multiaddrs of the operator's node.
         """
         links = (
             config.guests_link,
@@ -71,22 +75,26 @@ class GuestSupervisor:
         ]
         own = installation.child_environment()
         kept = {key: value for key, value in own.items() if key not in _FOR_US_ALONE}
-        return subprocess.Popen(  # noqa: S603 - passby itself
+        return subprocess.Popen(  # noqa: S603 - runs passby itself
             command,
             stdin=subprocess.PIPE,
-            start_new_session=True,  # Ctrl-C is for the operator's node, which then ends this one
-            env={**kept, "OPENBLAS_NUM_THREADS": "1"},  # only one thread outlives a fork
+            start_new_session=True,  # Ctrl-C goes to the operator's node, which stops this process
+            env={**kept, "OPENBLAS_NUM_THREADS": "1"},  # only one thread survives a fork
         )
 
     def end(self) -> None:
-        """End it, and wait a little: what guests' nodes have confirmed is on the disk anyway."""
+        """Stop the fork server, waiting up to `HOST_ENDS_WITHIN_S` seconds for it to exit.
+
+        Giving up the wait is safe, because everything that guests' nodes have acknowledged is
+        already on disk.
+        """
         process, self._process = self._process, None
         if process is None:
             return
         assert process.stdin is not None
         with suppress(OSError):
             process.stdin.close()
-        # While it still loads what guests' nodes share, it looks at no pipe.
+        # Also send SIGTERM, because the fork server does not watch the pipe while it is preloading.
         process.terminate()
         try:
             process.wait(HOST_ENDS_WITHIN_S)
@@ -95,6 +103,9 @@ class GuestSupervisor:
 
 
 def near_address(addresses: Sequence[str]) -> str:
-    """Return the address at which a program of this machine reaches a node, "" if there is none."""
+    """Return the best of a node's multiaddrs for a local process to dial, or "" if there is none.
+
+    Prefers loopback, and never returns a relay address.
+    """
     direct = [one for one in addresses if "/p2p-circuit" not in one]
     return next((one for one in direct if one.startswith("/ip4/127.")), next(iter(direct), ""))

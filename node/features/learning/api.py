@@ -1,10 +1,11 @@
-"""Learning: what is wanted around you, what a thing is worth, and what may suit you.
+"""API of the learning feature: demand forecasts, price suggestions and recommendations.
 
-All of it is learnt from this node's own copy of the ledger. In the home it keeps
+The models are trained on this node's own copy of the ledger. The feature stores these files in the
+data directory:
 
-    learned/           0700, what was learnt; made anew if it is missing
-    searched.json      0600, what the person has looked for, counted by category
-    pooled.json        0600, the same of neighbours, as they tell it
+    learned/           mode 0700, the trained models, rebuilt if missing
+    searched.json      mode 0600, the user's search counts per category
+    pooled.json        mode 0600, the noised search counts that peers have reported
 """
 
 from __future__ import annotations
@@ -29,19 +30,19 @@ if TYPE_CHECKING:
     from passby.node.features.learning.trained_models import KindDemand
 
 SUITED_MAX: Final = 8
-"""Offers that are shown because they suit: more than a screen of them is a list like any other."""
+"""Maximum number of recommended offers. More than a screenful would be just another list."""
 
 _WANTED_SHOWN: Final = 50
 _LOOKED_AT: Final = 1_000
-"""The newest offers, among which is looked for what suits: a page waits for that, some 20 ms."""
+"""Number of the newest offers to score for recommendations. A page waits about 20 ms for this."""
 _TOLD_FOR: Final = {"GRM": 1_000, "MLT": 1_000, "MIN": 60}
-"""For how much people tell a price; of all else for one."""
+"""Default amount to quote a price for, by unit: 1 kg, 1 litre or 1 hour. Other units use 1."""
 _GIFT: Final = 0.0
 _ANYWHERE_M: Final = 20_000_000
 
 
 class LearningFeature(NodeFeature):
-    """What is wanted here, what it is worth, and what suits this person."""
+    """Feature that forecasts local demand, suggests prices and recommends offers to the user."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.learning.components import Parts
@@ -51,7 +52,7 @@ class LearningFeature(NodeFeature):
 
     @route("GET /v1/learned")
     async def report(self) -> Learnt:
-        """Return what was learnt, and how each model did beside the simplest guesses."""
+        """Return the demand forecasts, and each model's evaluation against simple baselines."""
         import msgspec
 
         from passby.geo.product_kinds import is_way
@@ -71,7 +72,7 @@ class LearningFeature(NodeFeature):
 
     @route("POST /v1/learned")
     async def learn(self) -> Learnt:
-        """Learn now."""
+        """Train the market models now, and return the updated report."""
         await self._parts.learner.learn()
         return await self.report()
 
@@ -84,14 +85,16 @@ class LearningFeature(NodeFeature):
         days: int = 7,
         per_amount: int | None = None,
     ) -> AboutKind:
-        """Return what is known of a kind of thing, for who is about to offer one.
+        """Return the expected demand and a price suggestion for goods that the user plans to offer.
 
         Args:
-            name: what it is called.
-            unit: in which it is counted, as "H87"; None is how most are sold here.
-            currency: of the prices; None is the one of this home.
-            days: for how long it can be had.
-            per_amount: of how much the price is told; None is one piece, kilogram, litre or hour.
+            name: the name of the goods.
+            unit: the unit code, such as "H87" (piece). Defaults to the unit in which such goods are
+                most often offered.
+            currency: the currency of the prices. Defaults to the node's currency.
+            days: how many days the offer will be open, from 1 to 366.
+            per_amount: the amount that the prices refer to. Defaults to one piece, kilogram, litre
+                or hour.
         """
         from passby.geo.book_lots import Side
         from passby.geo.product_kinds import kind_of
@@ -145,7 +148,10 @@ class LearningFeature(NodeFeature):
 
     @route("GET /v1/learned/next-hour")
     async def next_hour(self) -> NextHour:
-        """Return where this person may be in an hour, but at home, and what is on offer there."""
+        """Return the places where the user may be in an hour, with the open offers near each.
+
+        The user's home cell is left out.
+        """
         from passby.geo.book_lots import Side
         from passby.geo.cells import cell_text, parent_at
         from passby.geo.places.reverse_geocode import place_near
@@ -172,9 +178,9 @@ class LearningFeature(NodeFeature):
 
     @route("GET /v1/learned/suited")
     async def suited(self) -> Suited:
-        """Return open offers that suit this person, the best first, each with its reasons.
+        """Return recommended open offers, best first, each with the reasons for recommending it.
 
-        Of each kind there is the nearest.
+        Only the nearest offer of each product type is included.
         """
         from passby.geo.book_lots import Side
         from passby.geo.product_kinds import is_way
