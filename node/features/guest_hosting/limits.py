@@ -184,7 +184,7 @@ def memory_of(pid: int) -> int:
         text = Path(f"/proc/{pid}/smaps_rollup").read_text("ascii")
     except OSError:
         return 0
-    return _kibibytes(text, "Pss:")
+    return _proc_field_bytes(text, "Pss:")
 
 
 def children_of(pid: int) -> set[int]:
@@ -208,9 +208,9 @@ def folder_size(path: Path) -> int:
 
 
 def _free_memory() -> int:
-    return _kibibytes(Path("/proc/meminfo").read_text("ascii"), "MemAvailable:")
+    return _proc_field_bytes(Path("/proc/meminfo").read_text("ascii"), "MemAvailable:")
 
 
-def _kibibytes(text: str, name: str) -> int:
-    line = next((one for one in text.splitlines() if one.startswith(name)), "")
+def _proc_field_bytes(text: str, field: str) -> int:
+    line = next((candidate for candidate in text.splitlines() if candidate.startswith(field)), "")
     return int(line.split()[1]) * 1024 if line else 0

@@ -40,46 +40,50 @@ class CopiesElsewhere:
 
     def __init__(self, node: Service) -> None:
         self._node, self._kept = node.participant, node.others_backups
-        self._guests, self._folder = Guests(node.home), Home(node.home).backups_path
-        self._left: dict[bytes, int] = {}
+        self._guests, self._backups_path = Guests(node.home), Home(node.home).backups_path
+        self._uploaded_at_ms: dict[bytes, int] = {}
         """Maps a guest's device key to the creation time of the backup that a peer has accepted."""
-        self._asked_s: dict[tuple[bytes, PeerId], float] = {}
+        self._attempted_at_s: dict[tuple[bytes, PeerId], float] = {}
 
     async def run(self) -> None:
         """Poll for new guest backups and forward them to peers, until cancelled."""
         while True:
-            devices = await trio.to_thread.run_sync(self._devices)
+            devices = await trio.to_thread.run_sync(self._guest_devices)
             for device in devices:
-                held = self._kept.of_device(device)
-                if held is not None and self._left.get(device) != held.made_at_ms:
-                    await self._hand_on(device, devices)
+                label = self._kept.of_device(device)
+                if label is not None and self._uploaded_at_ms.get(device) != label.made_at_ms:
+                    await self._upload(device, devices)
             await trio.sleep(LOOK_EVERY_S)
 
-    def _devices(self) -> set[bytes]:
-        found = set[bytes]()
+    def _guest_devices(self) -> set[bytes]:
+        devices = set[bytes]()
         for name in self._guests.names():
             with suppress(LocalError):  # a damaged data directory produces no backup
-                found.add(self._guests.home(name).ledger_key().public)
-        return found
+                devices.add(self._guests.home(name).ledger_key().public)
+        return devices
 
-    async def _hand_on(self, device: bytes, guests: set[bytes]) -> None:
+    async def _upload(self, device: bytes, guest_devices: set[bytes]) -> None:
         now_s = trio.current_time()
-        self._asked_s = {one: at for one, at in self._asked_s.items() if now_s < at + ASK_AGAIN_S}
+        self._attempted_at_s = {
+            attempt: attempted_at_s
+            for attempt, attempted_at_s in self._attempted_at_s.items()
+            if now_s < attempted_at_s + ASK_AGAIN_S
+        }
         try:
-            label, data = await trio.to_thread.run_sync(read_kept, self._folder, device)
+            label, data = await trio.to_thread.run_sync(read_kept, self._backups_path, device)
         except LocalError as error:
             log.warning("a guest's backup is not handed on: %s", error)
             return
         for peer in list(self._node.network.connected_since()):
             author = self._node.peer_identities.of(peer)
-            if author is None or author in guests or not self._node.circle.has(author):
+            if author is None or author in guest_devices or not self._node.circle.has(author):
                 continue
-            if (device, peer) in self._asked_s:
+            if (device, peer) in self._attempted_at_s:
                 continue
-            self._asked_s[device, peer] = now_s
+            self._attempted_at_s[device, peer] = now_s
             with suppress(RemoteError):  # the peer is gone or does not support backups
                 status = await leave_backup(self._node.network, peer, label, data)
                 if status is KeepStatus.KEPT:
-                    self._left[device] = label.made_at_ms
-                    del self._asked_s[device, peer]
+                    self._uploaded_at_ms[device] = label.made_at_ms
+                    del self._attempted_at_s[device, peer]
                     return

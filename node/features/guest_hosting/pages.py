@@ -13,7 +13,7 @@ from passby.protocol.errors import LocalError
 
 ARRIVES_WITHIN_S: Final = 20
 """Seconds to wait for a new node to receive an offer. Its first sync takes a few seconds."""
-_LOOK_EVERY_S: Final = 0.2
+_POLL_INTERVAL_S: Final = 0.2
 
 
 async def arriving(visit: RequestContext) -> Response:
@@ -22,10 +22,10 @@ async def arriving(visit: RequestContext) -> Response:
     Redirects to the nearby listings instead if no offer is named or the wait times out.
     """
     with trio.move_on_after(ARRIVES_WITHIN_S):
-        while thing := visit.query.get("thing"):
+        while offer_id := visit.query.get("thing"):
             with suppress(LocalError):
-                return visit.go(f"/thing/{visit.node.lots.lot(thing)['id']}")
-            await trio.sleep(_LOOK_EVERY_S)
+                return visit.go(f"/thing/{visit.node.lots.lot(offer_id)['id']}")
+            await trio.sleep(_POLL_INTERVAL_S)
     return visit.go("/near")
 
 

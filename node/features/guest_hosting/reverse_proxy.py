@@ -35,12 +35,22 @@ OPERATOR: Final = ""
 """Pseudo guest name for the operator's node, which serves invitation pages. No guest can use it."""
 
 log = logging.getLogger(__name__)
-_OF_ONE_LINK: Final = frozenset(
+_HOP_BY_HOP_HEADERS: Final = frozenset(
     {b"connection", b"keep-alive", b"proxy-connection", b"te", b"transfer-encoding", b"upgrade"}
 )
 """Hop-by-hop headers, which a proxy must not forward (RFC 9110, section 7.6.1)."""
-_REWRITTEN: Final = _OF_ONE_LINK | {b"host", b"origin", b"cookie", b"referer", b"forwarded"}
-_BROKEN: Final = (httpcore.NetworkError, httpcore.ProtocolError, httpcore.TimeoutException)
+_DROPPED_HEADERS: Final = _HOP_BY_HOP_HEADERS | {
+    b"host",
+    b"origin",
+    b"cookie",
+    b"referer",
+    b"forwarded",
+}
+_CONNECTION_ERRORS: Final = (
+    httpcore.NetworkError,
+    httpcore.ProtocolError,
+    httpcore.TimeoutException,
+)
 
 
 class ReverseProxy:
@@ -53,10 +63,10 @@ class ReverseProxy:
         )
         # POST requests never reuse a connection, so a node that is down is detected before any of
         # the body is consumed, and the request can be retried.
-        self._forms = httpcore.AsyncConnectionPool(None, max_keepalive_connections=0)
+        self._post_pool = httpcore.AsyncConnectionPool(None, max_keepalive_connections=0)
         self._addresses: dict[str, str] = {}
-        self._busy: dict[str, int] = {}
-        self._bringing: defaultdict[str, trio.Lock] = defaultdict(trio.Lock)
+        self._active_requests: dict[str, int] = {}
+        self._upload_locks: defaultdict[str, trio.Lock] = defaultdict(trio.Lock)
         """Per-guest lock that allows one large upload at a time, since each can be 64 MiB."""
 
     async def answer(
@@ -76,32 +86,32 @@ class ReverseProxy:
             NotRunningError: the node is not running.
             RefusedError: the guest already has `ANSWERS_AT_ONCE` requests in progress.
         """
-        if self._busy.get(guest, 0) >= ANSWERS_AT_ONCE:
+        if self._active_requests.get(guest, 0) >= ANSWERS_AT_ONCE:
             raise RefusedError(
                 _("That was too much at once. Try it again in a minute."),
                 _("Close some of your open pages."),
             )
-        self._busy[guest] = self._busy.get(guest, 0) + 1
+        self._active_requests[guest] = self._active_requests.get(guest, 0) + 1
         try:
             size = Headers(scope=scope).get("content-length", "")
             if size.isdigit() and int(size) > FORM_MAX:
-                async with self._bringing[guest]:
-                    response = await self._ask(guest, path, cookie, scope, receive)
+                async with self._upload_locks[guest]:
+                    response = await self._send_request(guest, path, cookie, scope, receive)
             else:
-                response = await self._ask(guest, path, cookie, scope, receive)
+                response = await self._send_request(guest, path, cookie, scope, receive)
             try:
                 async with trio.open_nursery() as nursery:
                     if scope["method"] != "POST":
-                        nursery.start_soon(_cancel_when_gone, receive, nursery.cancel_scope)
-                    await _hand_back(response, send)
+                        nursery.start_soon(_cancel_on_disconnect, receive, nursery.cancel_scope)
+                    await _relay_response(response, send)
                     nursery.cancel_scope.cancel()
             finally:
                 with trio.CancelScope(shield=True):
                     await response.aclose()
         finally:
-            self._busy[guest] -= 1
+            self._active_requests[guest] -= 1
 
-    async def _ask(
+    async def _send_request(
         self, guest: str, path: bytes, cookie: str, scope: Scope, receive: Receive
     ) -> httpcore.Response:
         """Send a request to a guest's node and return the response, with its body still unread.
@@ -112,57 +122,59 @@ class ReverseProxy:
         Raises:
             NotRunningError: the node is not running, or the connection failed.
         """
-        pool, waits_s = (
-            (self._forms, FORM_WAITS_S) if scope["method"] == "POST" else (self._pool, 0)
+        pool, retry_for_s = (
+            (self._post_pool, FORM_WAITS_S) if scope["method"] == "POST" else (self._pool, 0)
         )
-        until_s = trio.current_time() + waits_s
-        is_begun = False
+        deadline_s = trio.current_time() + retry_for_s
+        body_started = False
 
-        async def read() -> Message:
-            nonlocal is_begun
-            is_begun = True
+        async def receive_body() -> Message:
+            nonlocal body_started
+            body_started = True
             return await receive()
 
         while True:
             try:
-                with self._errors_of(guest):
-                    request = _request(await self._address(guest), path, cookie, scope, read)
+                with self._translate_errors(guest):
+                    request = _build_request(
+                        await self._address(guest), path, cookie, scope, receive_body
+                    )
                     return await pool.handle_async_request(request)
             except NotRunningError:
-                if is_begun or trio.current_time() >= until_s:
+                if body_started or trio.current_time() >= deadline_s:
                     raise
                 await trio.sleep(FORM_TRIES_EVERY_S)
 
     @contextmanager
-    def _errors_of(self, guest: str) -> Any:
+    def _translate_errors(self, guest: str) -> Any:
         try:
             yield
-        except _BROKEN as error:
+        except _CONNECTION_ERRORS as error:
             log.info("%s's node does not answer: %r", guest, error)
             self._addresses.pop(guest, None)
             raise NotRunningError(_("Your node is just starting.")) from None
 
     async def _address(self, guest: str) -> str:
         """Return the cached "host:port" of a guest's web UI. The port changes on each restart."""
-        if (known := self._addresses.get(guest)) is not None:
-            return known
+        if (cached := self._addresses.get(guest)) is not None:
+            return cached
         home = Home(self._guests.operator) if guest == OPERATOR else self._guests.home(guest)
         client = Client(home, "")
-        answer = await trio.to_thread.run_sync(client.call, "GET", "/v1/passes")
-        if answer["address"] is None:
+        response = await trio.to_thread.run_sync(client.call, "GET", "/v1/passes")
+        if response["address"] is None:
             raise NotRunningError(_("Your node is just starting."))
-        self._addresses[guest] = str(answer["address"])
+        self._addresses[guest] = str(response["address"])
         return self._addresses[guest]
 
 
-def _request(
+def _build_request(
     address: str, path: bytes, cookie: str, scope: Scope, receive: Receive
 ) -> httpcore.Request:
     """Build the upstream request, with its headers rewritten to look like a local browser's."""
-    headers = [(name, value) for name, value in scope["headers"] if name not in _REWRITTEN]
+    headers = [(name, value) for name, value in scope["headers"] if name not in _DROPPED_HEADERS]
     headers.append((b"host", address.encode()))
-    called = Headers(scope=scope).get("host", "")
-    headers.append((b"forwarded", forwarded(scope["scheme"], called).encode()))
+    original_host = Headers(scope=scope).get("host", "")
+    headers.append((b"forwarded", forwarded(scope["scheme"], original_host).encode()))
     if cookie:
         headers.append((b"cookie", cookie.encode("latin-1")))
     if any(name == b"origin" for name, _ in scope["headers"]):
@@ -172,36 +184,36 @@ def _request(
         scope["method"],
         httpcore.URL(scheme=b"http", host=host.encode(), port=int(port), target=path),
         headers=headers,
-        content=_body(receive) if scope["method"] == "POST" else None,
+        content=_stream_body(receive) if scope["method"] == "POST" else None,
         extensions={"timeout": dict.fromkeys(("connect", "read", "write"), ANSWER_WITHIN_S)},
     )
 
 
-async def _body(receive: Receive) -> AsyncIterator[bytes]:
-    is_more = True
-    while is_more:
-        with trio.move_on_after(ANSWER_WITHIN_S) as waited:
+async def _stream_body(receive: Receive) -> AsyncIterator[bytes]:
+    has_more = True
+    while has_more:
+        with trio.move_on_after(ANSWER_WITHIN_S) as timeout_scope:
             message = await receive()
-        if waited.cancelled_caught:  # a stalled upload would block the guest's next one
+        if timeout_scope.cancelled_caught:  # a stalled upload would block the guest's next one
             raise httpcore.ReadTimeout
-        is_more = message["type"] == "http.request" and message.get("more_body", False)
+        has_more = message["type"] == "http.request" and message.get("more_body", False)
         yield message.get("body", b"")
 
 
-async def _cancel_when_gone(receive: Receive, scope: trio.CancelScope) -> None:
+async def _cancel_on_disconnect(receive: Receive, scope: trio.CancelScope) -> None:
     """Cancel `scope` when the browser disconnects. An event stream would otherwise never end."""
     while (await receive())["type"] != "http.disconnect":
         pass
     scope.cancel()
 
 
-async def _hand_back(response: httpcore.Response, send: Send) -> None:
-    found = ((name.lower(), value) for name, value in response.headers)
-    headers = [(name, value) for name, value in found if name not in _OF_ONE_LINK]
+async def _relay_response(response: httpcore.Response, send: Send) -> None:
+    lowercased = ((name.lower(), value) for name, value in response.headers)
+    headers = [(name, value) for name, value in lowercased if name not in _HOP_BY_HOP_HEADERS]
     await send({"type": "http.response.start", "status": response.status, "headers": headers})
-    with suppress(*_BROKEN):  # the browser sees a truncated response and retries
-        async for part in cast("AsyncIterator[bytes]", response.stream):
-            await send({"type": "http.response.body", "body": part, "more_body": True})
+    with suppress(*_CONNECTION_ERRORS):  # the browser sees a truncated response and retries
+        async for chunk in cast("AsyncIterator[bytes]", response.stream):
+            await send({"type": "http.response.body", "body": chunk, "more_body": True})
         await send({"type": "http.response.body", "body": b""})
 
 
@@ -224,22 +236,22 @@ class PassesOfGuests:
 
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
-        self._cookies: dict[str, KnownGuest] = {}
-        self._read: dict[str, tuple[int, BrowserSessions]] = {}
+        self._guests_by_cookie: dict[str, KnownGuest] = {}
+        self._session_cache: dict[str, tuple[int, BrowserSessions]] = {}
 
     def holder(self, cookies: Mapping[str, str]) -> KnownGuest | None:
         """Return the guest for whom `cookies` has a valid session token, or None.
 
         If there are several such guests, the one selected by the `CHOSEN` cookie is preferred.
         """
-        held = [name for name in cookies if name.startswith("passby-") and name != CHOSEN]
-        held.sort(key=lambda name: name != cookies.get(CHOSEN))
+        cookie_names = [name for name in cookies if name.startswith("passby-") and name != CHOSEN]
+        cookie_names.sort(key=lambda name: name != cookies.get(CHOSEN))
         # Reload at most once per request, however many unknown cookies a client sends.
-        if not self._cookies.keys() >= set(held):
-            self._look()
-        for cookie in held:
-            guest = self._cookies.get(cookie)
-            if guest is not None and self._is_good(guest, cookies[cookie]):
+        if not self._guests_by_cookie.keys() >= set(cookie_names):
+            self._reload()
+        for cookie in cookie_names:
+            guest = self._guests_by_cookie.get(cookie)
+            if guest is not None and self._is_valid_token(guest, cookies[cookie]):
                 return guest
         return None
 
@@ -248,34 +260,36 @@ class PassesOfGuests:
 
         Unlike `called`, this never reads from disk.
         """
-        found = self._cookies.get(cookie)
-        return found.name if found else ""
+        guest = self._guests_by_cookie.get(cookie)
+        return guest.name if guest else ""
 
     def called(self, cookie: str) -> KnownGuest | None:
         """Return the guest whose session cookie has this name, or None. Reloads on a cache miss."""
-        found = self._cookies.get(cookie)
-        if found is None or not self._guests.home(found.name).config_path.exists():
-            self._look()
-            found = self._cookies.get(cookie)
-        return found
+        guest = self._guests_by_cookie.get(cookie)
+        if guest is None or not self._guests.home(guest.name).config_path.exists():
+            self._reload()
+            guest = self._guests_by_cookie.get(cookie)
+        return guest
 
-    def _look(self) -> None:
-        self._cookies = {one.cookie: one for one in map(self._known, self._guests.names())}
+    def _reload(self) -> None:
+        self._guests_by_cookie = {
+            guest.cookie: guest for guest in map(self._load_guest, self._guests.names())
+        }
 
-    def _known(self, name: str) -> KnownGuest:
+    def _load_guest(self, name: str) -> KnownGuest:
         try:
             return KnownGuest(name, cookie_of(self._guests.home(name).ledger_key().public))
         except LocalError:  # nobody can sign in to a damaged data directory
             return KnownGuest(name, "")
 
-    def _is_good(self, guest: KnownGuest, value: str) -> bool:
+    def _is_valid_token(self, guest: KnownGuest, token: str) -> bool:
         path = self._guests.home(guest.name).passes_path
         try:
-            changed = path.stat().st_mtime_ns
-            before, passes = self._read.get(guest.name, (0, None))
-            if passes is None or before != changed:
-                passes = BrowserSessions(path, machine_clock)
-                self._read[guest.name] = changed, passes
-            return passes.holder(value) is not None
+            mtime_ns = path.stat().st_mtime_ns
+            cached_mtime_ns, sessions = self._session_cache.get(guest.name, (0, None))
+            if sessions is None or cached_mtime_ns != mtime_ns:
+                sessions = BrowserSessions(path, machine_clock)
+                self._session_cache[guest.name] = mtime_ns, sessions
+            return sessions.holder(token) is not None
         except (OSError, LocalError):
             return False

@@ -103,33 +103,35 @@ class SignupPage:
 
     def __init__(self, guests: Guests, neighbour: str, templates: Environment) -> None:
         self._guests = guests
-        self._neighbour = neighbour
+        self._operator_address = neighbour
         self._templates = templates
-        self._one_at_a_time = trio.Lock()
-        self._bringing: set[str] = set()
+        self._create_lock = trio.Lock()
+        self._restoring: set[str] = set()
         """Names of guests with a restore in progress. Each gets one at a time, to bound memory."""
 
     def routes(self) -> list[Route]:
         return [
-            Route("/begin/{key}", self._guarded(self._page)),
-            Route("/begin/{key}/device", self._guarded(self._device)),
-            Route("/begin/{key}/device", self._guarded(self._move_in), methods=["POST"]),
-            Route("/begin/{key}/copy", self._guarded(self._come_back), methods=["POST"]),
-            Route("/begin/{key}/known", self._guarded(self._known)),
-            Route("/begin/{key}/kept", self._guarded(self._kept)),
-            Route("/begin/{key}/places", self._guarded(self._places)),
+            Route("/begin/{key}", self._require_link(self._page)),
+            Route("/begin/{key}/device", self._require_link(self._device)),
+            Route(
+                "/begin/{key}/device", self._require_link(self._create_account), methods=["POST"]
+            ),
+            Route("/begin/{key}/copy", self._require_link(self._restore_account), methods=["POST"]),
+            Route("/begin/{key}/known", self._require_link(self._known_devices)),
+            Route("/begin/{key}/kept", self._require_link(self._kept)),
+            Route("/begin/{key}/places", self._require_link(self._places)),
         ]
 
-    def _guarded(
-        self, answer: Callable[[Request, InvitedGuest], Awaitable[Response]]
+    def _require_link(
+        self, handler: Callable[[Request, InvitedGuest], Awaitable[Response]]
     ) -> Callable[[Request], Awaitable[Response]]:
         async def guarded(request: Request) -> Response:
             with use_catalogue(catalogue(language_in(request.headers))):
                 try:
                     guest = self._guests.invited_by(request.path_params["key"], machine_clock())
                     if guest is None:
-                        return self._no_link(request)
-                    return await answer(request, guest)
+                        return self._invalid_link_response(request)
+                    return await handler(request, guest)
                 except LocalError as error:
                     return refusal_answer(error)
                 except ClientDisconnect:
@@ -137,7 +139,7 @@ class SignupPage:
 
         return guarded
 
-    def _no_link(self, request: Request) -> Response:
+    def _invalid_link_response(self, request: Request) -> Response:
         message = _("This link is used up, or too old.")
         hint = _("Ask whoever gave it to you for a new one.")
         if request.url.path.count("/") > 2:  # an API call from the page's script
@@ -160,30 +162,30 @@ class SignupPage:
 
     async def _places(self, request: Request, _: InvitedGuest) -> Response:
         text = request.query_params.get("text", "")[:200]
-        return json_answer(await PlacesApi(self._places_here()).places(text, PLACES_SHOWN))
+        return json_answer(await PlacesApi(self._place_resolver()).places(text, PLACES_SHOWN))
 
-    async def _move_in(self, request: Request, guest: InvitedGuest) -> Response:
+    async def _create_account(self, request: Request, guest: InvitedGuest) -> Response:
         """Create a new guest's data directory and give the browser a session token."""
         data = await whole_body(request.stream(), FORM_MAX)
         try:
             body = msgspec.json.decode(data, type=MoveInBody)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             raise UsageError(_("The body does not fit: {error}.", error=error)) from None
-        certificate = _certificate(body.certificate, guest)
+        certificate = _parse_certificate(body.certificate, guest)
         cell = self._operator().config().cell
         if body.place.strip():
-            found = await trio.to_thread.run_sync(self._places_here().find, body.place)
-            cell = home_cell(found.cell)
-        chosen = first_config(
+            place = await trio.to_thread.run_sync(self._place_resolver().find, body.place)
+            cell = home_cell(place.cell)
+        config = first_config(
             {"name": body.name.strip(), "cell": cell, "language": current_language()}
         )
-        return await self._make_home(request, guest, certificate, chosen, None)
+        return await self._create_data_directory(request, guest, certificate, config, None)
 
-    async def _known(self, request: Request, guest: InvitedGuest) -> Response:
+    async def _known_devices(self, request: Request, guest: InvitedGuest) -> Response:
         """List the user's earlier devices, for a user who has the recovery phrase but no backup."""
-        root = _certificate(request.query_params.get("certificate", ""), guest).root
-        found = await trio.to_thread.run_sync(known_places, self._operator(), root)
-        return json_answer({"devices": found})
+        root = _parse_certificate(request.query_params.get("certificate", ""), guest).root
+        devices = await trio.to_thread.run_sync(known_places, self._operator(), root)
+        return json_answer({"devices": devices})
 
     async def _kept(self, request: Request, guest: InvitedGuest) -> Response:
         """Return the encrypted backup that the host stores for one of the user's devices.
@@ -191,25 +193,27 @@ class SignupPage:
         The request must carry a certificate from the user's root key. Only the recovery phrase can
         decrypt the backup.
         """
-        root = _certificate(request.query_params.get("certificate", ""), guest).root
-        known = await trio.to_thread.run_sync(known_places, self._operator(), root)
+        root = _parse_certificate(request.query_params.get("certificate", ""), guest).root
+        devices = await trio.to_thread.run_sync(known_places, self._operator(), root)
         device = request.query_params.get("device", "")
-        if not any(one["device"] == device and one["copy"] for one in known):
+        if not any(
+            known_device["device"] == device and known_device["copy"] for known_device in devices
+        ):
             raise RefusedError(_("Your neighbours keep no copy for you here."))
         folder = self._operator().backups_path
         __, data = await trio.to_thread.run_sync(read_kept, folder, bytes.fromhex(device))
         return Response(data, 200, _NO_STORE, "application/octet-stream")
 
-    async def _come_back(self, request: Request, guest: InvitedGuest) -> Response:
+    async def _restore_account(self, request: Request, guest: InvitedGuest) -> Response:
         """Create a guest's data directory from a backup that the browser has already decrypted.
 
         If the request body is empty, rebuild the account from the operator's copy of the chain of
         the device named in the query.
         """
-        certificate = _certificate(request.query_params.get("certificate", ""), guest)
-        if guest.name in self._bringing:
+        certificate = _parse_certificate(request.query_params.get("certificate", ""), guest)
+        if guest.name in self._restoring:
             raise RefusedError(_("That was too much at once. Try it again in a minute."))
-        self._bringing.add(guest.name)
+        self._restoring.add(guest.name)
         try:
             data = await whole_body(request.stream(), BROUGHT_MAX)
             device = request.query_params.get("device", "")
@@ -225,45 +229,47 @@ class SignupPage:
                     machine_clock(),
                 )
             )
-            return await self._make_home(request, guest, certificate, backup.config, backup)
+            return await self._create_data_directory(
+                request, guest, certificate, backup.config, backup
+            )
         finally:
-            self._bringing.discard(guest.name)
+            self._restoring.discard(guest.name)
 
-    async def _make_home(
+    async def _create_data_directory(
         self,
         request: Request,
         guest: InvitedGuest,
         certificate: Certificate,
-        chosen: Config,
+        guest_choices: Config,
         backup: Backup | None,
     ) -> Response:
         """Create the guest's data directory and return a response that sets the session cookie.
 
         When restoring a backup, the response also names the device that the new one replaces.
         """
-        config = guest_config(chosen, self._neighbour)
+        config = guest_config(guest_choices, self._operator_address)
         now_ms = machine_clock()
         check_space(room_at(self._guests.path))
-        async with self._one_at_a_time:
+        async with self._create_lock:
             # Check again under the lock. After a double tap, the second request finds the link
             # already used.
             if self._guests.invited_by(request.path_params["key"], now_ms) is None:
-                return self._no_link(request)
-            fill = None if backup is None else partial(self._fill, backup, now_ms)
+                return self._invalid_link_response(request)
+            fill = None if backup is None else partial(self._restore_into, backup, now_ms)
             home = await trio.to_thread.run_sync(
                 self._guests.move_in, guest, certificate, config, now_ms, fill
             )
-        value = BrowserSessions(home.passes_path, machine_clock).give()
+        session_token = BrowserSessions(home.passes_path, machine_clock).give()
         self._guests.wake()
         log.info("%s is a guest now", guest.name)
-        answer = {"path": "/"}
+        payload = {"path": "/"}
         if backup is not None:
-            answer["replaces"] = backup.device.hex()
-        response = json_answer(answer, 201)
-        keep_pass(response, certificate.device, value)
+            payload["replaces"] = backup.device.hex()
+        response = json_answer(payload, 201)
+        keep_pass(response, certificate.device, session_token)
         return response
 
-    def _fill(self, backup: Backup, now_ms: int, home: Home) -> None:
+    def _restore_into(self, backup: Backup, now_ms: int, home: Home) -> None:
         """Restore a backup into a new data directory, then add chains from the operator's ledger."""
         backup.fill(home, now_ms)
         with closing(SqliteStore(home.database_path)) as store:
@@ -275,25 +281,25 @@ class SignupPage:
     def _operator(self) -> Home:
         return Home(self._guests.operator)
 
-    def _places_here(self) -> OwnPlaces:
+    def _place_resolver(self) -> OwnPlaces:
         """Return a place-name resolver that ranks places near the operator first."""
         return OwnPlaces(None, None, centre_of(parse_cell(self._operator().config().cell)))
 
 
-def _certificate(text: str, guest: InvitedGuest) -> Certificate:
+def _parse_certificate(text: str, guest: InvitedGuest) -> Certificate:
     """Parse a hex device certificate and check that it is for the invited guest's device key.
 
     Raises:
         UsageError: the certificate is invalid, or is for another device.
     """
     try:
-        found = Certificate.parse(bytes.fromhex(text))
+        certificate = Certificate.parse(bytes.fromhex(text))
     except (ValueError, RemoteError):
         raise UsageError(_("This is no certificate."), _("Open your link again.")) from None
-    if found.device != guest.device():
+    if certificate.device != guest.device():
         hint = _("Open your link again.")
         raise UsageError(_("This certificate is for another device."), hint)
-    return found
+    return certificate
 
 
 # Account recovery from the chains in the operator's ledger.
@@ -315,17 +321,17 @@ def known_places(operator: Home, root: bytes) -> list[Json]:
         root: the user's public root key.
     """
     with closing(SqliteReader.open(operator.database_path)) as reader:
-        heads, copies = dict(reader.heads()), kept_devices(operator.backups_path)
-        found = [
+        heads, backed_up = dict(reader.heads()), kept_devices(operator.backups_path)
+        devices = [
             {
                 "device": key.hex(),
                 "name": held_name(reader, key),
                 "at_ms": heads[key].at_ms,
-                "copy": key in copies,
+                "copy": key in backed_up,
             }
             for key in (one.key for one in reader.devices(root) if one.begun and not one.seal)
         ]
-    return sorted(found, key=lambda one: -one["at_ms"])
+    return sorted(devices, key=lambda one: -one["at_ms"])
 
 
 def from_neighbours(
@@ -346,28 +352,33 @@ def from_neighbours(
     Raises:
         RefusedError: the ledger has no such device for this user.
     """
-    known = {one["device"]: one["name"] for one in known_places(operator, certificate.root)}
-    if device not in known:
+    names_by_device = {
+        known_device["device"]: known_device["name"]
+        for known_device in known_places(operator, certificate.root)
+    }
+    if device not in names_by_device:
         raise RefusedError(
             _("No neighbour here knows you by these words."),
             _("Choose the copy that you have saved."),
         )
     key = bytes.fromhex(device)
     with closing(SqliteReader.open(operator.database_path)) as reader:
-        said = map(said_in, reader.log(key, None, DEALINGS_READ_MAX))
+        listings = map(said_in, reader.log(key, None, DEALINGS_READ_MAX))
         cells = (
-            one.cell for one in said if one and resolution_of(one.cell) == PUBLISHED_RESOLUTION
+            listing.cell
+            for listing in listings
+            if listing and resolution_of(listing.cell) == PUBLISHED_RESOLUTION
         )
         cell = next(cells, None)
-    here = operator.config()
-    chosen = {
-        "name": known[device] or name,
-        "cell": here.cell if cell is None else cell_text(cell),
+    operator_config = operator.config()
+    settings = {
+        "name": names_by_device[device] or name,
+        "cell": operator_config.cell if cell is None else cell_text(cell),
         "language": current_language(),
     }
     salt = bytes(16)
     return Backup(
-        first_config(chosen), certificate.root, key, certificate.raw, salt, (), now_ms, ()
+        first_config(settings), certificate.root, key, certificate.raw, salt, (), now_ms, ()
     )
 
 
@@ -377,10 +388,10 @@ def dealings(operator: Home, device: bytes) -> Iterator[bytes]:
     The chains are read from the operator's ledger.
     """
     with closing(SqliteReader.open(operator.database_path)) as reader:
-        last = [one.entry for one in reader.log(device, None, DEALINGS_READ_MAX)]
-        trades = {trade_of(one) for one in last if one.body.type in TRADE_TYPES}
-        others = {one.entry.author for trade in trades for one in reader.trade(trade)}
-        for author in (device, *islice(sorted(others - {device}), DEALINGS_READ_MAX)):
+        recent_entries = [record.entry for record in reader.log(device, None, DEALINGS_READ_MAX)]
+        trades = {trade_of(entry) for entry in recent_entries if entry.body.type in TRADE_TYPES}
+        participants = {record.entry.author for trade in trades for record in reader.trade(trade)}
+        for author in (device, *islice(sorted(participants - {device}), DEALINGS_READ_MAX)):
             yield from runs_of(reader, author)
 
 
@@ -390,7 +401,7 @@ def dealings(operator: Home, device: bytes) -> Iterator[bytes]:
 # that tries invalid links exhausts the limit of its own IP address. It cannot lock out other
 # addresses, or a valid sign-up link opened from the same address.
 
-_BEGIN: Final = re.compile(r"/begin/([^/]+)")
+_SIGNUP_PATH: Final = re.compile(r"/begin/([^/]+)")
 
 
 class Strangers:
@@ -404,8 +415,8 @@ class Strangers:
 
     def __init__(self, guests: Guests, *, is_led: bool) -> None:
         self._guests = guests
-        self._is_led = is_led
-        self._tries: Buckets[str] = Buckets(
+        self._is_behind_proxy = is_led
+        self._buckets: Buckets[str] = Buckets(
             STRANGERS_PER_MINUTE / 60, STRANGERS_AT_ONCE, STRANGERS_KNOWN_MAX
         )
 
@@ -416,19 +427,23 @@ class Strangers:
             scope: the ASGI scope of the request.
             called: for a sign-in link, the name of the guest. Each guest is counted separately.
         """
-        link = _BEGIN.match(scope["path"])
-        invited = link and self._guests.invited_by(link[1], machine_clock())
-        who = f"invited {invited.name}" if invited else f"{self._caller(scope)} {called}"
-        return self._tries.take(who, time.monotonic())
+        path_match = _SIGNUP_PATH.match(scope["path"])
+        invitation = path_match and self._guests.invited_by(path_match[1], machine_clock())
+        bucket_key = (
+            f"invited {invitation.name}"
+            if invitation
+            else f"{self._client_address(scope)} {called}"
+        )
+        return self._buckets.take(bucket_key, time.monotonic())
 
-    def _caller(self, scope: Scope) -> str:
+    def _client_address(self, scope: Scope) -> str:
         """Return the client's IP address, or its subnet for IPv6.
 
         Behind a reverse proxy, this is the last address in `X-Forwarded-For`.
         """
-        told = Headers(scope=scope).get("x-forwarded-for", "").rpartition(",")[2].strip()
-        is_told = self._is_led and read_ip(told) is not None
-        return owner_of(told if is_told else str((scope.get("client") or [""])[0]))
+        forwarded_ip = Headers(scope=scope).get("x-forwarded-for", "").rpartition(",")[2].strip()
+        use_forwarded = self._is_behind_proxy and read_ip(forwarded_ip) is not None
+        return owner_of(forwarded_ip if use_forwarded else str((scope.get("client") or [""])[0]))
 
 
 # Sign-up links created on demand: for the holder of an invite, or for anyone with open sign-up.
@@ -450,16 +465,18 @@ def let_come(guests: Guests, name: str, now_ms: int) -> str:
         RefusedError: too many sign-ups are pending, or the machine is full or busy.
         LocalError: the link cannot be written to disk.
     """
-    invited = guests.invited(now_ms)
-    coming = [one for one in invited if one.until_ms <= now_ms + COMING_FOR_MS]
-    taken = {*guests.names(), *(one.name for one in invited)}
-    if len(coming) >= COMING_MAX or len(taken) >= GUESTS_MAX - KEPT_FREE:
+    invitations = guests.invited(now_ms)
+    expiring_soon = [
+        invitation for invitation in invitations if invitation.until_ms <= now_ms + COMING_FOR_MS
+    ]
+    taken = {*guests.names(), *(invitation.name for invitation in invitations)}
+    if len(expiring_soon) >= COMING_MAX or len(taken) >= GUESTS_MAX - KEPT_FREE:
         raise RefusedError(
             _("There is no room for somebody new just now."), _("Try it again in an hour.")
         )
-    room = room_at(guests.path)
-    check_space(room)
-    check_load(room)
+    resources = room_at(guests.path)
+    check_space(resources)
+    check_load(resources)
     # Use an unused name, so that this does not replace the link of someone with the same name.
     return f"/begin/{guests.invite(guests.free_name(name, now_ms), now_ms, COMING_FOR_MS)}"
 
@@ -481,8 +498,8 @@ def let_in(guests: Guests, invite: str | None, now_ms: int) -> str:
     token = Invite.parse(invite).token if invite else None
     # Check the guests too, because the operator's node learns that an invite was used only after
     # the new guest's node has started.
-    used = {Invite.parse(one).token for one in map(guests.came_by, guests.names()) if one}
-    if invite is None or token is None or token in used:
+    used_tokens = {Invite.parse(link).token for link in map(guests.came_by, guests.names()) if link}
+    if invite is None or token is None or token in used_tokens:
         raise RefusedError(
             _("This link is used up, or too old."),
             _("Ask whoever gave it to you for a new one."),

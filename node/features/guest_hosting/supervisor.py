@@ -16,7 +16,7 @@ from passby.node.home.config import Config
 from passby.node.home.data_directory import Home
 
 log = logging.getLogger(__name__)
-_FOR_US_ALONE = ("NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC")
+_SYSTEMD_VARIABLES = ("NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC")
 """Environment variables from systemd that child processes of the operator's node must not see."""
 
 
@@ -32,7 +32,7 @@ class GuestSupervisor:
     def __init__(self, home: Home) -> None:
         self._home = home
         self._process: subprocess.Popen[bytes] | None = None
-        self._told: tuple[str, ...] = ()
+        self._launch_settings: tuple[str, ...] = ()
 
     async def run(self, config: Config, addresses: Sequence[str]) -> None:
         """Start the fork server and restart it whenever it exits, until cancelled.
@@ -45,14 +45,20 @@ class GuestSupervisor:
             config: the operator's configuration.
             addresses: the multiaddrs of the operator's node.
         """
-        links = (
+        settings = (
             config.guests_link,
             config.certificate,
             config.certificate_key,
             "open" if config.guests_open else None,
         )
-        told = (near_address(addresses), config.guests, *(link or "" for link in links))
-        if self._process is not None and (config.guests == "off" or told != self._told):
+        launch_settings = (
+            near_address(addresses),
+            config.guests,
+            *(setting or "" for setting in settings),
+        )
+        if self._process is not None and (
+            config.guests == "off" or launch_settings != self._launch_settings
+        ):
             await trio.to_thread.run_sync(self.end)
         if config.guests == "off":
             return
@@ -61,25 +67,33 @@ class GuestSupervisor:
                 if self._process is not None:
                     log.warning("the guests' nodes have ended; they start again")
                     await trio.sleep(HOST_AGAIN_S)
-                self._told, self._process = told, self._start(told[0])
+                self._launch_settings, self._process = (
+                    launch_settings,
+                    self._start(launch_settings[0]),
+                )
             await trio.sleep(HOST_LOOK_S)
 
-    def _start(self, neighbour: str) -> subprocess.Popen[bytes]:
+    def _start(self, operator_address: str) -> subprocess.Popen[bytes]:
         command = [
             sys.executable,
             "-P",
             "-m",
             "passby.node.features.guest_hosting",
             str(self._home.path),
-            neighbour,
+            operator_address,
         ]
-        own = installation.child_environment()
-        kept = {key: value for key, value in own.items() if key not in _FOR_US_ALONE}
+        environment = installation.child_environment()
+        child_environment = {
+            key: value for key, value in environment.items() if key not in _SYSTEMD_VARIABLES
+        }
         return subprocess.Popen(  # noqa: S603 - runs passby itself
             command,
             stdin=subprocess.PIPE,
             start_new_session=True,  # Ctrl-C goes to the operator's node, which stops this process
-            env={**kept, "OPENBLAS_NUM_THREADS": "1"},  # only one thread survives a fork
+            env={
+                **child_environment,
+                "OPENBLAS_NUM_THREADS": "1",
+            },  # only one thread survives a fork
         )
 
     def end(self) -> None:
@@ -107,5 +121,7 @@ def near_address(addresses: Sequence[str]) -> str:
 
     Prefers loopback, and never returns a relay address.
     """
-    direct = [one for one in addresses if "/p2p-circuit" not in one]
-    return next((one for one in direct if one.startswith("/ip4/127.")), next(iter(direct), ""))
+    direct = [address for address in addresses if "/p2p-circuit" not in address]
+    return next(
+        (address for address in direct if address.startswith("/ip4/127.")), next(iter(direct), "")
+    )

@@ -32,13 +32,13 @@ if TYPE_CHECKING:
 SUITED_MAX: Final = 8
 """Maximum number of recommended offers. More than a screenful would be just another list."""
 
-_WANTED_SHOWN: Final = 50
-_LOOKED_AT: Final = 1_000
+_FORECASTS_MAX: Final = 50
+_CANDIDATES_MAX: Final = 1_000
 """Number of the newest offers to score for recommendations. A page waits about 20 ms for this."""
-_TOLD_FOR: Final = {"GRM": 1_000, "MLT": 1_000, "MIN": 60}
+_DEFAULT_PER_AMOUNT: Final = {"GRM": 1_000, "MLT": 1_000, "MIN": 60}
 """Default amount to quote a price for, by unit: 1 kg, 1 litre or 1 hour. Other units use 1."""
-_GIFT: Final = 0.0
-_ANYWHERE_M: Final = 20_000_000
+_GIFT_PRICE_SHARE: Final = 0.0
+_UNLIMITED_RADIUS_M: Final = 20_000_000
 
 
 class LearningFeature(NodeFeature):
@@ -57,17 +57,17 @@ class LearningFeature(NodeFeature):
 
         from passby.geo.product_kinds import is_way
 
-        learned, parts = self._parts.learner.learned, self._parts
-        judged = (*learned.judged, parts.next_places.judged)
+        learned, components = self._parts.learner.learned, self._parts
+        evaluations = (*learned.judged, components.next_places.judged)
         return {
             "at_ms": learned.at_ms or None,
             "deeds": learned.rows,
-            "models": [msgspec.to_builtins(one) for one in judged],
-            "wanted": [_demand(one) for one in learned.demand if not is_way(one.kind)][
-                :_WANTED_SHOWN
+            "models": [msgspec.to_builtins(evaluation) for evaluation in evaluations],
+            "wanted": [_demand(demand) for demand in learned.demand if not is_way(demand.kind)][
+                :_FORECASTS_MAX
             ],
-            "looked_for": parts.pool.wanted(),
-            "cells": {f"{cell:x}": often for cell, often in learned.cells.items()},
+            "looked_for": components.pool.wanted(),
+            "cells": {f"{cell:x}": count for cell, count in learned.cells.items()},
         }
 
     @route("POST /v1/learned")
@@ -107,44 +107,54 @@ class LearningFeature(NodeFeature):
         learner = self._parts.learner
         currency = currency or self._config().currency
         kind = kind_of(Side.OFFER, name, "", self._node.participant.market.meanings.names)
-        wanted = learner.demand(kind)
-        costs = {one: learner.price(kind, coin_of(currency, one)) for one in Unit}
+        demand = learner.demand(kind)
+        prices_by_unit = {
+            candidate_unit: learner.price(kind, coin_of(currency, candidate_unit))
+            for candidate_unit in Unit
+        }
         if not unit:
-            unit = max(Unit, key=lambda one: found.offers if (found := costs[one]) else 0)
-        cost = costs.get(Unit(unit)) if unit in list(Unit) else None
+            unit = max(
+                Unit,
+                key=lambda candidate_unit: (
+                    unit_price.offers if (unit_price := prices_by_unit[candidate_unit]) else 0
+                ),
+            )
+        kind_price = prices_by_unit.get(Unit(unit)) if unit in list(Unit) else None
         if per_amount is None:
-            per_amount = _TOLD_FOR.get(Unit(unit), 1) if cost else 1
-        chances = learner.chances
-        answer: AboutKind = {
+            per_amount = _DEFAULT_PER_AMOUNT.get(Unit(unit), 1) if kind_price else 1
+        sale_probabilities = learner.chances
+        response: AboutKind = {
             "kind": kind,
             "currency": currency,
             "unit": unit,
             "per_amount": per_amount,
-            "wanted": _demand(wanted) if wanted is not None else None,
-            "gift_goes": None if chances is None else round(goes_within(chances, _GIFT, 1), 2),
+            "wanted": _demand(demand) if demand is not None else None,
+            "gift_goes": None
+            if sale_probabilities is None
+            else round(goes_within(sale_probabilities, _GIFT_PRICE_SHARE, 1), 2),
             "price": None,
         }
-        if cost is not None:
-            usual = cost.usual * per_amount
+        if kind_price is not None:
+            median_price = kind_price.usual * per_amount
             price: UsualPrice = {
-                "usual_minor": round(usual),
-                "low_minor": round(cost.low * per_amount),
-                "high_minor": round(cost.high * per_amount),
-                "offers": cost.offers,
-                "people": cost.people,
+                "usual_minor": round(median_price),
+                "low_minor": round(kind_price.low * per_amount),
+                "high_minor": round(kind_price.high * per_amount),
+                "offers": kind_price.offers,
+                "people": kind_price.people,
                 "goes": None,
                 "falling_minor": [],
                 "falling_goes": None,
             }
-            if chances is not None:
-                planned = plan(chances, days)
+            if sale_probabilities is not None:
+                price_plan = plan(sale_probabilities, days)
                 price |= {
-                    "goes": round(goes_within(chances, 1.0, days), 2),
-                    "falling_minor": [round(share * usual) for share in planned.shares],
-                    "falling_goes": round(planned.goes, 2),
+                    "goes": round(goes_within(sale_probabilities, 1.0, days), 2),
+                    "falling_minor": [round(share * median_price) for share in price_plan.shares],
+                    "falling_goes": round(price_plan.goes, 2),
                 }
-            answer["price"] = price
-        return answer
+            response["price"] = price
+        return response
 
     @route("GET /v1/learned/next-hour")
     async def next_hour(self) -> NextHour:
@@ -158,19 +168,19 @@ class LearningFeature(NodeFeature):
         from passby.node.features.learning.location_prediction import PLACE_RESOLUTION
 
         market = self._node.participant.market
-        home = parent_at(market.home, PLACE_RESOLUTION)
+        home_cell = parent_at(market.home, PLACE_RESOLUTION)
         places: list[NextPlace] = []
-        for cell, chance in self._parts.next_places.likely().items():
-            if cell == home:
+        for cell, probability in self._parts.next_places.likely().items():
+            if cell == home_cell:
                 continue
             lots = market.near(
-                Side.OFFER, own=False, cell=cell, limit=SUITED_MAX, radius_m=_ANYWHERE_M
+                Side.OFFER, own=False, cell=cell, limit=SUITED_MAX, radius_m=_UNLIMITED_RADIUS_M
             )
             places.append(
                 {
                     "cell": cell_text(cell),
                     "near": place_near(cell),
-                    "chance": round(chance, 2),
+                    "chance": round(probability, 2),
                     "offers": [self._node.shown.lot(lot) for lot, _ in lots],
                 }
             )
@@ -186,34 +196,36 @@ class LearningFeature(NodeFeature):
         from passby.geo.product_kinds import is_way
         from passby.node.features.learning.report_text import kind_words
 
-        has = self._parts.kinds_at_home()
-        suits: dict[str, tuple[float, tuple[str, ...]]] = {}
+        owned_kinds = self._parts.kinds_at_home()
+        scores: dict[str, tuple[float, tuple[str, ...]]] = {}
         nearest: dict[str, tuple[float, BookLot]] = {}
         for lot, distance_m in self._node.participant.market.near(
             Side.OFFER,
             own=False,
             radius_m=self._config().radius_m,
-            limit=_LOOKED_AT,
+            limit=_CANDIDATES_MAX,
             newest=True,
         ):
             if lot.kind is None or is_way(lot.kind):
                 continue
-            if lot.kind not in suits:
-                suits[lot.kind] = self._parts.learner.suits(lot.kind, has)
-            before = nearest.get(lot.kind)
-            if suits[lot.kind][0] > 0 and (before is None or distance_m < before[0]):
+            if lot.kind not in scores:
+                scores[lot.kind] = self._parts.learner.suits(lot.kind, owned_kinds)
+            nearest_so_far = nearest.get(lot.kind)
+            if scores[lot.kind][0] > 0 and (
+                nearest_so_far is None or distance_m < nearest_so_far[0]
+            ):
                 nearest[lot.kind] = distance_m, lot
-        found = [(*suits[kind], lot) for kind, (_, lot) in nearest.items()]
-        best = sorted(found, key=lambda one: -one[0])[:SUITED_MAX]
+        candidates = [(*scores[kind], lot) for kind, (_, lot) in nearest.items()]
+        best = sorted(candidates, key=lambda candidate: -candidate[0])[:SUITED_MAX]
         return {
             "offers": [
                 {
                     "lot": self._node.shown.lot(lot),
-                    "chance": round(chance, 3),
-                    "because": [kind_words(one) for one in because],
-                    "is_habit": because == (lot.kind,),
+                    "chance": round(probability, 3),
+                    "because": [kind_words(reason) for reason in reasons],
+                    "is_habit": reasons == (lot.kind,),
                 }
-                for chance, because, lot in best
+                for probability, reasons, lot in best
             ]
         }
 
