@@ -43,8 +43,8 @@ SLOW := protocol/trade_model protocol/trade_order protocol/stock_replay ledger/a
 	ledger/checkpoint ledger/claims ledger/proof ledger/proof_model ledger/retention \
 	ledger/store_checkpoints ledger/stores_agree ledger/sync_order ledger/witness geo/book \
 	geo/place_names geo/lexicon/meaning
-QUICK := tests/protocol tests/ledger tests/geo tests/test_house.py tests/test_former_names.py \
-	tests/node/formats tests/node/home \
+QUICK := tests/protocol tests/ledger tests/geo tests/test_project_layout.py tests/test_former_names.py \
+	tests/node/parsing tests/node/home \
 	$(foreach one,$(SLOW),--ignore=tests/$(dir $(one))test_$(notdir $(one)).py)
 
 quick: .venv/.installed ## run the fast core tests (about a minute)

@@ -34,8 +34,9 @@ _home = pytest.StashKey[Path]()
 
 # Files and folders that take a minute or more. Begun last, they would keep one core waiting.
 LONGEST = (
-    *("test_crawl.py", "test_no_english.py", "stateful/", "sim/", "former/", "crash/", "host/"),
-    *("browser_looks.py", "browser_guests.py", "browser_jobs_trading.py"),
+    *("test_web_crawl.py", "test_i18n_completeness.py", "stateful/", "sim/", "crash/"),
+    *("mixed_versions/", "guest_hosting/"),
+    *("browser_accessibility.py", "browser_guests.py", "browser_trading_mobile.py"),
 )
 
 

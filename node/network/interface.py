@@ -1,7 +1,7 @@
 """What the rest of the node may ask of a network, whichever one it is.
 
 Two implementations keep this contract: `net_libp2p` over real sockets, `simulate.network` inside
-one process on virtual time. Both pass `tests/node/network/test_conformance.py`.
+one process on virtual time. Both pass `tests/node/network/test_interface_conformance.py`.
 
 A network announces (gossip: unordered, may be lost, may be late) and carries (streams:
 ordered, reliable until they break). Losing any gossip message must cost nothing but time.

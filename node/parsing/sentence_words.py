@@ -1,7 +1,7 @@
 """Words of whole sentences in which something is offered or asked for, in five languages.
 
 All are in lower case, as `str.casefold` leaves them. A name with a number in it that is read as an
-amount needs a line here, and one in tests/node/formats/test_names_with_numbers.py.
+amount needs a line here, and one in tests/node/parsing/test_offer_sentence_numbers.py.
 """
 
 from __future__ import annotations

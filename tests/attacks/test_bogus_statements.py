@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from tests.ledger.authors import Author
 from tests.ledger.people import state
-from tests.ledger.test_bundle import bring
+from tests.node.features.audit.test_proof_bundle import bring
 
 from passby.ledger.store_sqlite import SqliteStore
 from passby.protocol import root_statements

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from tests.ledger.authors import NOW_MS, SALT, Author, named
-from tests.node.features.reports.test_report import Outline, hold
+from tests.node.features.audit.test_html_report import Outline, hold
 
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import Finding, Report, Severity

@@ -17,7 +17,7 @@ import pytest
 from mnemonic import Mnemonic
 from playwright.sync_api import Browser, Page, Request, expect
 from tests.browser.street import PATIENCE_MS, browsing
-from tests.node.host.conftest import Operator
+from tests.node.features.guest_hosting.conftest import Operator
 from tests.node.web.browsers import CELL
 
 from passby.node.clock import machine_clock

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Page, expect
 from tests.browser.street import browsing, neighbours
-from tests.node.features.photos.colour_model import photo
-from tests.node.features.photos.test_photos import RED, put_model
+from tests.node.features.photo_recognition.colour_model import photo
+from tests.node.features.photo_recognition.test_photo_recognition import RED, put_model
 
 from passby.node.features.photo_recognition.limits import LOOK_WITHIN_S
 from passby.node.lab import demo

@@ -20,7 +20,7 @@ import pytest
 from PIL import Image
 from playwright.sync_api import Browser, Page, expect
 from tests.browser.street import PATIENCE_MS, browsing, neighbours
-from tests.node.web.test_begin import passby
+from tests.node.web.test_setup_wizard import passby
 from tests.shell import run_passby
 
 from passby.node.lab.demo.local_cluster import Household, wait_for

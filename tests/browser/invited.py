@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 from tests.browser.street import PATIENCE_MS, chromium
-from tests.node.host.conftest import Operator
+from tests.node.features.guest_hosting.conftest import Operator
 from tests.node.web.own_certificate import write_certificate
 
 from passby.node.home.config import with_value

@@ -17,7 +17,7 @@ from tests.routers.lab import Namespace, until
 FORMER = ROOT / "tests" / "ledger" / "schemas" / "9.db"
 MOVE_IN = """
 import sys
-from tests.node.host.guest_browser import move_in
+from tests.node.features.guest_hosting.guest_browser import move_in
 from tests.routers.lab import until
 moved = move_in(*sys.argv[1:])
 until(lambda: moved.get("/").status == 200)

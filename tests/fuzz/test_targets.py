@@ -37,7 +37,7 @@ def readers() -> set[str]:
     for storey in ("protocol", "ledger", "geo", "node"):
         for path in sorted((ROOT / storey).rglob("*.py")):
             of_terminal = path.stem.endswith("commands")  # what a person types there themselves
-            if of_terminal or {"cli", "lab", "reports"} & set(path.relative_to(ROOT).parts):
+            if of_terminal or {"cli", "lab"} & set(path.relative_to(ROOT).parts):
                 continue
             module = ".".join(path.relative_to(ROOT).with_suffix("").parts)
             for at in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):

@@ -28,7 +28,7 @@ from itertools import combinations
 
 import msgspec
 from tests.ledger.authors import named
-from tests.protocol.test_stock_replay import book_keeping
+from tests.protocol.test_stock_accounting_replay import book_keeping
 
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import Severity

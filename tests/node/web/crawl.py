@@ -1,6 +1,6 @@
 """A visitor who opens every page, follows each link, and sends each form: blank, badly and well.
 
-`test_crawl.py` sends each form from one home. To send all that each home has, and read how many
+`test_web_crawl.py` sends each form from one home. To send all that each home has, and read how many
 pages and forms that were:
 
     python -m tests.node.web.crawl

@@ -1,0 +1,94 @@
+"""A browser asks to be told, and its service worker shows what a push service brings.
+
+Real push services are not asked: the browser's own part of a subscription is made here, with real
+keys, and what the node has sent is handed to the service worker as the browser would.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from playwright.sync_api import Browser, expect
+from tests.browser.street import browsing
+from tests.node.features.push.push_service import PushedBrowser, push_service
+
+from passby.node.lab.demo.local_cluster import Household, wait_for
+
+SUBSCRIBE = """(address) => {
+  let held = null;
+  PushManager.prototype.getSubscription = async () => held;
+  PushManager.prototype.subscribe = async (options) => held = {
+    options: { applicationServerKey: options.applicationServerKey.buffer },
+    toJSON: () => address,
+    unsubscribe: async () => { held = null; return true; },
+  };
+}"""
+
+SHOWN = """async () => {
+  const worker = await navigator.serviceWorker.ready;
+  return (await worker.getNotifications()).map((one) => one.body);
+}"""
+
+
+def test_a_browser_is_told_that_something_waits(browser: Browser, street: list[Household]) -> None:
+    anna = street[0]
+    with push_service() as service, browsing(browser, anna, permissions=["notifications"]) as page:
+        anna.post("/v1/settings", {"key": "push_services", "value": service.origin})
+        phone = PushedBrowser(service, "phone")
+        keys = phone.address.keys
+        address = {
+            "endpoint": phone.address.endpoint,
+            "keys": {"p256dh": keys.p256dh, "auth": keys.auth},
+        }
+        page.add_init_script(f"({SUBSCRIBE})({address!r})")
+        page.reload()
+        page.get_by_role("button", name="Tell me here").click()
+        expect(page.get_by_text("This device tells you when something waits.")).to_be_visible()
+        assert anna.post("/v1/notify/test")["told"] == [{"way": "phones", "fault": None}]
+        (pushed,) = service.came
+
+        registrations: list[dict[str, Any]] = []
+        tools = page.context.new_cdp_session(page)
+        tools.on(
+            "ServiceWorker.workerRegistrationUpdated",
+            lambda event: registrations.extend(event["registrations"]),
+        )
+        tools.send("ServiceWorker.enable")
+        page.wait_for_function(
+            "navigator.serviceWorker.controller || navigator.serviceWorker.ready"
+        )
+        origin = page.evaluate("location.origin")
+        for data in (f'{{"text": "{phone.read(pushed)["text"]}!"}}', ""):
+            tools.send(
+                "ServiceWorker.deliverPushMessage",
+                {
+                    "origin": origin,
+                    "registrationId": registrations[-1]["registrationId"],
+                    "data": data,
+                },
+            )
+            # Of two the newer stays; without words of the node's, those of the page.
+            wanted = "Something waits for you" + ("!" if data else "")
+            wait_for("the notice", lambda wanted=wanted: page.evaluate(SHOWN) == [wanted])
+        page.get_by_role("button", name="No more").click()
+        expect(page.get_by_role("button", name="Tell me here")).to_be_visible()
+        assert anna.get("/v1/phones")["told"] == []
+
+
+def test_safari_is_told_what_it_lacks(browser: Browser, street: list[Household]) -> None:
+    with push_service() as service, browsing(browser, street[0]) as page:
+        keys = PushedBrowser(service, "mac").address.keys
+        address = {
+            "endpoint": "https://web.push.apple.com/mac",  # refused, and never called
+            "keys": {"p256dh": keys.p256dh, "auth": keys.auth},
+        }
+        # A page of its own: the refusal is an error in its console.
+        mac = page.context.new_page()
+        mac.add_init_script(f"({SUBSCRIBE})({address!r})")
+        mac.goto(page.url)
+        mac.get_by_role("button", name="Tell me here").click()
+        expect(mac.get_by_text("Safari is told only if")).to_be_visible()
+        mac.close()
+        page.add_init_script("delete window.PushManager; navigator.standalone = false")
+        page.reload()
+        expect(page.get_by_text("Add this page to your home screen")).to_be_visible()

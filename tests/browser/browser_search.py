@@ -1,0 +1,226 @@
+"""Everyday jobs on a phone: getting in, offering, finding.
+
+With PICTURES=FOLDER, the screens are saved there.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator
+from io import BytesIO
+from pathlib import Path
+from typing import Final
+
+import pytest
+from axe_playwright_python.sync_playwright import Axe
+from PIL import Image
+from playwright.sync_api import Browser, Page, expect
+from tests.browser.invited import PHONE, ask_first_question, host, new_phone, offer
+from tests.browser.street import browsing
+from tests.node.features.guest_hosting.conftest import Operator
+from tests.node.web.browsers import CELL
+from tests.node.web.test_setup_wizard import passby
+from tests.shell import run_passby
+
+from passby.node.clock import machine_clock
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+
+CLICKS_MAX: Final = 8
+OVER: Final = "document.documentElement.scrollWidth - document.documentElement.clientWidth"
+
+
+@pytest.fixture(scope="module")
+def ada(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
+    with host(tmp_path_factory.mktemp("f")) as found:
+        yield found
+
+
+@pytest.fixture(scope="module")
+def bo(ada: Operator, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Household]:
+    found = Household(
+        tmp_path_factory.mktemp("f") / "bo", "Bo", CELL, *free_ports(1), machine_clock()
+    )
+    found.start()
+    try:
+        found.wait_until_up()
+        found.post("/v1/join", {"address": ada.get("/v1/invite")["link"]})
+        yield found
+    finally:
+        found.stop()
+
+
+def look_at(page: Page, name: str) -> None:
+    """Find nothing on this screen that shuts people out, and nothing beyond its edge."""
+    if folder := os.environ.get("PICTURES"):
+        page.screenshot(path=Path(folder) / f"{name}.png", full_page=True)
+    assert page.evaluate(OVER) <= 0
+    found = Axe().run(page).response["violations"]
+    assert [(one["id"], one["nodes"][0]["html"]) for one in found] == []
+
+
+def press(page: Page, name: str) -> None:
+    named = page.get_by_role("link", name=name).or_(page.get_by_role("button", name=name))
+    named.first.click()
+
+
+def find(page: Page, words: str) -> None:
+    press(page, "Near you")
+    page.get_by_label("What are you looking for?").fill(words)
+    press(page, "Find")
+
+
+def test_the_first_start_ends_among_the_things_of_whoever_invited(
+    browser: Browser, ada: Operator, tmp_path: Path
+) -> None:
+    offer(ada, "Garden table")
+    home = tmp_path / "h"
+    here = ("--page", "127.0.0.1:0", "--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns")
+    with passby(home, "start", *here) as start, new_phone(browser) as (page, _):
+        try:
+            assert start.stdout
+            page.goto(re.findall(r"http://\S+", start.stdout.readline())[0])
+            page.get_by_label("What do neighbours call you?").fill("Marta")
+            page.get_by_label("Where do you live, roughly?").fill("1017 Amsterdam")
+            page.get_by_text("Later", exact=True).click()
+            page.get_by_text("I have a link from a neighbour").click()
+            page.get_by_label("The link").fill(ada.get("/v1/invitation")["message"])
+            press(page, "Move in")
+            press(page, "Near you")
+            expect(page.locator("li", has_text="Garden table")).to_contain_text("minutes’ walk")
+        finally:
+            start.terminate()
+            run_passby("--home", str(home), "down")
+
+
+def test_a_bike_is_offered_by_its_photo(browser: Browser, ada: Operator, bo: Household) -> None:
+    photo = BytesIO()
+    Image.new("RGB", (800, 600), "#2060c0").save(photo, "JPEG")
+    with browsing(browser, ada, **PHONE) as page:
+        press(page, "Offer")
+        expect(page.get_by_text("Take or choose a photo")).to_be_in_viewport()
+        look_at(page, "offer")
+        with page.expect_file_chooser() as asked:
+            page.get_by_label("Take or choose a photo").click()
+        asked.value.set_files(
+            {"name": "a.jpg", "mimeType": "image/jpeg", "buffer": photo.getvalue()}
+        )
+        page.get_by_label("What is it?").fill("Blue tandem, 40 euro")
+        expect(page.locator("aside h3")).to_have_text("Blue tandem")
+        expect(page.locator("aside canvas")).to_be_visible()
+        look_at(page, "offer-filled")
+        press(page, "Offer it")
+        expect(page.get_by_text("It is up.")).to_be_visible()
+    with browsing(browser, bo, **PHONE) as page:
+        find(page, "tandem")
+        shown = page.locator("li", has_text="Blue tandem").locator("img")
+        expect(shown).to_have_js_property("naturalWidth", 320)
+
+
+def test_bikes_are_found_as_fahrrad_and_chips_filter_at_once(
+    browser: Browser, ada: Operator, bo: Household
+) -> None:
+    things = {"Old bike": 0, "Red bike": 4000, "Mountain bike": 9000, "Bike lock": 0}
+    for name, minor in (things | {"Honig": 500, "Hammer": 0, "Curtains": 0}).items():
+        last = offer(ada, name, minor)
+    bo.wait_for_offer(last)
+    with browsing(browser, bo, **PHONE) as page:
+        names = page.locator("#things .name")
+        find(page, "Fahrrad")
+        for name in ("Old bike", "Red bike", "Mountain bike"):
+            expect(names.filter(has_text=name)).to_be_visible()
+        expect(names.filter(has_text="Bike lock")).to_have_count(0)
+        page.get_by_label("Free").check()
+        expect(names).to_have_text(["Old bike"])
+        press(page, "Old bike")
+        expect(page.get_by_role("button", name="Ask for it")).to_be_visible()
+        page.go_back()
+        expect(names).to_have_text(["Old bike"])
+        press(page, "Near you")
+        look_at(page, "near")
+        page.get_by_label("Food").check()
+        expect(names).to_have_text(["Honig"])
+        page.get_by_label("Tools").check()
+        expect(names.filter(has_text=re.compile("Honig|Hammer"))).to_have_count(2)
+        expect(page.get_by_label("Tools")).to_be_focused()
+        offer(ada, "Sofa")
+        offer(ada, "Tomatoes")
+        expect(names.filter(has_text="Tomatoes")).to_be_visible()
+        expect(names.filter(has_text="Sofa")).to_have_count(0)
+
+
+def test_a_third_neighbour_asks_a_question_within_eight_clicks_of_the_invitation(
+    browser: Browser, ada: Operator
+) -> None:
+    offer(ada, "Wooden ladder")
+    with browsing(browser, ada, **PHONE) as page:
+        page.goto(f"{page.url}invite")
+        look_at(page, "invite")
+        (link,) = re.findall(r"https://\S+", page.locator("#address").input_value())
+    with new_phone(browser) as (page, clicks):
+        page.goto(link)
+        expect(page.get_by_role("heading", name="Ada invites you")).to_be_visible()
+        look_at(page, "invitation")
+        ask_first_question(page, link, ada, "Wooden ladder")
+        assert 0 < len(clicks) <= CLICKS_MAX
+        assert ada.guests.names() == ["Cleo"]
+        wait_for("Ada's trust", lambda: "Cleo" in str(ada.get("/v1/vouches")))
+        page.goto(link)
+        press(page, "I have moved in already")
+        expect(page.get_by_role("link", name="Cleo")).to_be_visible()
+
+
+def test_a_drill_is_offered_with_its_history(
+    browser: Browser, ada: Operator, bo: Household
+) -> None:
+    with browsing(browser, ada, **PHONE) as page:
+        press(page, "Things")
+        press(page, "Add a thing")
+        page.get_by_label("What is it?").fill("Cordless drill")
+        press(page, "Keep it")
+        page.get_by_label("A word about it").fill("new battery")
+        press(page, "Mended")
+        expect(page.get_by_role("list", name="Its life")).to_contain_text("new battery")
+        press(page, "Give it away")
+        expect(page.get_by_text("It is up.")).to_be_visible()
+    with browsing(browser, bo, **PHONE) as page:
+        find(page, "Bohrmaschine")
+        press(page, "Cordless drill")
+        expect(page.locator("#history")).to_contain_text(
+            re.compile("mended|repaired", re.IGNORECASE)
+        )
+
+
+def test_a_wish_that_nobody_hears_of_is_met(browser: Browser, ada: Operator, bo: Household) -> None:
+    with browsing(browser, bo, **PHONE) as page:
+        find(page, "sewing machine")
+        press(page, "only tell me")
+        expect(page.get_by_role("radio", name="Only tell me")).to_be_checked()
+        press(page, "Look for it")
+        expect(page.get_by_text("Only you know.")).to_be_visible()
+        assert bo.get("/v1/book", own=1, side="request")["lots"] == []
+        bo.wait_for_offer(offer(ada, "Alte Nähmaschine"))
+        press(page, "Home")
+        expect(page.get_by_text("what you look for: Alte Nähmaschine")).to_be_visible()
+
+
+def test_the_map_says_where_one_is_and_takes_own_places(browser: Browser, bo: Household) -> None:
+    with browsing(browser, bo, **PHONE) as page:
+        press(page, "Near you")
+        press(page, "Map")
+        drawn = page.locator("svg.map")
+        for known in ("you", "1013", "1017"):
+            expect(drawn.get_by_text(known, exact=True)).to_be_visible()
+        press(page, "Your places")
+        press(page, "near 1017")
+        page.get_by_label("What do you call it?").fill("school")
+        look_at(page, "places")
+        press(page, "Put it on the map")
+        page.get_by_label("What do you call it?").fill("station")
+        page.get_by_label("Where is it?").fill("1013")
+        press(page, "Put it on the map")
+        press(page, "Near you")
+        expect(drawn.locator(".land")).to_have_count(3)
+        for own in ("school", "station"):
+            expect(drawn.get_by_text(own)).to_be_visible()
+        look_at(page, "map")

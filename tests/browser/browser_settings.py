@@ -1,0 +1,221 @@
+"""A phone, German, an IBAN, the look, a copy and its way back: by clicks, at 390 pixels."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+from axe_playwright_python.sync_playwright import Axe
+from playwright.sync_api import Browser, Error, Page, expect
+from tests.browser.street import PATIENCE_MS, browsing
+from tests.node.web.every_state import listed, lot
+from tests.node.web.test_setup_wizard import passby
+from tests.node.web.with_words import Person, living
+from tests.shell import run_passby
+
+from passby.node.lab.demo.local_cluster import Household, wait_for
+
+PHONE: Final[dict[str, Any]] = {"viewport": {"width": 390, "height": 844}}
+LIGHT, DARK = "rgb(251, 250, 247)", "rgb(22, 24, 27)"
+HERE: Final = ("--page", "127.0.0.1:0", "--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns")
+
+
+@contextmanager
+def two(folder: Path, *module: str) -> Iterator[tuple[Person, Household]]:
+    """Have Anna, who has only ever been called, and Bo; `module` runs her node."""
+    with ExitStack() as ends:
+        anna = ends.enter_context(living(folder, "Anna", *module))
+        bo = ends.enter_context(living(folder, "Bo")).node
+        bo.post("/v1/join", {"address": anna.node.get("/v1/invite")["link"]})
+        wait_for("both", lambda: anna.node.get("/v1/status")["chains"] == 2)
+        yield anna, bo
+
+
+@pytest.fixture(scope="module")
+def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Person, Household]]:
+    with two(tmp_path_factory.mktemp("s"), "tests.browser.phones_on_loopback") as both:
+        yield both
+
+
+@contextmanager
+def settings(browser: Browser, home: Household, **options: Any) -> Iterator[Page]:
+    """Open "This node"; whatever is done there, the node does not begin anew."""
+    with browsing(browser, home, **PHONE, **options) as page:
+        page.get_by_role("link", name="You and this node").click()
+        yield page
+    assert "the node starts again" not in home.home.log_path.read_text()
+
+
+def is_sound(page: Page, name: str) -> None:
+    """Assert that axe finds nothing, and all fits; with SHOTS, keep a picture there."""
+    found = Axe().run(page).response["violations"]
+    assert [(one["id"], one["nodes"][0]["html"]) for one in found] == []
+    assert page.evaluate("document.documentElement.scrollWidth") <= PHONE["viewport"]["width"]
+    if folder := os.environ.get("SHOTS"):
+        page.screenshot(path=f"{folder}/{name}.png", full_page=True)
+
+
+def test_one_tap_has_pages_commands_and_notices_speak_german(
+    browser: Browser, pair: tuple[Person, Household]
+) -> None:
+    (anna, _), bo = pair
+    with settings(browser, anna) as page:
+        is_sound(page, "node")
+        page.get_by_role("button", name="Deutsch").click()
+        expect(page.get_by_role("heading", name="Einstellungen")).to_be_in_viewport()
+        expect(page.get_by_role("button", name="Deutsch", pressed=True)).to_be_visible()
+        is_sound(page, "german")
+        assert "läuft schon" in run_passby("--home", str(anna.home.path), "status").stdout
+        (ladder,) = listed(anna, lot("Leiter"))
+        bo.wait_for_offer(ladder)
+        bo.post("/v1/trades", {"lot": ladder})
+        told = wait_for("the notice", lambda: anna.get("/v1/news")["notices"])
+        assert told[0]["text"].startswith("Bo fragt nach")
+        page.get_by_role("button", name="English").click()
+        expect(page.get_by_role("heading", name="Settings")).to_be_visible()
+
+
+def test_an_iban_reaches_who_owes_money_already(
+    browser: Browser, pair: tuple[Person, Household]
+) -> None:
+    (anna, _), bo = pair
+    (vase,) = listed(anna, lot("Vase"))
+    bo.wait_for_offer(vase)
+    trade = bo.post("/v1/trades", {"lot": vase})["id"]
+    anna.wait_for_trade(trade)
+    anna.post(f"/v1/trades/{trade}/accept")
+    bo.wait_for_state(trade, "CONFIRMED")
+    with settings(browser, anna) as page:
+        page.get_by_text("Your bank account").click()
+        field, save = page.get_by_label("Where does money go?"), page.locator("#money button")
+        field.fill("NL91 ABNA 0417 1643 01")
+        save.click()
+        expect(page.get_by_role("alert")).to_contain_text("Compare it with your bank card.")
+        expect(field).to_have_value("NL91 ABNA 0417 1643 01")
+        is_sound(page, "wrong-iban")
+        field.fill("nl91\N{NO-BREAK SPACE}abna 0417 1643 00")
+        save.click()
+        expect(page.get_by_text("Saved. It counts from now on.")).to_be_in_viewport()
+        is_sound(page, "iban")
+        wait_for("the account", lambda: "NL91ABNA0417164300" in str(bo.get(f"/v1/trades/{trade}")))
+
+
+@pytest.mark.parametrize(("device", "chosen"), [("light", "Dark"), ("dark", "Light")])
+def test_the_pages_are_light_or_dark_whatever_the_device_says(
+    browser: Browser, pair: tuple[Person, Household], device: str, chosen: str
+) -> None:
+    paper = {"light": LIGHT, "dark": DARK}
+    with settings(browser, pair[0].node, color_scheme=device) as page:
+        for button, theme in ((chosen, chosen.lower()), ("As the device", device)):
+            page.get_by_role("button", name=button, exact=True).click()
+            expect(page.get_by_role("button", name=button, pressed=True)).to_be_in_viewport()
+            expect(page.locator("body")).to_have_css("background-color", paper[theme])
+            is_sound(page, f"{theme}-on-{device}")
+
+
+def test_a_phone_is_let_in_and_shut_out_again(
+    browser: Browser, pair: tuple[Person, Household]
+) -> None:
+    with settings(browser, pair[0].node) as page, browser.new_context(**PHONE) as other:
+        page.get_by_role("link", name="Let a phone in").click()
+        page.get_by_role("button", name="Yes, let them call").click()
+        page.get_by_label("Whose phone is it?").fill("Anna’s phone")
+        is_sound(page, "phone")
+        page.get_by_role("button", name="Show the code").click()
+        phone = other.new_page()
+        phone.goto(page.get_by_label("Or open this there").input_value())
+        expect(phone.get_by_role("link", name="Messages")).to_be_visible()
+        page.get_by_role("link", name="Done").click()
+        expect(page.get_by_role("heading", name="Anna’s phone")).to_be_visible()
+        page.get_by_role("link", name="Let a phone in").click()
+        page.get_by_role("button", name="Let no phones in any more").click()
+        expect(page.get_by_role("heading", name="Phones and computers")).to_be_visible()
+        with pytest.raises(Error, match="ERR_CONNECTION"):
+            phone.reload()
+
+
+def saved_copy(page: Page, folder: Path) -> Path:
+    """Save a copy on "This node"; the page says so by itself."""
+    missing = page.get_by_role("heading", name="Your things and messages have no new copy")
+    expect(missing).to_be_visible()
+    with page.expect_download() as download:
+        page.get_by_role("link", name="Save a copy now").click()
+    download.value.save_as(folder / download.value.suggested_filename)
+    expect(missing).to_be_hidden()
+    expect(page.locator("summary", has_text="Copies")).to_contain_text("the last")
+    return folder / download.value.suggested_filename
+
+
+def bring_back(page: Page, file: Path, words: str) -> None:
+    page.get_by_label("The file of your copy").set_input_files(file)
+    page.get_by_label("Your 24 words").fill(words)
+    page.get_by_role("button", name="Bring it back").click()
+
+
+def go_on(page: Page, *names: str) -> None:
+    """Go on in place of the old computer, with the words that were typed once."""
+    expect(page.get_by_role("heading", name="Welcome back, Anna")).to_be_visible()
+    page.get_by_role("button", name="Bring them here").click()
+    for name in names:
+        expect(page.get_by_role("heading", name=name)).to_be_visible()
+    is_sound(page, "lost")
+    page.get_by_role("button", name="Block it, and go on here").click()
+    expect(page.get_by_text("The old computer is blocked.")).to_be_visible()
+    is_sound(page, "taken-over")
+
+
+def offers_at(home: Household) -> dict[str, str]:
+    return {one["name"]: one["author"] for one in home.get("/v1/book", own=0)["lots"]}
+
+
+def test_a_copy_brings_a_lost_home_back_on_a_new_computer(browser: Browser, tmp_path: Path) -> None:
+    with two(tmp_path) as ((anna, words), bo), ExitStack() as ends:
+        listed(anna, lot("Old bike"))
+        with settings(browser, anna) as page:
+            file = saved_copy(page, tmp_path)
+        bo.wait_for_offer(*listed(anna, lot("Lamp")))  # which only a neighbour knows of
+        lost = anna.get("/v1/id")["author"]
+        anna.kill()
+
+        ends.callback(run_passby, "--home", str(tmp_path / "new"), "down")
+        start = ends.enter_context(passby(tmp_path / "new", "start", *HERE))
+        ends.callback(start.terminate)
+        assert start.stdout
+        page = ends.enter_context(browser.new_context(**PHONE, locale="en-GB")).new_page()
+        page.set_default_timeout(PATIENCE_MS)
+        page.goto(re.findall(r"http://\S+", start.stdout.readline())[0])
+        page.get_by_role("link", name="I have been here before").click()
+        is_sound(page, "begin-restore")
+        numbered = [f"{at}. {word.title()}," for at, word in enumerate(words.split(), 1)]
+        bring_back(page, file, " ".join([*numbered[:6], "7. Tomatoe", *numbered[7:]]))
+        expect(page.get_by_role("alert")).to_contain_text("Word 7 cannot be “tomatoe”.")
+        bring_back(page, file, "\n".join(numbered))
+        go_on(page, "Old bike", "Lamp")
+        wait_for("both", lambda: len(now := offers_at(bo)) == 2 and lost not in now.values())
+
+
+def test_a_copy_takes_the_place_of_a_home_that_is_in_use(browser: Browser, tmp_path: Path) -> None:
+    with two(tmp_path) as ((anna, words), bo), browsing(browser, anna, **PHONE) as page:
+        anna.post("/v1/things", {"things": [{"product": {"name": "Drill"}, "amount": 1}]})
+        page.get_by_role("link", name="You and this node").click()
+        file = saved_copy(page, tmp_path)
+        anna.post(f"/v1/things/{anna.get('/v1/things')['things'][0]['id']}/forget")
+        bo.wait_for_offer(*listed(anna, lot("Lamp")))
+        before = anna.get("/v1/id")["author"]
+        page.get_by_role("link", name="Bring a copy back").click()
+        bring_back(page, Path(__file__), words)
+        expect(page.get_by_role("alert")).to_contain_text("This file is no copy of a home.")
+        is_sound(page, "restore")
+        bring_back(page, file, words)
+        is_sound(page, "restored")
+        go_on(page, "Lamp")
+        page.get_by_role("main").get_by_role("link", name="Home").click()
+        page.get_by_role("link", name="Things", exact=True).click()
+        expect(page.get_by_text("Drill")).to_be_visible()
+        wait_for("the lamp", lambda: offers_at(bo).get("Lamp", before) != before)
+        assert len(list(anna.home.path.glob("replaced-*/passby.db"))) == 1

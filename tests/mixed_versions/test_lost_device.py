@@ -1,0 +1,128 @@
+"""A laptop is lost in the middle of three trades with forty offers up; the next one finishes all.
+
+Bo has today's version, Cora the former one. All are real daemons, over TCP.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from tests.mixed_versions.former_node import TODAY, FormerNode, audited
+from tests.node.cli.neighbours import Neighbour, join, until
+from tests.node.features.devices.test_recovery_commands import Again, begun, end, restored, typed
+
+from passby.node.api.client import Client
+from passby.node.clock import machine_clock
+from passby.node.home.data_directory import Home
+
+ROWS = 39
+
+
+def state_of(home: Neighbour, trade: str) -> str:
+    found: str = Client(Home.open(home.path), "").call("GET", f"/v1/trades/{trade}")["state"]
+    return found
+
+
+def is_known(client: Client, lot: str) -> bool:
+    lots = client.call("GET", "/v1/book", query={"limit": 100})["lots"]
+    return any(found["id"] == lot for found in lots)
+
+
+def lot_now(client: Client, name: str, lost: str) -> str | None:
+    """Return the offer of this name that is not by the lost device."""
+    lots = client.call("GET", "/v1/book", query={"limit": 100})["lots"]
+    return next((one["id"] for one in lots if one["name"] == name and one["author"] != lost), None)
+
+
+def open_trade(home: Neighbour, name: str, besides: str) -> str | None:
+    """Return the trade about something that has taken the place of an earlier one."""
+    trades = Client(Home.open(home.path), "").call("GET", "/v1/trades?state=open")["trades"]
+    for trade in trades:
+        is_about = any(leg["name"] == name for leg in trade["legs"])
+        if is_about and trade["id"] != besides and trade["state"] == "CONFIRMED":
+            return str(trade["id"])
+    return None
+
+
+def finish(giver: Neighbour, taker: Any, trade: str) -> None:
+    """Hand over, receive and pay."""
+    code = until(lambda: taker.call("GET", f"/v1/trades/{trade}")["code"])
+    until(lambda: state_of(giver, trade) == "CONFIRMED")
+    until(lambda: typed(giver, "trade", "show", trade)["legs"][0]["committed"])
+    typed(giver, "handover", trade, "--code", code)
+    until(lambda: taker.call("GET", f"/v1/trades/{trade}")["legs"][0]["handed_over"])
+    taker.call("POST", f"/v1/trades/{trade}/receive", body={})
+    until(lambda: typed(giver, "trade", "show", trade)["legs"][0]["received"])
+    typed(giver, "receive", trade, "--money")
+    until(lambda: taker.call("GET", f"/v1/trades/{trade}")["state"] == "SETTLED")
+
+
+async def test_the_next_laptop_finishes_what_the_lost_one_began(
+    sources: Path, tmp_path: Path
+) -> None:
+    lost = begun(tmp_path, "Anna")
+    bo = Neighbour(tmp_path / "b", "Bo", "52.377,4.884")
+    cora = FormerNode(sources, tmp_path / "c", "Cora", "52.378,4.884")
+    stock = tmp_path / "stock.csv"
+    rows = [f"Jar {number},food/jars,3,2EUR" for number in range(1, ROWS + 1)]
+    stock.write_text("\n".join(["name,category,amount,price", *rows]) + "\n")
+    try:
+        async with cora.running():
+            for one in (lost, bo):
+                assert one.up()[0] == 0
+            join(lost, bo)
+            await cora.post("/v1/join", address=typed(lost, "invite")["link"])
+            typed(lost, "import", str(stock))
+            typed(lost, "offer", "Drill", "--category", "tools", "--price", "10EUR")
+            own = typed(lost, "book", "--own", "--limit", "100")["lots"]
+            assert len(own) == ROWS + 1
+            ids = {lot["name"]: lot["id"] for lot in own}
+            ladder = typed(bo, "offer", "Ladder", "--category", "tools", "--price", "5EUR")["id"]
+            of_bo = Client(Home.open(bo.path), "")
+            until(lambda: is_known(of_bo, ids["Jar 1"]))
+            until(lambda: is_known(cora.client, ids["Jar 2"]))
+            until(lambda: is_known(Client(Home.open(lost.path), ""), ladder))
+            jar = typed(bo, "propose", ids["Jar 1"], "--amount", "1")["id"]
+            other = (await cora.post("/v1/trades", lot=ids["Jar 2"], amount=1))["id"]
+            climb = typed(lost, "propose", ladder)["id"]
+            for giver, trade in ((lost, jar), (lost, other), (bo, climb)):
+                until(lambda giver=giver, trade=trade: giver.code("accept", trade) == 0)
+            for trade in (jar, other, climb):
+                until(lambda trade=trade: state_of(lost, trade) == "CONFIRMED")
+
+            anna, key = restored(tmp_path, lost, bo)
+            await cora.post("/v1/join", address=typed(anna, "invite")["link"])
+            until(lambda: len(typed(anna, "trade", "list")["trades"]) == 3)
+            take_over = ["device", "take-over", key[:12], "--yes"]
+            done = typed(anna, *take_over, "--words-file", str(tmp_path / "words"))
+            assert len(done["lots"]) == ROWS + 1
+            assert {trade["id"] for trade in done["trades"]} == {jar, other, climb}
+            assert all(trade["asked"] for trade in done["trades"])
+
+            # Bo's node agrees anew by itself; Cora, whose node knows nothing of it, asks once more.
+            finish(anna, of_bo, until(lambda: open_trade(anna, "Jar 1", jar)))
+            finish(
+                bo, Client(Home.open(anna.path), ""), until(lambda: open_trade(bo, "Ladder", climb))
+            )
+            until(lambda: lot_now(cora.client, "Jar 2", key))
+            asked = await cora.post("/v1/trades", lot=lot_now(cora.client, "Jar 2", key), amount=1)
+            await cora.sees(asked["id"], "CONFIRMED")
+            finish(anna, cora.client, asked["id"])
+
+            # The same file again lists no row twice, and everything can be changed and ended.
+            typed(anna, "import", str(stock))
+            now = typed(anna, "book", "--own", "--limit", "100")["lots"]
+            assert {lot["name"]: lot["id"] for lot in now} == ids
+            typed(anna, "edit", ids["Drill"], "--price", "8EUR")
+            of_anna = Client(Home.open(anna.path), "")
+            for lot in ids.values():
+                of_anna.call("POST", f"/v1/lots/{lot}/close", body={})
+            assert typed(anna, "book", "--own")["lots"] == []
+            for one in (anna, bo):
+                assert typed(one, "audit")["findings"] == []
+        said = audited(cora.ledger, machine_clock(), sources)
+        assert not any("fork" in finding for finding in said.findings)
+        assert audited(cora.ledger, machine_clock(), TODAY).exit_code == 0
+    finally:
+        end(lost, bo, Again(tmp_path / "again"))

@@ -1,0 +1,153 @@
+"""Two nodes of today and two of the version before live through an hour, and use all that is new.
+
+Time is virtual, so that all which nodes do by themselves every few seconds or minutes is done as
+often as in an hour. The network is in memory; test_previous_release.py has the real one.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable
+from hashlib import sha256
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+from unittest.mock import patch
+
+import trio
+from tests.mixed_versions.both_imported import former, former_imported
+from tests.mixed_versions.former_node import AWAITED, CALLED_OFF
+
+from passby.ledger.audit import audit
+from passby.node.lab.simulate.memory_network import MemoryWorld
+from passby.node.lab.simulate.node_cluster import Village, simulate
+from passby.node.trade import handover
+
+HOUR_S = 3600
+PRICE = {"per_amount": 1, "currency": "EUR"}
+Node = Any
+"""A participant of either version: what is asked of them here has the same names in both."""
+
+
+def quick(code: str, propose: bytes, giver: bytes, holder: bytes) -> bytes:
+    """Stand in for argon2id, during which virtual time would run away; it has its own tests."""
+    return sha256(b"\x00".join((code.encode(), propose, giver, holder))).digest()[:16]
+
+
+async def until(holds: Callable[[], object]) -> None:
+    """Wait until something holds; five minutes of virtual time mean never."""
+    with trio.fail_after(300):
+        while not holds():  # noqa: ASYNC110 - time is virtual
+            await trio.sleep(1)
+
+
+async def see(trade: bytes, state: str, *nodes: Node) -> None:
+    """Wait until all see a trade in a state, and hold that none of them accuses anybody."""
+
+    def is_seen(node: Node) -> bool:
+        return bool(node.chains.reader.record(trade) and node.desk.trade(trade).state == state)
+
+    for node in nodes:
+        await until(lambda node=node: is_seen(node))
+        assert not node.desk.trade(trade).faults
+
+
+async def agree(taker: Node, lister: Node, lot: bytes, after_s: float) -> bytes:
+    """Have one ask for a piece, and the other say yes after a while; return the trade."""
+    await until(lambda: lot in taker.market.offers)
+    trade: bytes = (await taker.desk.propose(lot, 1, respond_within_s=HOUR_S)).id
+    await see(trade, "PROPOSED", lister)
+    await trio.sleep(after_s)
+    await lister.desk.accept(trade)
+    await see(trade, "CONFIRMED", taker, lister)
+    return trade
+
+
+async def finish(taker: Node, lister: Node, trade: bytes) -> None:
+    """Have goods and money change hands."""
+    await lister.desk.handover(trade, taker.desk.code(taker.desk.trade(trade)), None)
+    await see(trade, "IN_CUSTODY", taker)
+    await taker.desk.receive(trade, None)
+    await see(trade, "DELIVERED", lister)
+    await lister.desk.paid(trade, None)
+    await see(trade, "SETTLED", taker, lister)
+
+
+async def change_mind(node: Node, lot: bytes, times: int) -> None:
+    """Edit, pause and resume an own offer, a minute apart."""
+    for turn in range(times):
+        await trio.sleep(60)
+        await node.own_offers.change(lot, {"price": PRICE | {"minor": 100 + turn}})
+        await node.own_offers.change(lot, {"name": f"Thing {turn}", "amount": 30 + turn})
+        await node.own_offers.pause(lot)
+        await trio.sleep(5)
+        await node.own_offers.resume(lot)
+
+
+async def trade_on(new: Node, old: Node, things: bytes, others: bytes, rounds: int) -> None:
+    """Trade in both directions; the new node calls every second promise off, and edits between."""
+    for turn in range(rounds):
+        sold = await agree(old, new, new.own_offers.newest(things), 120)
+        bought = await agree(new, old, others, 120)
+        new.another_day.ask(new.desk.trade(sold), new.clock() + 86_400_000, "Tomorrow?")
+        await new.own_offers.change(things, {"price": PRICE | {"minor": 200 + turn}})
+        if turn % 2:
+            await finish(old, new, sold)
+            await finish(new, old, bought)
+        else:
+            for trade in (sold, bought):
+                await new.desk.cancel(trade, "Not today")
+                await see(trade, "CANCELLED", new, old)
+
+
+def test_an_hour_with_all_that_is_new_costs_nobody_any_score(sources: Path, tmp_path: Path) -> None:
+    with (
+        former_imported(sources, tmp_path),
+        patch.object(handover, "stretch", quick),
+        patch.object(former("node.codes"), "stretch", quick),
+    ):
+        simulate(1, an_hour)
+
+
+async def an_hour(dice: random.Random) -> None:
+    world = MemoryWorld(1)
+    today = Village(world, dice, 2)
+    # The network between them is today's, and asks a gate to tell when somebody is let in again.
+    gate = type("Gate", (former("node.gate").Gate,), {"on_opened": lambda _self, _tell: None})
+    before = SimpleNamespace(
+        world=SimpleNamespace(node=lambda name: world.node(name, gate())),
+        dice=dice,
+        starts=lambda _villager: None,
+    )
+    make = former("node.simulate.village").Villager
+    villagers: list[Any] = [*today.villagers, make(before, "bo"), make(before, "cas")]
+    async with trio.open_nursery() as nursery:
+        for at, villager in enumerate(villagers):
+            await villager.start(nursery)
+            await villager.join(*villagers[:at])
+        ann, _ben, bo, _cas = nodes = [villager.participant for villager in villagers]
+        since = [villager.network.connected_since() for villager in villagers]
+        for node in nodes:
+            for other in nodes:
+                if other is not node:
+                    await node.circle.vouch(other.chains.author, stands=True)
+        jam, eggs, plums = [await villagers[at].offer("Thing") for at in (0, 0, 2)]
+        async with trio.open_nursery() as busy:
+            busy.start_soon(change_mind, ann, jam, 40)
+            busy.start_soon(trade_on, ann, bo, eggs, plums, 4)
+        await trio.sleep(HOUR_S - trio.current_time())
+        assert [villager.network.connected_since() for villager in villagers] == since
+        for villager in villagers:
+            assert villager.network.gate.standing.worst(9, trio.current_time()) == []
+            assert villager.heads() == villagers[0].heads()
+        now_ms = ann.clock()
+        nursery.cancel_scope.cancel()
+    assert_clean(villagers[:2], audit, now_ms, 4 * [CALLED_OFF])
+    assert_clean(villagers[2:], former("ledger.audit").audit, now_ms, 4 * [AWAITED])
+
+
+def assert_clean(villagers: list[Any], audits: Any, now_ms: int, findings: list[str]) -> None:
+    for villager in villagers:
+        report = audits(villager.store, now_ms, signatures=True)
+        assert [found.text.partition(",")[0] for found in report.findings] == findings
+        assert (report.chains, report.trades) == (4, 8)

@@ -1,0 +1,338 @@
+"""Today's nodes and one of the version before, over TCP: all that is new is used, nobody minds.
+
+The former node is a real daemon out of this repository's history, in a process of its own. All
+clocks are turned together, so that hours and days pass between the steps.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from tests.mixed_versions.former_node import AWAITED, CALLED_OFF, TODAY, FormerNode, audited
+from tests.node.networks import Libp2pMaker, eventually
+from tests.node.street import HOME, Household, Street, street
+
+from passby.geo.cells import cell_at, cell_text
+from passby.node.messages.delivery import TALK_PROTOCOL
+from passby.node.participant import NETWORK_ID, Private
+from passby.node.trust.invite_redemption import InviteAnswer
+from passby.protocol.direct_messages import MessageKind, MessageText, Order, OrderResult
+from passby.protocol.limits import ORDER_MAX
+from passby.protocol.trade import Trade, TradeState
+
+HOUR_MS, DAY_MS, DAY_S = 3_600_000, 86_400_000, 86_400
+NEXT_STREET = cell_at(52.381, 4.884)
+JAM: dict[str, Any] = {
+    "name": "Jam",
+    "category": "food/jam",
+    "unit": "H87",
+    "amount": 6,
+    "price": {"minor": 300, "per_amount": 1, "currency": "EUR"},
+}
+EGGS = JAM | {"side": "offer", "name": "Eggs", "category": "food/eggs", "amount": 12}
+
+
+class Lane:
+    """Ann and Cleo have today's version, Bo the former one."""
+
+    def __init__(self, here: Street, ann: Household, cleo: Household, bo: FormerNode) -> None:
+        self.here, self.ann, self.cleo, self.bo = here, ann, cleo, bo
+        self.bo_key = bo.home.ledger_key().public
+        self.bo_peer = ""
+        self.connected_s: dict[Household, float] = {}
+
+    async def meet_bo(self, *guests: Household) -> None:
+        """Have today's nodes join Bo by a link of his, or come back to him."""
+        for guest in guests:
+            link = (await self.bo.get("/v1/invite"))["link"]
+            peer, answer = await guest.participant.joining.join(link)
+            assert answer is InviteAnswer.WELCOME
+            self.bo_peer = peer
+            self.connected_s[guest] = guest.network.connected_since()[peer]
+
+    def pass_time(self, ms: int) -> None:
+        """Turn all clocks on together."""
+        self.here.pass_time(ms, self.ann, self.cleo)
+        self.bo.turn(self.here.clock.ahead_ms)
+
+    async def bo_finds(self, *lots: tuple[str, int, int], side: str = "offer") -> None:
+        """Wait until Bo finds just these of Ann's: name, how much is left, price."""
+        ann = self.ann.author.hex()
+
+        def finds() -> bool:
+            book = self.bo.client.call("GET", "/v1/book", query={"side": side})["lots"]
+            shown = [
+                (lot["name"], lot["remaining"], lot["price"]["minor"])
+                for lot in book
+                if lot["author"] == ann
+            ]
+            return shown == list(lots)
+
+        await self.bo.until(finds)
+
+    async def bo_asks(self, lot: bytes, amount: int, **more: int) -> bytes:
+        """Have Bo propose for something of Ann's; return the trade once she knows of it."""
+        asked = await self.bo.post("/v1/trades", lot=lot.hex(), amount=amount, **more)
+        trade = bytes.fromhex(asked["id"])
+        await self.ann.sees(trade, TradeState.PROPOSED)
+        return trade
+
+    def bo_genesis(self) -> bytes:
+        """Return the first entry of Bo's chain, which messages between devices are about."""
+        record = self.ann.participant.chains.reader.record_at(self.bo_key, 1)
+        assert record is not None
+        return record.entry.id
+
+    async def bo_lists_eggs(self) -> bytes:
+        """Have Bo offer something; return the lot once Ann knows of it."""
+        (listed,) = (await self.bo.post("/v1/lots", lots=[EGGS]))["results"]
+        lot = bytes.fromhex(listed["id"])
+        await eventually(lambda: self.ann.has_lot(lot))
+        return lot
+
+    async def bo_hears(self, trade: bytes, words: str) -> None:
+        """Wait until Bo can read what was said about a trade."""
+
+        def hears() -> bool:
+            talk = self.bo.client.call("GET", f"/v1/trades/{trade.hex()}")["talk"]
+            return any(said.get("text") == words for said in talk)
+
+        await self.bo.until(hears)
+
+    async def both_see(self, trade: bytes, state: TradeState) -> Trade:
+        """Wait until Ann and Bo see a trade in one state, and neither accuses anybody."""
+        seen = await self.ann.sees(trade, state)
+        assert not seen.faults
+        assert not (await self.bo.sees(trade.hex(), str(state)))["faults"]
+        return seen
+
+    async def nobody_minds(self) -> None:
+        """Hold that no node has taken anything off another's score, or ended a connection."""
+        peers = (await self.bo.get("/v1/peers"))["peers"]
+        scores = {peer["peer_id"]: peer["score"] for peer in peers}
+        for one in (self.ann, self.cleo):
+            assert scores[one.network.peer_id] == 0
+            assert one.network.gate.standing.worst(9, 0) == []
+            assert self.connected_s[one] in one.network.connected_since().values()
+
+
+async def test_a_node_of_before_takes_nothing_new_for_an_offence(
+    sources: Path, tmp_path: Path
+) -> None:
+    bo = FormerNode(sources, tmp_path / "bo", "Bo", "52.377,4.884")
+    dora = FormerNode(sources, tmp_path / "dora", "Dora", "52.376,4.884")
+    async with bo.running(), street(Libp2pMaker(), tmp_path) as here:
+        ann, cleo = (Household(here, name, HOME, NETWORK_ID) for name in ("ann", "cleo"))
+        for one in (ann, cleo):
+            one.private = Private(offers_path=tmp_path / f"{one.name}.offers")
+            await one.start()
+        await cleo.join(ann)
+        lane = Lane(here, ann, cleo, bo)
+        await lane.meet_bo(ann, cleo)
+        jam = await an_offer_changes(lane)
+        await a_request_changes(lane)
+        trade = await a_yes_comes_hours_later_and_is_called_off(lane, jam)
+        await a_taker_calls_off(lane)
+        await a_handover_is_put_off(lane, jam)
+        await devices_of_one_person_talk(lane, trade)
+        await lane.nobody_minds()
+        await ann_moves_house(lane, jam)
+        await they_trade_as_ever(lane, jam)
+        await lane.nobody_minds()
+        dora.turn(here.clock.ahead_ms)
+        async with dora.running():
+            await all_of_it_comes_by_sync(lane, dora)
+        await a_real_offence_is_seen(lane)
+    assert not bo.complaints()
+    assert not dora.complaints()
+    # Each of them holds the chains of all.
+    for ledger in (tmp_path / "ann.db", tmp_path / "cleo.db", bo.ledger, dora.ledger):
+        today = audited(ledger, here.clock(), TODAY)
+        assert (today.exit_code, today.trades) == (0, 5)
+        assert [CALLED_OFF in finding for finding in today.findings] == [True, True]
+    for ledger in (bo.ledger, dora.ledger):
+        former = audited(ledger, here.clock(), sources)
+        assert (former.exit_code, former.trades) == (3, 5)
+        assert former.findings == 2 * [f"incomplete {AWAITED}"]
+
+
+def left(household: Household, lot: bytes) -> int:
+    """Return how much of a lot a household finds on offer."""
+    found = household.participant.market.offers.get(lot)
+    return found.remaining if found else 0
+
+
+async def an_offer_changes(lane: Lane) -> bytes:
+    """Edit, pause and resume an offer; Bo sees one all the time."""
+    ann, own = lane.ann, lane.ann.participant.own_offers
+    jam = await ann.list(**JAM, pictures=("ab" * 44,))
+    await lane.bo_finds(("Jam", 6, 300))
+    lane.pass_time(HOUR_MS)
+    await own.change(jam, {"price": JAM["price"] | {"minor": 200}})
+    await lane.bo_finds(("Jam", 6, 200))
+    await own.change(jam, {"name": "Plum jam"})
+    await own.change(jam, {"amount": 5})
+    await lane.bo_finds(("Plum jam", 5, 200))
+    await own.pause(jam)
+    await lane.bo_finds()
+    lane.pass_time(HOUR_MS)
+    await own.resume(jam)
+    await lane.bo_finds(("Plum jam", 5, 200))
+    return jam
+
+
+async def a_request_changes(lane: Lane) -> None:
+    own = lane.ann.participant.own_offers
+    ladder = await lane.ann.list(**JAM | {"side": "request", "name": "Ladder", "amount": 1})
+    await lane.bo_finds(("Ladder", 1, 300), side="request")
+    await own.change(ladder, {"price": JAM["price"] | {"minor": 900}})
+    await lane.bo_finds(("Ladder", 1, 900), side="request")
+
+
+async def a_yes_comes_hours_later_and_is_called_off(lane: Lane, jam: bytes) -> bytes:
+    """Bo waits for a yes, the price changes meanwhile, another day is asked for, Ann calls off."""
+    node = lane.ann.participant
+    trade = await lane.bo_asks(node.own_offers.newest(jam), 2, respond_within_s=DAY_S)
+    lane.pass_time(5 * HOUR_MS)
+    await node.desk.accept(trade)
+    await lane.both_see(trade, TradeState.CONFIRMED)
+    await node.own_offers.change(jam, {"price": JAM["price"] | {"minor": 250}})
+    await lane.bo_finds(("Plum jam", 3, 250))
+    node.another_day.ask(node.desk.trade(trade), node.clock() + 3 * DAY_MS, "On Friday?")
+    await lane.bo_hears(trade, "On Friday?")
+    await lane.bo.post(f"/v1/trades/{trade.hex()}/say", text="No, sorry")
+    await eventually(lambda: len(node.messenger.about(trade)) > 1)
+    lane.pass_time(HOUR_MS)
+    await node.desk.cancel(trade, "Then it will not do")
+    await lane.both_see(trade, TradeState.CANCELLED)
+    await lane.bo_finds(("Plum jam", 5, 250))
+    return trade
+
+
+async def a_taker_calls_off(lane: Lane) -> None:
+    desk, eggs = lane.ann.participant.desk, await lane.bo_lists_eggs()
+    trade = (await desk.propose(eggs, 6)).id
+    await lane.bo.sees(trade.hex(), "PROPOSED")
+    lane.pass_time(5 * HOUR_MS)
+    await lane.bo.post(f"/v1/trades/{trade.hex()}/accept")
+    await lane.both_see(trade, TradeState.CONFIRMED)
+    lane.pass_time(HOUR_MS)
+    await desk.cancel(trade)
+    await lane.both_see(trade, TradeState.CANCELLED)
+    await eventually(lambda: left(lane.ann, eggs) == EGGS["amount"])
+
+
+async def a_handover_is_put_off(lane: Lane, jam: bytes) -> None:
+    """Ann and Cleo agree on another day; Bo, who keeps their chains, sees goods come late."""
+    ann, cleo = lane.ann, lane.cleo
+    lot = ann.participant.own_offers.newest(jam)
+    await eventually(lambda: left(cleo, lot) == 5)
+    day_ms = lane.here.clock() + DAY_MS
+    trade = (await cleo.participant.desk.propose(lot, 1, handover_until_ms=day_ms)).id
+    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.participant.desk.accept(trade)
+    for one in (ann, cleo):
+        seen = await one.sees(trade, TradeState.CONFIRMED)
+        one.participant.another_day.ask(seen, day_ms + 3 * DAY_MS, "On Friday")
+    for one in (ann, cleo):
+        await eventually(lambda one=one: one.participant.another_day.agreed_until_ms(seen))
+    lane.pass_time(3 * DAY_MS)
+    await ann.participant.desk.handover(trade, cleo.code(trade), None)
+    await cleo.sees(trade, TradeState.IN_CUSTODY)
+    await cleo.participant.desk.receive(trade, None)
+    await ann.sees(trade, TradeState.DELIVERED)
+    await ann.participant.desk.paid(trade, None)
+    await cleo.sees(trade, TradeState.SETTLED)
+    await lane.bo_finds(("Plum jam", 4, 250))
+
+
+async def devices_of_one_person_talk(lane: Lane, trade: bytes) -> None:
+    """Tell Bo all that only devices of one person tell each other; his passes it over."""
+    talk, genesis = lane.ann.participant.messenger, lane.bo_genesis()
+    largest = bytes(ORDER_MAX)
+    messages = (
+        MessageText("An order", order=Order("/v1/lots", largest)),
+        MessageText("What came of it", outcome=OrderResult(genesis, 200, largest)),
+        MessageText("The codes", codes=bytes(32)),
+    )
+    for said in messages:
+        talk.say(lane.bo_key, MessageKind.SAY, genesis, said)
+        talk.say(lane.bo_key, MessageKind.SAY, trade, said)
+    # About a trade he reads the words. About anything else the former version wants none.
+    for said in messages:
+        await lane.bo_hears(trade, said.text)
+    refused = len(messages) * ["refused"]
+    await eventually(lambda: [held.state for held in talk.about(genesis)] == refused)
+
+
+async def ann_moves_house(lane: Lane, jam: bytes) -> None:
+    lane.ann.home = NEXT_STREET
+    await lane.ann.restart(lane.cleo)
+    await lane.meet_bo(lane.ann)
+    there = cell_text(NEXT_STREET)
+
+    def has_moved() -> bool:
+        book = lane.bo.client.call("GET", "/v1/book")["lots"]
+        return [lot["cell"] for lot in book if lot["name"] == "Plum jam"] == [there]
+
+    await lane.bo.until(has_moved)
+    assert lane.ann.participant.own_offers.first(jam) == jam
+
+
+async def they_trade_as_ever(lane: Lane, jam: bytes) -> None:
+    """Play a trade in each direction from the proposal to the money."""
+    ann, bo, desk = lane.ann, lane.bo, lane.ann.participant.desk
+    trade = await lane.bo_asks(ann.participant.own_offers.newest(jam), 1)
+    path = f"/v1/trades/{trade.hex()}"
+    await desk.accept(trade)
+    await lane.both_see(trade, TradeState.CONFIRMED)
+    await desk.handover(trade, (await bo.get(path))["code"], None)
+    await lane.both_see(trade, TradeState.IN_CUSTODY)
+    await bo.post(f"{path}/receive")
+    await lane.both_see(trade, TradeState.DELIVERED)
+    await desk.paid(trade, None)
+    await lane.both_see(trade, TradeState.SETTLED)
+
+    trade = (await desk.propose(await lane.bo_lists_eggs(), 6)).id
+    path = f"/v1/trades/{trade.hex()}"
+    await bo.sees(trade.hex(), "PROPOSED")
+    await bo.post(f"{path}/accept")
+    await lane.both_see(trade, TradeState.CONFIRMED)
+    await bo.post(f"{path}/handover", code=ann.code(trade))
+    await lane.both_see(trade, TradeState.IN_CUSTODY)
+    await desk.receive(trade, None)
+    await lane.both_see(trade, TradeState.DELIVERED)
+    await bo.post(f"{path}/paid")
+    await lane.both_see(trade, TradeState.SETTLED)
+
+
+async def all_of_it_comes_by_sync(lane: Lane, dora: FormerNode) -> None:
+    """Have a node of before come when all is said, so that no gossip brings it."""
+    ann = lane.ann.participant
+    link = ann.joining.invite(ann.location_privacy.topic, "Ann").link()
+    entries = ann.chains.reader.counts().entries + (await dora.get("/v1/status"))["entries"]
+    await dora.post("/v1/join", address=link)
+
+    def has_all() -> bool:
+        # Each of the two vouches for the other.
+        return bool(dora.client.call("GET", "/v1/status")["entries"] >= entries + 2)
+
+    await dora.until(has_all)
+    (seen,) = (await dora.get("/v1/peers"))["peers"]
+    assert (seen["peer_id"], seen["score"]) == (lane.ann.network.peer_id, 0)
+    assert lane.ann.network.gate.standing.worst(9, 0) == []
+
+
+async def a_real_offence_is_seen(lane: Lane) -> None:
+    """Send Bo what is no message, and find that he takes it off the score that was looked at."""
+    peer = lane.bo_peer
+    stream = await lane.ann.network.open_stream(peer, TALK_PROTOCOL)
+    await stream.send_all(b"\xff" * 9)  # a length that never ends
+    await stream.close()
+
+    def minds() -> bool:
+        peers = lane.bo.client.call("GET", "/v1/peers")["peers"]
+        return any(seen["score"] < 0 for seen in peers)
+
+    await lane.bo.until(minds)

@@ -1,0 +1,46 @@
+"""A node of before takes no questions about offers, and holds none against who asks."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import cast
+
+from tests.mixed_versions.former_node import FormerNode
+from tests.node.networks import Libp2pMaker, eventually
+from tests.node.street import BRAKE_FLUID, street
+
+from passby.node.api.messages import MessagesApi, ThreadsApi
+from passby.node.trust.invite_redemption import InviteAnswer
+from passby.node.web.http_base import make_environment
+from passby.node.web.pages.messages import talk_of
+from passby.node.web.request_context import RequestContext
+
+
+async def test_a_question_costs_no_score_and_the_thread_goes_on_with_the_trade(
+    sources: Path, tmp_path: Path
+) -> None:
+    bo = FormerNode(sources, tmp_path / "bo", "Bo", "52.377,4.884")
+    async with bo.running(), street(Libp2pMaker(), tmp_path) as here:
+        ann = await here.open("ann")
+        link = (await bo.get("/v1/invite"))["link"]
+        assert (await ann.participant.joining.join(link))[1] is InviteAnswer.WELCOME
+        (listed,) = (await bo.post("/v1/lots", lots=[BRAKE_FLUID]))["results"]
+        lot = bytes.fromhex(listed["id"])
+        await eventually(lambda: ann.has_lot(lot))
+        talks = ThreadsApi(ann.participant, MessagesApi(ann.participant))
+        thread = (await talks.ask(lot.hex(), "Is it still there?"))["id"]
+        await eventually(lambda: talks.one(thread)["last"]["state"] == "refused")
+        (line,) = await talk_of(
+            cast(RequestContext, None), talks.one(thread)
+        )  # it asks for prices only
+        assert "takes no questions" in line.lost
+        page = make_environment().get_template("parts.html").module
+        assert line.lost in page.said([line], "Bo", None)
+        trade = (await ann.participant.desk.propose(lot, 473)).id
+        await bo.sees(trade.hex(), "PROPOSED")
+        await talks.say(thread, "Is it?")
+        await bo.post(f"/v1/trades/{trade.hex()}/say", text="Yes")
+        await eventually(lambda: talks.one(thread)["last"]["text"] == "Yes")
+        (seen,) = (await bo.get("/v1/peers"))["peers"]
+        assert seen["score"] == 0
+    assert not bo.complaints()

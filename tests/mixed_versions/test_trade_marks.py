@@ -1,0 +1,114 @@
+"""What does not go as agreed between today's node and one of the version before blames nobody."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from tests.mixed_versions.former_node import TODAY, FormerNode, audited
+from tests.node.networks import Libp2pMaker, eventually
+from tests.node.street import Household, Street, street
+
+from passby.node.trust.invite_redemption import InviteAnswer
+from passby.protocol.trade import TradeState
+
+DAY_MS, DAY_S = 86_400_000, 86_400
+EGGS: dict[str, Any] = {
+    "side": "offer",
+    "name": "Eggs",
+    "category": "food/eggs",
+    "unit": "H87",
+    "amount": 12,
+    "price": {"minor": 0, "per_amount": 1, "currency": "EUR"},
+}
+LADDER = EGGS | {"name": "Ladder", "category": "tools/ladder", "amount": 1, "lent_s": 2 * DAY_S}
+
+
+class Pair:
+    """Ann has today's version, Bo the former one; their clocks are turned together."""
+
+    def __init__(self, here: Street, ann: Household, bo: FormerNode) -> None:
+        self.here, self.ann, self.bo = here, ann, bo
+
+    def pass_time(self, ms: int) -> None:
+        self.here.pass_time(ms, self.ann)
+        self.bo.turn(self.here.clock.ahead_ms)
+
+    async def both_see(self, trade: bytes, state: TradeState) -> None:
+        """Wait until both see a trade in one state, and neither accuses anybody."""
+        assert not (await self.ann.sees(trade, state)).faults
+        assert not (await self.bo.sees(trade.hex(), str(state)))["faults"]
+
+    async def bo_takes(self, **what: Any) -> bytes:
+        """Have Bo ask for something that Ann lists, and Ann agree."""
+        lot = (await self.ann.list(**what)).hex()
+        await self.bo.until(lambda: self.bo.client.call("GET", f"/v1/lots/{lot}"))
+        trade = bytes.fromhex((await self.bo.post("/v1/trades", lot=lot))["id"])
+        await self.ann.sees(trade, TradeState.PROPOSED)
+        await self.ann.participant.desk.accept(trade)
+        await self.both_see(trade, TradeState.CONFIRMED)
+        return trade
+
+    async def bo_gets(self, trade: bytes, **amount: int) -> None:
+        """Hand over to Bo, and have him say what came."""
+        path = f"/v1/trades/{trade.hex()}"
+        code = (await self.bo.get(path))["code"]
+        await self.ann.participant.desk.handover(trade, code, None)
+        await self.both_see(trade, TradeState.IN_CUSTODY)
+        await self.bo.post(f"{path}/receive", **amount)
+        await self.both_see(trade, TradeState.SETTLED)
+
+    def marks(self, trade: bytes) -> list[tuple[str, bool]]:
+        node = self.ann.participant
+        found = node.reputations.marks_in(node.desk.trade(trade))
+        return [(str(mark.kind), mark.is_put_right) for mark in found]
+
+
+async def test_marks_are_no_faults_to_a_node_of_before(sources: Path, tmp_path: Path) -> None:
+    bo = FormerNode(sources, tmp_path / "bo", "Bo", "52.377,4.884")
+    async with bo.running(), street(Libp2pMaker(), tmp_path) as here:
+        ann = await here.open("ann")
+        link = (await bo.get("/v1/invite"))["link"]
+        assert (await ann.participant.joining.join(link))[1] is InviteAnswer.WELCOME
+        pair = Pair(here, ann, bo)
+        eggs = await pair.bo_takes(**EGGS)
+        await pair.bo_gets(eggs, amount=10)
+        assert pair.marks(eggs) == [("less_came", True)]
+        await ann_brings_back_at_once(pair)
+        ladder = await pair.bo_takes(**LADDER)
+        await pair.bo_gets(ladder)
+        missed = await pair.bo_takes(**EGGS | {"name": "Duck eggs"})
+        pair.pass_time(8 * DAY_MS)
+        await pair.both_see(missed, TradeState.NO_SHOW)
+        assert pair.marks(missed) == [("nobody_came", False)]
+        assert pair.marks(ladder) == [("late", False)]
+        desk = ann.participant.desk
+        code = desk.return_code(desk.trade(ladder))
+        await bo.post(f"/v1/trades/{ladder.hex()}/return", code=code)
+        await pair.both_see(ladder, TradeState.RETURNED)
+        assert pair.marks(ladder) == [("late", True)]
+    assert not bo.complaints()
+    former = audited(bo.ledger, here.clock(), sources)
+    assert (former.exit_code, former.trades, former.findings) == (0, 4, [])
+    today = audited(tmp_path / "ann.db", here.clock(), TODAY)
+    assert (today.exit_code, len(today.findings)) == (0, 3)
+    assert all("a mark, no fault" in finding for finding in today.findings)
+
+
+async def ann_brings_back_at_once(pair: Pair) -> None:
+    """Have Ann borrow something of Bo's, and bring it back before she has said that it came."""
+    ann, bo, desk = pair.ann, pair.bo, pair.ann.participant.desk
+    (listed,) = (await bo.post("/v1/lots", lots=[LADDER | {"name": "Drill"}]))["results"]
+    lot = bytes.fromhex(listed["id"])
+    await eventually(lambda: ann.has_lot(lot))
+    trade = (await desk.propose(lot, 1)).id
+    path = f"/v1/trades/{trade.hex()}"
+    await bo.sees(trade.hex(), "PROPOSED")
+    await bo.post(f"{path}/accept")
+    await pair.both_see(trade, TradeState.CONFIRMED)
+    await bo.post(f"{path}/handover", code=ann.code(trade))
+    await pair.both_see(trade, TradeState.IN_CUSTODY)
+    await desk.give_back(trade, (await bo.get(path))["return_code"])
+    await pair.both_see(trade, TradeState.RETURNED)
+    assert (await bo.get(path))["legs"][0]["received"]
+    assert pair.marks(trade) == []

@@ -1,0 +1,459 @@
+"""The responses and events of two real nodes have the fields that the API reference lists."""
+
+from __future__ import annotations
+
+import json
+import re
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+from tests.node.api.kept_things import keep_things
+from tests.node.api.made_and_measured import make_and_recall, measure, show_documents
+from tests.node.api.page import EVENTS, RECORDS, ROUTES, Seen, every_field
+from tests.node.api.served_and_learned import learn_from_all, serve_and_flag
+from tests.node.web.asking import entered
+
+from passby.geo.cells import cell_at, cell_text
+from passby.node.home.config import with_value
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.protocol.errors import LocalError
+from passby.protocol.keys import Certificate, SigningKey
+
+CELL: Final = cell_text(cell_at(52.375, 4.884))
+DAY_MS: Final = 24 * 3600 * 1000
+UNSEEN: Final = (
+    "GET /v1/peers.missed.",
+    "GET /v1/book.resting",  # `tests/node/cli/test_sentence_actions_complete_input.py` has a neighbour on holiday
+    "GET /v1/learned",  # much is learnt from much: `tests/node/features/learning`
+    "GET /v1/witnesses/{id}.seen_by.",
+    "LeftLot.",
+    "POST /v1/ledger/prune.chains.",
+    "POST /v1/lots.results.cell",
+    "POST /v1/lots.results.place",
+    "POST /v1/notify/test.told.",
+    "POST /v1/things/documents.refused.",
+    "Mint.short",  # these and the next: `tests/node/features/items/test_commands_provenance.py`
+    "Product.code",
+    "Product.content",
+    "Product.use_by",
+    "Thing.is_away",
+    "Thing.rivals.",
+    "Product.minted",
+    "Reading.",  # `tests/node/nlu` has each field
+    "Status.backup.kept.",
+    "Status.failed_runs.",
+    "Status.router.open.",  # `tests/routers` has one
+    "Thing.lasts",  # `tests/node/features/learning`
+    "Thing.recalls.",
+    "Trade.faults.",
+    "Trade.warnings.",
+    "Trade.witnesses.",
+    "Wanted.",
+    "Way.",
+)
+"""What the story below does not bring about: old ledgers, lonely houses, cheats, losses, rides."""
+
+
+NOT_TOLD = {"taken", "warning", "backup"}
+"""Events that no route of this story causes; a copy is taken on a page."""
+NOT_ASKED: Final = {
+    "GET /v1/backup",  # `tests/node/api/test_api.py` asks for one
+    "GET /v1/events",
+    "GET /v1/everything",
+    "GET /v1/ledger/export",
+    "GET /v1/pictures/{id}",  # `tests/node/web` shows photos
+    "POST /v1/pictures",
+    "GET /v1/photo-model",  # `tests/node/features/photo_recognition` has a model
+    "POST /v1/photo-model",
+    "GET /v1/pictures/{id}/names",
+    "GET /v1/pictures/{id}/mine",
+    "GET /v1/phones",  # `tests/node/web` tells one
+    "POST /v1/passes/{id}/tell",
+    "POST /v1/lots/{id}/share",  # the same shares one
+    "GET /v1/invitation",  # `tests/node/features/invitations/test_invitations.py`
+    "GET /v1/invitation/{id}",
+    "POST /v1/invitation/street",
+    "GET /v1/shared",
+    "GET /v1/shared/{id}",
+    "POST /v1/code",  # takes a photo: `tests/node/pictures`
+    "POST /v1/things/import",  # takes a file: `tests/node/cli`
+    "POST /v1/things/import/undo",
+    "POST /v1/words",  # shows the words of a new home: `tests/node/web`
+    "POST /v1/restart",  # `tests/node/cli/test_edit_offers.py` moves house by it
+    "GET /v1/devices/{id}/left",  # a lost device or a copied home: `tests/node/cli`
+    "POST /v1/devices/{id}/take-over",
+    "POST /v1/unlock",
+    "GET /v1/repairs",  # damaged files: `tests/crash`
+    "POST /v1/repairs",
+}
+"""Routes that the story below does without, and who asks for them."""
+
+
+OFFER: Final[dict[str, Any]] = {
+    "side": "offer",
+    "name": "Brake fluid DOT 4",
+    "category": "fluids/brake-fluid",
+    "unit": "MLT",
+    "amount": 946,
+    "price": {"minor": 400, "per_amount": 946, "currency": "EUR"},
+    "fits": ["VW Golf"],
+    "swap": [{"category": "food/eggs", "unit": "H87", "amount": 6}],
+}
+
+
+class Caller:
+    """One person's program, which asks a node as the page says."""
+
+    def __init__(self, node: Household, seen: Seen) -> None:
+        self.node = node
+        self.seen = seen
+        self.events: list[dict[str, Any]] = []
+
+    def listen(self) -> None:
+        """Note what the node tells, until it is gone."""
+
+        def lines() -> None:
+            with suppress(LocalError):
+                for line in self.node.client.lines("/v1/events"):
+                    if line.startswith("data:"):
+                        self.events.append(json.loads(line.removeprefix("data:")))
+
+        threading.Thread(target=lines, daemon=True).start()
+
+    def told(self) -> set[str]:
+        """Return the kinds of event that were told so far."""
+        return {event["kind"] for event in self.events}
+
+    def __call__(self, route: str, *ids: str, query: str = "", **body: Any) -> Any:
+        """Ask for a route of the page, with `ids` in its path."""
+        method, path = route.split()
+        parts = iter(ids)
+        path = re.sub(r"{\w+}", lambda _: next(parts), path) + query
+        answer = self.node.client.call(method, path, body=body if method == "POST" else None)
+        self.seen.routes.add(route)
+        self.seen.check(ROUTES[route].answer, answer, route)
+        return answer
+
+
+@pytest.fixture
+def pair(tmp_path: Path) -> Iterator[tuple[Caller, Caller]]:
+    """Give Anna, who has something on offer, and her neighbour Bo, who reads the page."""
+    seen, now_ms = Seen(), time.time_ns() // 1_000_000
+    nodes = [
+        Household(tmp_path / name, name, CELL, port, now_ms)
+        for name, port in zip(("Anna", "Bo"), free_ports(2), strict=True)
+    ]
+    config = nodes[0].home.config_path.read_text()
+    nodes[0].home.write_config(with_value(config, "pay_to", "NL91 ABNA 0417 1643 00"))
+    ban = {"whom": "192.0.2.0/24", "count": 1, "since_ms": now_ms, "until_ms": now_ms + DAY_MS}
+    nodes[1].home.standing_path.write_text(json.dumps({"bans": [ban]}))
+    nodes[1].home.standing_path.chmod(0o600)
+    try:
+        for node in nodes:
+            node.start()
+        for node in nodes:
+            node.wait_until_up()
+        anna, bo = (Caller(node, seen) for node in nodes)
+        for each in (anna, bo):
+            each.listen()
+        bo("POST /v1/join", address=anna("GET /v1/invite")["link"])
+        anna("POST /v1/lots", lots=[OFFER])
+        wait_for("the offer", lambda: bo("GET /v1/book")["lots"])
+        yield anna, bo
+    finally:
+        for node in nodes:
+            node.stop()
+
+
+def test_two_nodes_do_and_answer_what_the_page_says(pair: tuple[Caller, Caller]) -> None:
+    anna, bo = pair
+    seen = bo.seen
+    of_node(bo)
+    of_own_pages(bo)
+    of_people(bo)
+    lot, request = of_the_market(anna, bo)
+    of_messages(anna, bo, lot)
+    of_a_trade(anna, bo, lot, request)
+    of_words(anna, lot)
+    of_an_import(anna)
+    of_changes(anna, bo)
+    of_a_no(anna, bo)
+    of_a_late_loan(anna, bo)
+    of_money(anna, bo)
+    of_the_home(anna, bo)
+    keep_things(anna, bo, wait_for)
+    show_documents(anna, bo)
+    make_and_recall(anna, bo, wait_for)
+    measure(anna, anna.node.home.path.parent, wait_for)
+    serve_and_flag(anna, bo, wait_for)
+    learn_from_all(anna, bo)
+    of_the_ledger(anna, bo)
+    bo("POST /v1/shutdown")
+    assert ROUTES.keys() - seen.routes == NOT_ASKED
+    assert EVENTS.keys() - anna.told() - bo.told() - NOT_TOLD <= {"peer-disconnected"}
+    wait_for("the farewell", lambda: "peer-disconnected" in anna.told())
+    for event in (*anna.events, *bo.events):
+        seen.check(EVENTS[event.pop("kind")], event, "an event")
+    known = {field for name, row in ROUTES.items() for field in every_field(row.answer, name)}
+    known |= {field for name, shape in RECORDS.items() for field in every_field(shape, name)}
+    only_taken = ("Listing", "Part", "RidePlan", "Seen")
+    taken = {field for field in known if field.split(".")[0] in only_taken}
+    left = known - taken - seen.fields
+    never = {field for field in left if not field.startswith((*UNSEEN, *NOT_ASKED))}
+    assert not never, " ".join(sorted(never))
+
+
+def of_node(bo: Caller) -> None:
+    for path in ("/healthz", "/v1/id", "/v1/status", "/v1/doctor", "/v1/words"):
+        bo(f"GET {path}")
+    bo("POST /v1/clock/accept")
+
+
+def of_own_pages(bo: Caller) -> None:
+    """Change a setting, and let a browser see the pages until its pass is taken back."""
+    assert bo("POST /v1/settings", key="place", value="the blue door")["value"] == "the blue door"
+    assert {"key", "value", "meaning"} == bo("GET /v1/settings")["settings"][0].keys()
+    entered(bo("POST /v1/page")["link"])
+    (held,) = bo("GET /v1/passes")["passes"]
+    assert bo("POST /v1/passes/{id}/take-back", held["id"]) == held
+    assert [one["here"] for one in bo("GET /v1/devices")["devices"]] == [True]
+    later = bo("POST /v1/reminders", text="Bring back the ladder", at_ms=2**41)
+    assert bo("GET /v1/reminders")["reminders"] == [later]
+    assert bo("POST /v1/reminders/{id}/drop", later["id"]) == later
+
+
+def of_people(bo: Caller) -> None:
+    bo("POST /v1/vouches", author="Anna")
+    bo("POST /v1/followed", author="Anna")
+    bo("POST /v1/blocked", who="198.51.100.0/24")
+    for path in ("/v1/peers", "/v1/vouches", "/v1/followed", "/v1/blocked"):
+        bo(f"GET {path}")
+    assert bo("GET /v1/which", query="?for=person&words=Anna")["found"]
+    assert (
+        bo("GET /v1/which", query="?for=person&words=Anna+is+here&name_max=3")["rest"] == "is here"
+    )
+    bo("POST /v1/followed", author="Anna", follows=False)
+    with pytest.raises(LocalError, match="blocked nobody called “”"):
+        bo("POST /v1/blocked", who="", blocks=False)
+    bo("POST /v1/blocked", who="198.51.100.0/24", blocks=False)
+    bo("POST /v1/bans/lift", whom="192.0.2.0/24")
+
+
+def of_the_market(anna: Caller, bo: Caller) -> tuple[str, str]:
+    """List things on both sides; return Anna's lot, and Bo's request that it fits."""
+    oil = OFFER | {"name": "Oil", "lowest": OFFER["price"] | {"minor": 300}}
+    rows = {"source": "oil.csv", "keys": ["oil"]}
+    assert anna("POST /v1/imports", **rows)["rows"] == 1
+    lot = anna("POST /v1/lots", lots=[oil], run="1", **rows)["results"][0]["id"]
+    request = {key: OFFER[key] for key in ("category", "unit", "price")}
+    request |= {"side": "request", "name": "Oil", "amount": 400}
+    eggs = OFFER | {"name": "Eggs", "category": "food/eggs", "unit": "H87", "amount": 12}
+    eggs["swap"] = [{"category": OFFER["category"], "unit": "MLT", "amount": 473}]
+    asked, _, wrong = bo("POST /v1/lots", lots=[request, eggs, {}])["results"]
+    assert wrong["error"]["message"]
+    (kept,) = bo("POST /v1/lots", lots=[eggs], source="eggs.csv", keys=["1"])["results"]
+    bo("POST /v1/garage", name="VW Golf 2009")
+    wait_for("the lot", lambda: [x for x in bo("GET /v1/book")["lots"] if x["id"] == lot])
+    assert bo("GET /v1/lots/{id}", lot)["fits_yours"]
+    assert bo("GET /v1/matches", query=f"?lot={asked['id']}&limit=5")["matches"]
+    assert bo("GET /v1/swaps")["swaps"]
+    bo("POST /v1/lots/{id}/close", kept["id"])
+    (ended,) = bo("GET /v1/ended")["ended"]
+    assert (ended["why"], ended["lot"]["price"]["knots"]) == ("closed", [])
+    bo("POST /v1/ledger/entries/{id}/erase", kept["id"])
+    return lot, asked["id"]
+
+
+def of_messages(anna: Caller, bo: Caller, lot: str) -> None:
+    anna("POST /v1/mailbox/serve", author="Bo")
+    bo("POST /v1/mailbox/use", at=bo("GET /v1/peers")["peers"][0]["peer_id"])
+    bo("GET /v1/mailbox")
+    thread = bo("POST /v1/questions", lot=lot, text="Is it still there?")["id"]
+    assert thread in [one["id"] for one in bo("GET /v1/threads")["threads"]]
+    bo("POST /v1/threads/{id}/say", thread, text="I can come today.")
+    bo("POST /v1/threads/{id}/read", thread)
+    bo("GET /v1/threads/{id}", thread)
+    for path in ("GET /v1/notify", "POST /v1/notify/test"):
+        bo(path)
+    bo("POST /v1/bids", lot=lot, amount=100, total_minor=1, text="For a moped")
+    bids = wait_for(
+        "the bid", lambda: [x for x in anna("GET /v1/quotes")["bids"] if x["about"] == lot]
+    )
+    anna("POST /v1/bids/{id}/refuse", bids[0]["id"], text="That is too little.")
+    window = {"from_ms": 0, "until_ms": time.time_ns() // 1_000_000 + DAY_MS}
+    place = [52.375, 4.884]
+    anna("POST /v1/quotes", about=lot, lot=lot, total_minor=40, at=place, window=window)
+    wait_for("the quote", lambda: bo("GET /v1/quotes")["quotes"])
+
+
+def of_a_trade(anna: Caller, bo: Caller, lot: str, request: str) -> None:
+    trade = bo("POST /v1/trades", lot=lot, request=request, text="Most of it?")["id"]
+
+    def step(who: Caller, name: str, state: str, **body: Any) -> None:
+        def is_there() -> bool:
+            found = who("GET /v1/trades")["trades"]
+            return (trade, state) in [(each["id"], each["state"]) for each in found]
+
+        wait_for(state, is_there)
+        who("POST /v1/trades/{id}/{step}", trade, name, **body)
+
+    step(anna, "accept", "PROPOSED")
+    step(bo, "say", "CONFIRMED", text="I am at the gate")
+    vkey = anna("GET /v1/witnesses")["vkey"]
+    policy = bo.node.home.policy_path
+    policy.write_text(f"witness anna {vkey}\nquorum anna\n")
+    policy.chmod(0o600)
+    step(bo, "check", "CONFIRMED")
+    code = bo("GET /v1/trades/{id}", trade)["code"]
+    step(anna, "handover", "CONFIRMED", code=code)
+    step(bo, "receive", "IN_CUSTODY")
+    step(bo, "pay", "DELIVERED")
+    step(bo, "rate", "DELIVERED", stars=5, text="As described")
+    step(anna, "paid", "DELIVERED")
+    step(anna, "rate", "SETTLED", stars=5, text="As described")
+    anna("GET /v1/witnesses")
+    assert not bo("GET /v1/witnesses/{id}", trade)["proven_false"]
+    counted = bo("GET /v1/lots/{id}/recount", lot)
+    assert counted["left"] == counted["stored"] == bo("GET /v1/lots/{id}", lot)["remaining"]
+    wait_for("the news", lambda: anna("GET /v1/news")["notices"])
+    anna("POST /v1/news/seen")
+    wait_for("the rating", lambda: anna("GET /v1/reputation", query="?author=Bo")["ratings"])
+
+
+def of_words(anna: Caller, lot: str) -> None:
+    """Have sentences read before they are said, and those that mean two things."""
+    said = anna("POST /v1/read", words="sell three jars of jam for 2 euro each", commands=["buy"])
+    assert (said["do"], said["lot"]["amount"], said["line"][0]) == ("sell", 3, "offer")
+    assert anna("POST /v1/read", words="buy 2 or 3 jars", commands=["buy"])["question"]
+    jam = anna("POST /v1/understand", words="3 jars of jam, 2 euro each", until="some day")
+    assert (jam["lot"]["amount"], list(jam["faults"])) == (3, ["until"])
+    assert len(anna("POST /v1/understand", words="3 jars of jam, 5 euro")["readings"]) == 2
+    news = anna("POST /v1/lots/{id}/understand", lot, words="call it motor oil")
+    assert news["changes"] == {"name": "motor oil"}
+    assert len(anna("POST /v1/lots/{id}/understand", lot, words="4")["readings"]) == 2
+
+
+def of_an_import(anna: Caller) -> None:
+    """Take back the file of which some is sold."""
+    undone = anna("POST /v1/imports/undo")
+    assert (undone["closed"], [one["sold"] for one in undone["kept"]]) == (1, [400])
+
+
+def of_changes(anna: Caller, bo: Caller) -> None:
+    """Change an offer, agree on another day to hand it over, and call that off."""
+    paint = {key: value for key, value in OFFER.items() if key != "category"}
+    lot = anna("POST /v1/lots", lots=[paint | {"name": "Paint", "swap": []}])["results"][0]["id"]
+    until_ms = time.time_ns() // 1_000_000 + 9 * DAY_MS
+    assert anna("POST /v1/lots/{id}/edit", lot, changes={"name": "Green paint"})["id"] == lot
+    anna("POST /v1/lots/{id}/pause", lot, until_ms=until_ms)
+    (paused,) = anna("GET /v1/book", query="?own=1")["paused"]
+    assert (paused["id"], paused["paused_until_ms"]) == (lot, until_ms)
+    anna("POST /v1/lots/{id}/resume", lot)
+    anna("POST /v1/away", until_ms=until_ms)
+    assert anna("GET /v1/away")["away"]
+    anna("POST /v1/away/back")
+    assert anna("POST /v1/lots/{id}/repeat", lot, every_s=7 * 24 * 3600)["repeats_every_s"]
+    offered = wait_for("it", lambda: [x for x in bo("GET /v1/book")["lots"] if x["id"] == lot])
+    assert offered[0]["name"] == "Green paint"
+    trade = bo("POST /v1/trades", lot=lot, request="")["id"]
+
+    def state(who: Caller) -> str:
+        return str(who("GET /v1/trades/{id}", trade)["state"])
+
+    wait_for("the proposal", lambda: trade in [x["id"] for x in anna("GET /v1/trades")["trades"]])
+    anna("POST /v1/trades/{id}/{step}", trade, "accept")
+    wait_for("the promises", lambda: state(bo) == state(anna) == "CONFIRMED")
+    bo("POST /v1/trades/{id}/{step}", trade, "later", until_ms=until_ms, text="I am away")
+    wait_for("the wish", lambda: anna("GET /v1/trades/{id}", trade)["asked_later"])
+    agreed = anna("POST /v1/trades/{id}/{step}", trade, "later")
+    assert agreed["put_off_until_ms"] == until_ms
+    off = anna("POST /v1/trades/{id}/{step}", trade, "cancel", reason="It is gone")
+    assert [mark["name"] for mark in off["called_off"]] == ["Anna"]
+    wait_for("the mark", lambda: bo("GET /v1/reputation", query="?author=Anna")["called_off"])
+
+
+def of_a_no(anna: Caller, bo: Caller) -> None:
+    lot = anna("POST /v1/lots", lots=[OFFER | {"name": "Last can"}])["results"][0]["id"]
+    wait_for("the lot", lambda: [x for x in bo("GET /v1/book")["lots"] if x["id"] == lot])
+    trade = bo("POST /v1/trades", lot=lot)["id"]
+    wait_for("it", lambda: [x for x in anna("GET /v1/trades")["trades"] if x["id"] == trade])
+    anna("POST /v1/trades/{id}/{step}", trade, "cancel")
+    said = "Anna said no to your request for “Last can”."
+    wait_for("the answer", lambda: said in [event.get("text") for event in bo.events])
+    assert said in bo("GET /v1/status")["notes"]
+
+
+def of_a_late_loan(anna: Caller, bo: Caller) -> None:
+    """Lend something for a second, which is over before anybody can bring it back."""
+    drill = OFFER | {"name": "Drill", "unit": "H87", "amount": 1, "swap": [], "lent_s": 1}
+    lot = anna("POST /v1/lots", lots=[drill])["results"][0]["id"]
+    wait_for("the drill", lambda: [x for x in bo("GET /v1/book")["lots"] if x["id"] == lot])
+    trade = bo("POST /v1/trades", lot=lot, request="")["id"]
+    wait_for("the proposal", lambda: trade in [x["id"] for x in anna("GET /v1/trades")["trades"]])
+    anna("POST /v1/trades/{id}/{step}", trade, "accept")
+    code = wait_for("the code", lambda: bo("GET /v1/trades/{id}", trade)["code"])
+    wait_for("the promise", lambda: anna("GET /v1/trades/{id}", trade)["state"] == "CONFIRMED")
+    anna("POST /v1/trades/{id}/{step}", trade, "handover", code=code)
+    (late,) = wait_for("the mark", lambda: anna("GET /v1/status")["late"])
+    assert (late["trade"], late["command"][:10]) == (trade, "passby say")
+    assert anna("GET /v1/trades/{id}", trade)["marks"][0]["kind"] == "late"
+    wait_for("its count", lambda: anna("GET /v1/reputation", query="?author=Bo")["marks"])
+
+
+def of_money(anna: Caller, bo: Caller) -> None:
+    """The oil is paid for, and the loan is not."""
+    bought, sold = (who("GET /v1/totals")["sums"] for who in (bo, anna))
+    assert bought["spent"] == sold["earned"] != []
+    assert bo("GET /v1/owed")["by_you"] == anna("GET /v1/owed")["to_you"]
+
+
+def of_the_home(anna: Caller, bo: Caller) -> None:
+    wish = {key: OFFER[key] for key in ("name", "category", "unit", "price")}
+    wish |= {"side": "request", "amount": 100}
+    saved = bo("POST /v1/wishes", lot=wish)
+    hour_ms, now_ms = 3_600_000, time.time_ns() // 1_000_000
+    ride = bo(
+        "POST /v1/rides",
+        places=[[52.375, 4.884], [52.37, 4.96]],
+        depart_ms=now_ms + hour_ms,
+        until_ms=now_ms + 3 * hour_ms,
+        capacity={"MLT": 5000},
+        wish=wish | {"name": "Jam", "category": "food/jam"},
+    )
+    anna("POST /v1/lots", lots=[OFFER])
+    wait_for("the new lot", lambda: {"offer", "wish", "stop"} <= bo.told())
+    assert bo("GET /v1/matches")["wishes"]
+    for path in ("/v1/wishes", "/v1/garage", "/v1/rides", "/v1/cells"):
+        bo(f"GET {path}")
+    bo("POST /v1/wishes/{id}/drop", saved["id"])
+    bo("POST /v1/garage/{id}/drop", bo("GET /v1/garage")["things"][0]["id"])
+    bo("POST /v1/rides/{id}/stop", ride["id"])
+    trips = [
+        [(52.375 + at / 1000, 4.884, now_ms - day * DAY_MS + at * 60_000) for at in range(12)]
+        for day in range(5)
+    ]
+    assert bo("POST /v1/commutes", trips=trips)["commutes"]
+    bo("POST /v1/places", name="school", place="Haarlem")
+    assert bo("GET /v1/places", query="?text=scho")["places"][0]["name"] == "school"
+    bo("POST /v1/places/remove", name="school")
+    bo("GET /v1/commutes")
+
+
+def of_the_ledger(anna: Caller, bo: Caller) -> None:
+    root, device = (SigningKey(name.ljust(32, b".")) for name in (b"root", b"device"))
+    statement = Certificate.issue(root, device.public, time.time_ns() // 1_000_000)
+    told = bo("POST /v1/statements", statement=statement.raw.hex())
+    bo("GET /v1/ledger/entries/{id}", told["entry"])
+    for path in ("/v1/ledger/heads", "/v1/ledger/log"):
+        bo(f"GET {path}")
+    line = next(bo.node.client.lines("/v1/ledger/export"))
+    bo.seen.check(ROUTES["GET /v1/ledger/export"].answer, json.loads(line), "GET /v1/ledger/export")
+    kinds = {json.loads(line)["kind"] for line in bo.node.client.lines("/v1/everything")}
+    assert kinds >= {"trades", "offers", "requests", "messages", "people", "settings"}
+    bo("POST /v1/ledger/prune", keep_days=1, dry_run=True)
+    anna("POST /v1/witness", on=True)

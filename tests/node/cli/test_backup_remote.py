@@ -1,0 +1,101 @@
+"""A backup that makes itself: kept by a neighbour, and restored from there by the 24 words."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+from tests.node.api.page import ROUTES
+from tests.node.api.test_api_responses import Seen
+from tests.node.cli.neighbours import Capture, Neighbour, join, until
+from tests.node.cli.test_cli_two_devices import Phone
+from tests.node.features.devices.test_recovery_commands import Again, begun, end, typed
+
+from passby.node.home.data_directory import Home
+
+
+def key_of(home: Neighbour) -> str:
+    return Home.open(home.path).ledger_key().public.hex()
+
+
+def test_a_lost_laptop_comes_back_from_the_phone_of_the_same_person(
+    tmp_path: Path, capsys: Capture
+) -> None:
+    laptop, again = begun(tmp_path, "Ida"), Again(tmp_path / "again")
+    shutil.copy(tmp_path / "words", tmp_path / "phone.words")
+    phone = Phone(tmp_path / "phone", laptop, capsys)
+    try:
+        for one in (laptop, phone):
+            assert one.up()[0] == 0
+        laptop.says(capsys, "garage", "add", "Bike")
+        join(phone, laptop)
+        # Nobody has to agree to anything.
+        for one, other in ((laptop, phone), (phone, laptop)):
+            (kept,) = until(lambda one=one: one.says(capsys, "status")["backup"]["kept"])
+            assert (kept["author"], kept["own"]) == (key_of(other), True)
+        assert "your other device Ida's phone" in laptop.shows(capsys, "status")
+        key = key_of(laptop)
+        laptop.down()
+        shutil.rmtree(laptop.path)
+        fetch = ["restore", "--words-file", str(tmp_path / "words"), "--from"]
+        fetch.append(phone.says(capsys, "id")["addresses"][0])
+        assert "that device" in again.refuses(capsys, 4, *fetch, "--of", key_of(phone)[:8])
+        assert again.says(capsys, *fetch, "--of", key[:8])["replaces"] == key
+        assert (again.path / "garage.json").exists()
+    finally:
+        end(laptop, phone)
+
+
+def test_a_lost_home_comes_back_from_the_neighbour_who_kept_its_backup(
+    tmp_path: Path, capsys: Capture
+) -> None:
+    anna, again = begun(tmp_path, "Anna"), Again(tmp_path / "again")
+    bo = Neighbour(tmp_path / "b", "Bo", "52.377,4.884")
+    try:
+        for one in (anna, bo):
+            assert one.up()[0] == 0
+        assert "passby mailbox serve" in anna.shows(capsys, "status")
+        assert anna.says(capsys, "status")["backup"]["kept"] == []
+        lot = anna.says(capsys, "offer", "Drill", "--category", "tools", "--price", "10EUR")["id"]
+        bo.says(capsys, "mailbox", "serve")
+        join(bo, anna)
+        (kept,) = until(lambda: anna.says(capsys, "status")["backup"]["kept"])
+        assert (kept["name"], kept["own"]) == ("Bo", False)
+        Seen().check(ROUTES["GET /v1/status"].answer, anna.says(capsys, "status"), "status")
+        assert "kept by Bo" in anna.shows(capsys, "status")
+        assert "kept by Bo" in anna.shows(capsys, "doctor")
+        # What Bo's disk has does not tell what is in it.
+        (file,) = (bo.path / "backups").iterdir()
+        assert b"Drill" not in file.read_bytes()
+        assert file.stat().st_mode & 0o077 == 0
+        # Bo can bring it on a stick.
+        stick = str(tmp_path / "stick")
+        assert bo.says(capsys, "backup", "--of", "anna", stick)["device"] == key_of(anna)
+        assert "Anna" in bo.refuses(capsys, 4, "backup", "--of", "Cy", stick)
+
+        address = bo.says(capsys, "id")["addresses"][0]
+        key = key_of(anna)
+        anna.down()
+        shutil.rmtree(anna.path)
+        words = ["--words-file", str(tmp_path / "words")]
+        assert "FILE" in again.refuses(capsys, 2, "restore", *words)
+        answer = again.says(capsys, "restore", "--from", address, *words)
+        assert answer["replaces"] == key
+        by_stick = typed(Again(tmp_path / "e"), "restore", stick, *words)
+        assert (by_stick["replaces"], by_stick["entries"]) == (key, answer["entries"])
+        assert answer["entries"] >= 2
+        assert again.up()[0] == 0
+        # It knows whom to call, and its old offer.
+        until(lambda: "Bo" in again.shows(capsys, "peers"))
+        assert [one["id"] for one in again.says(capsys, "book", "--own")["lots"]] == [lot]
+
+        stranger = typed(
+            Again(tmp_path / "c"), "init", "--at", "52.375,4.884", "--name", "C", "--yes"
+        )
+        (tmp_path / "others").write_text(stranger["words"])
+        link = bo.says(capsys, "invite")["link"]
+        fetch = ["restore", "--from", link, "--words-file", str(tmp_path / "others")]
+        assert "No backup is kept there" in Again(tmp_path / "d").refuses(capsys, 4, *fetch)
+        assert not (tmp_path / "d").exists()
+    finally:
+        end(anna, bo, again)

@@ -1,0 +1,50 @@
+"""A home on a disk that is full, in a mount namespace: what status says, and the exit code."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from tests.node.cli.test_cli_read_only_disk import can_have_still_disks
+
+SCRIPT = """
+mount -t tmpfs -o size=64m tmpfs "$1" || exit 99
+passby() { "$PYTHON" -m passby.node.cli "$@"; }
+export PASSBY_HOME="$1/home"
+passby init --name Anna --at 52.375,4.884 --listen /ip4/127.0.0.1/tcp/0 --no-mdns --yes >&2
+passby up >&2 & up=$!
+until passby status >"$2/status" 2>/dev/null; do kill -0 $up || exit 98; sleep 0.1; done
+cat /dev/zero >"$1/fill" 2>/dev/null
+passby place add school 52.37,4.89 --json >&2; echo "place $?"
+passby config set currency GBP >&2; echo "config $?"
+rm "$1/fill"
+passby place add school 52.37,4.89 >&2; echo "place $?"
+passby down >&2
+wait $up; echo "up $?"
+cat /dev/zero >"$1/fill" 2>/dev/null
+passby up 2>"$2/up"; echo "up $?"
+"""
+
+
+def test_status_speaks_of_it_and_what_cannot_be_written_exits_as_documented(tmp_path: Path) -> None:
+    if not can_have_still_disks(tmp_path):
+        pytest.skip("no mount namespaces for this user")
+    small, said = tmp_path / "small", tmp_path / "said"
+    small.mkdir()
+    said.mkdir()
+    done = subprocess.run(
+        ["unshare", "-rm", "sh", "-c", SCRIPT, "sh", str(small), str(said)],  # noqa: S607  # the PATH's
+        env=os.environ | {"PYTHONPATH": os.pathsep.join(sys.path), "PYTHON": sys.executable},
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=240,
+    )
+    assert done.stdout.split("\n")[:-1] == ["place 74", "config 74", "place 0", "up 0", "up 74"], (
+        done.stderr
+    )
+    assert "The disk is nearly full" in (said / "status").read_text()
+    assert "No space is left for the ledger" in (said / "up").read_text()

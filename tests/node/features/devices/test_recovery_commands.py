@@ -1,0 +1,253 @@
+"""A device is lost while a trade binds it: the restored one goes on, by the command line."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import pytest
+from tests.node.api.page import ROUTES
+from tests.node.api.test_api_responses import Seen
+from tests.node.cli.neighbours import Capture, Neighbour, join, until
+from tests.shell import run_passby
+
+from passby.node.api.client import Client
+from passby.node.home.data_directory import Home
+
+
+class Again(Neighbour):
+    """A home that a command has made."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+
+
+class Loss(NamedTuple):
+    """What is there after Anna's first device is gone."""
+
+    anna: Neighbour
+    bo: Neighbour
+    lost: str
+    words: str
+    drill: str
+    trade: str
+
+
+def typed(home: Neighbour, *words: str) -> Any:
+    """Return what a command answers, where no `capsys` is at hand."""
+    done = run_passby(*words, "--json", "--home", str(home.path))
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+def restored(folder: Path, lost: Neighbour, neighbour: Neighbour) -> tuple[Neighbour, str]:
+    """Return a home made from the backup of one that has just gone, and the key of the lost one."""
+    again = Again(folder / "again")
+    typed(lost, "backup", str(folder / "backup"))
+    lost.down()
+    from_backup = ["restore", str(folder / "backup"), "--words-file", str(folder / "words")]
+    key: str = typed(again, *from_backup)["replaces"]
+    assert again.up()[0] == 0
+    join(neighbour, again)
+    return again, key
+
+
+def begun(folder: Path, name: str) -> Neighbour:
+    """Return a new home, whose words are in the file `words` beside it."""
+    listen = ["--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns", "--yes"]
+    home = Again(folder / "first")
+    made = typed(home, "init", "--at", "52.375,4.884", "--name", name, *listen)
+    (folder / "words").write_text(made["words"])
+    return home
+
+
+def end(*homes: Neighbour) -> None:
+    for one in homes:
+        if (one.path / "config.toml").exists():
+            one.down()
+
+
+@pytest.fixture(scope="module")
+def loss(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Loss]:
+    """Bo has agreed with Anna about one of three drills when her machine is lost."""
+    folder = tmp_path_factory.mktemp("l")
+    first = begun(folder, "Anna")
+    bo = Neighbour(folder / "b", "Bo", "52.377,4.884")
+    try:
+        for one in (first, bo):
+            assert one.up()[0] == 0
+        join(first, bo)
+        tools = ["--category", "tools", "--price", "10EUR", "--amount", "3"]
+        drill = typed(first, "offer", "Drill", *tools)["id"]
+        until(lambda: bo.code("book", drill[:12]) == 0)
+        trade = typed(bo, "propose", drill, "--amount", "1")["id"]
+        until(lambda: first.code("accept", trade) == 0)
+        until(lambda: typed(first, "trade", "show", trade)["state"] == "CONFIRMED")
+        again, lost = restored(folder, first, bo)
+        yield Loss(again, bo, lost, str(folder / "words"), drill, trade)
+    finally:
+        end(first, Again(folder / "again"), bo)
+
+
+def test_what_the_lost_device_has_agreed_and_offers_is_shown_as_ones_own(
+    loss: Loss, capsys: Capture
+) -> None:
+    anna, mark = loss.anna, loss.trade[:8]
+    (trade,) = until(lambda: anna.says(capsys, "trade", "list")["trades"])
+    assert (trade["id"], trade["role"], trade["state"]) == (loss.trade, "lister", "CONFIRMED")
+    assert trade["other_device"] == loss.lost
+    device = f"your other device {loss.lost[:8]}"
+    for words in (["trade", "list"], ["trade", "show", mark], ["book", "--own"]):
+        assert device in anna.shows(capsys, *words)
+    (lot,) = anna.says(capsys, "book", "--own")["lots"]
+    assert (lot["id"], lot["own"], lot["other_device"]) == (loss.drill, False, True)
+
+
+def test_the_two_sides_can_still_write_to_each_other(loss: Loss, capsys: Capture) -> None:
+    anna, bo, mark = loss.anna, loss.bo, loss.trade[:8]
+    until(lambda: anna.code("trade", "show", mark) == 0)
+    anna.says(capsys, "say", mark, "my laptop is gone")
+    until(lambda: "my laptop is gone" in bo.shows(capsys, "trade", "show", mark))
+    bo.says(capsys, "say", mark, "and the drill?")
+    until(lambda: "and the drill?" in anna.shows(capsys, "trade", "show", mark))
+
+
+def test_what_the_lost_device_has_left_goes_on_here(loss: Loss, capsys: Capture) -> None:
+    anna, bo, old = loss.anna, loss.bo, loss.lost[:12]
+    assert "--yes" in anna.refuses(capsys, 2, "device", "take-over", old)
+    take_over = ["device", "take-over", old, "--yes", "--words-file", loss.words]
+    left = Client(Home.open(anna.path), "").call("GET", f"/v1/devices/{loss.lost}/left")
+    done = anna.says(capsys, *take_over)
+    assert [lot["id"] for lot in left["lots"]] == [loss.drill]
+    assert ([one["id"] for one in left["trades"]], left["sealed"]) == ([loss.trade], False)
+    Seen().check(ROUTES["POST /v1/devices/{id}/take-over"].answer, done, "taken over")
+    assert [(lot["id"], lot["amount"]) for lot in done["lots"]] == [(loss.drill, 2)]
+    assert done["trades"] == [{"id": loss.trade, "asked": True, "why": None}]
+
+    # Bo's node agrees again by itself, and gives up what the lost device can no longer keep.
+    def renewed() -> Any:
+        found = bo.says(capsys, "trade", "list")["trades"]
+        is_renewed = len(found) == 1 and found[0]["id"] != loss.trade
+        return is_renewed and found[0]["state"] == "CONFIRMED" and found[0]
+
+    trade = until(renewed)
+    assert trade["legs"][0]["total_minor"] == 1000
+    assert bo.says(capsys, "trade", "show", loss.trade)["state"] == "CANCELLED"
+
+    # One offer, which both know by its first id.
+    (lot,) = anna.says(capsys, "book", "--own")["lots"]
+    assert (lot["id"], lot["own"], lot["remaining"], lot["reserved"]) == (loss.drill, True, 2, 1)
+    seen = until(lambda: bo.code("book", loss.drill) == 0 and bo.says(capsys, "book", loss.drill))
+    assert seen["entry"] == lot["entry"]
+
+    code = until(lambda: bo.says(capsys, "trade", "show", trade["id"])["code"])
+    anna.says(capsys, "handover", trade["id"], "--code", code)
+    # Again is the same: nothing is listed or asked for twice.
+    again = anna.says(capsys, *take_over)
+    assert (again["lots"], len(anna.says(capsys, "book", "--own")["lots"])) == ([], 1)
+    assert anna.says(capsys, "audit")["findings"] == []
+
+
+def test_who_wanted_something_asks_for_it_again_and_lists_no_row_twice(
+    tmp_path: Path, capsys: Capture
+) -> None:
+    anna, lost = Neighbour(tmp_path / "a", "Anna", "52.377,4.884"), begun(tmp_path, "Bo")
+    stock = tmp_path / "stock.csv"
+    stock.write_text("name,category,amount,price\nRye bread,food/bread,4,3EUR\n")
+    try:
+        for one in (anna, lost):
+            assert one.up()[0] == 0
+        join(anna, lost)
+        saw = anna.says(capsys, "offer", "Saw", "--category", "tools", "--price", "5EUR")["id"]
+        until(lambda: lost.code("book", saw) == 0)
+        old = lost.says(capsys, "propose", saw)["id"]
+        until(lambda: anna.code("accept", old) == 0)
+        until(lambda: lost.says(capsys, "trade", "show", old)["state"] == "CONFIRMED")
+        lost.says(capsys, "import", str(stock))
+        (bread,) = lost.says(capsys, "book", "--own")["lots"]
+
+        bo, key = restored(tmp_path, lost, anna)
+        until(lambda: bo.says(capsys, "book", "--own")["lots"])
+        assert f"passby device take-over {key[:12]}" in bo.refuses(capsys, 4, "import", str(stock))
+        take_over = ["device", "take-over", key[:12], "--yes"]
+        done = bo.says(capsys, *take_over, "--words-file", str(tmp_path / "words"))
+        assert done["trades"] == [{"id": old, "asked": True, "why": None}]
+
+        # The only saw was set aside for the lost device: Anna's node moves it over by itself.
+        def renewed() -> Any:
+            found = anna.says(capsys, "trade", "list")["trades"]
+            return [one["id"] for one in found if one["state"] == "CONFIRMED"] not in ([], [old])
+
+        until(renewed)
+        assert anna.says(capsys, "trade", "show", old)["state"] == "CANCELLED"
+        bo.says(capsys, "import", str(stock))
+        (again,) = bo.says(capsys, "book", "--own")["lots"]
+        assert (again["id"], again["remaining"], again["own"]) == (bread["id"], 4, True)
+        assert anna.says(capsys, "audit")["findings"] == []
+    finally:
+        end(anna, lost, Again(tmp_path / "again"))
+
+
+def test_money_for_goods_that_the_lost_device_handed_over_is_confirmed_by_the_new_one(
+    tmp_path: Path, capsys: Capture
+) -> None:
+    lost, bo = begun(tmp_path, "Anna"), Neighbour(tmp_path / "b", "Bo", "52.377,4.884")
+    try:
+        for one in (lost, bo):
+            assert one.up()[0] == 0
+        join(lost, bo)
+        saw = lost.says(capsys, "offer", "Saw", "--category", "tools", "--price", "5EUR")["id"]
+        until(lambda: bo.code("book", saw) == 0)
+        trade = bo.says(capsys, "propose", saw)["id"]
+        until(lambda: lost.code("accept", trade) == 0)
+        code = until(lambda: bo.says(capsys, "trade", "show", trade)["code"])
+        until(lambda: lost.says(capsys, "trade", "show", trade)["legs"][0]["committed"])
+        lost.says(capsys, "handover", trade, "--code", code)
+        until(lambda: bo.says(capsys, "trade", "show", trade)["legs"][0]["handed_over"])
+        bo.says(capsys, "receive", trade)
+
+        anna, key = restored(tmp_path, lost, bo)
+        until(lambda: anna.code("trade", "show", trade) == 0)
+        until(lambda: anna.says(capsys, "trade", "show", trade)["legs"][0]["received"])
+        take_over = ["device", "take-over", key[:12], "--yes"]
+        anna.says(capsys, *take_over, "--words-file", str(tmp_path / "words"))
+        (step,) = anna.says(capsys, "trade", "show", trade)["your_turn"]
+        assert step["command"] == f"passby receive {trade[:8]} --money"
+        assert anna.says(capsys, "receive", trade, "--money")["state"] == "SETTLED"
+        until(lambda: bo.says(capsys, "trade", "show", trade)["state"] == "SETTLED")
+        for one in (anna, bo):
+            assert one.says(capsys, "audit")["findings"] == []
+    finally:
+        end(lost, bo, Again(tmp_path / "again"))
+
+
+def test_what_a_lost_device_has_lent_comes_back_to_the_next_one(tmp_path: Path) -> None:
+    first, bo = begun(tmp_path, "Anna"), Neighbour(tmp_path / "b", "Bo", "52.377,4.884")
+    try:
+        for one in (first, bo):
+            assert one.up()[0] == 0
+        join(first, bo)
+        lent = ["--category", "tools", "--price", "0", "--lend", "2d"]
+        ladder = typed(first, "offer", "Ladder", *lent)["id"]
+        until(lambda: bo.code("book", ladder[:12]) == 0)
+        trade = typed(bo, "propose", ladder)["id"]
+        until(lambda: first.code("accept", trade) == 0)
+        code = until(lambda: typed(bo, "trade", "show", trade)["code"])
+        until(lambda: first.code("handover", trade, "--code", code) == 0)
+        until(lambda: bo.code("receive", trade) == 0)
+        anna, lost = restored(tmp_path, first, bo)
+        words = ["--words-file", str(tmp_path / "words")]
+        typed(anna, "device", "take-over", lost[:12], "--yes", *words)
+        (out,) = until(lambda: typed(anna, "trade", "list")["trades"])
+        assert out["id"] == trade
+        typed(bo, "return", trade, "--code", out["return_code"])
+        back = until(lambda: typed(anna, "trade", "show", trade)["your_turn"])
+        assert back[0]["command"] == f"passby putback {trade[:8]}"
+        typed(anna, "putback", trade)
+        (lot,) = typed(anna, "book", "--own")["lots"]
+        assert (lot["id"], lot["own"], lot["remaining"]) == (ladder, True, 1)
+        assert typed(anna, "trade", "list")["trades"] == []
+    finally:
+        end(first, Again(tmp_path / "again"), bo)

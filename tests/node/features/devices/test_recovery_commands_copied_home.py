@@ -1,0 +1,73 @@
+"""A home that was copied, or put on another machine: how its node writes again, by hand."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from pathlib import Path
+
+from tests.node.cli.neighbours import Capture, Neighbour, until
+from tests.node.features.devices.test_recovery_commands import Again, begun, end
+
+from passby.ledger.reader_sqlite import SqliteReader
+from passby.node.home.rollback_guard import NAME, RollbackGuard
+
+SAW = ("offer", "Saw", "--category", "tools", "--price", "5EUR")
+
+
+def test_a_copied_home_writes_again_by_the_words_of_its_person(
+    tmp_path: Path, capsys: Capture
+) -> None:
+    anna, copy = begun(tmp_path, "Anna"), Again(tmp_path / "copy")
+    words = ["--words-file", str(tmp_path / "words")]
+    try:
+        assert anna.up()[0] == 0
+        assert "write already" in anna.refuses(capsys, 4, "device", "unlock", *words)
+        anna.says(capsys, *SAW)
+        anna.down()
+        shutil.copytree(anna.path, copy.path)
+        assert copy.up()[0] == 0
+        assert "is a copy" in copy.says(capsys, "status")["read_only"]
+        assert "passby device unlock" in copy.shows(capsys, "status")
+        assert "passby device unlock" in copy.refuses(capsys, 4, *SAW)
+
+        (tmp_path / "bo").mkdir()
+        begun(tmp_path / "bo", "Bo")
+        others = ["--words-file", str(tmp_path / "bo" / "words")]
+        assert "another person" in copy.refuses(capsys, 2, "device", "unlock", *others)
+        assert copy.says(capsys, "device", "unlock", *words)["head"]["seq"] == 2
+        assert copy.says(capsys, *SAW)["seq"] == 3
+        copy.down()
+        assert copy.up()[0] == 0
+        assert copy.says(capsys, "status")["read_only"] is None
+    finally:
+        end(anna, copy)
+
+
+def test_a_home_on_another_machine_goes_on_once_a_neighbour_knows_nothing_newer(
+    tmp_path: Path, capsys: Capture
+) -> None:
+    anna, bo = begun(tmp_path, "Anna"), Neighbour(tmp_path / "b", "Bo", "52.377,4.884")
+    try:
+        assert anna.up()[0] == 0
+        anna.says(capsys, *SAW)
+        anna.down()
+        reader = SqliteReader.open(anna.path / "passby.db")
+        ((_, head),) = reader.heads()
+        reader.close()
+        guard = RollbackGuard(anna.path / NAME, "another-machine")
+        for _ in range(2):
+            guard.write(head)
+        guard.close()
+        # Without the mark of this machine's present run, which tells it in spite of its name.
+        os.truncate(anna.path / NAME, 384)
+
+        for one in (anna, bo):
+            assert one.up()[0] == 0
+        assert "another machine" in anna.says(capsys, "status")["read_only"]
+        assert "if none knows a newer entry" in anna.refuses(capsys, 4, *SAW)
+        anna.says(capsys, "join", bo.says(capsys, "status")["addresses"][0])
+        until(lambda: anna.says(capsys, "status")["read_only"] is None)
+        assert anna.says(capsys, *SAW)["seq"] > head.seq
+    finally:
+        end(anna, bo)

@@ -1,0 +1,204 @@
+"""What one guest of a real host can take, and that others have as much as ever."""
+
+from __future__ import annotations
+
+import csv
+import io
+import os
+import re
+import resource
+import signal
+import socket
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from itertools import count
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pytest
+from PIL import Image
+from tests.node.features.guest_hosting.conftest import Operator
+from tests.node.features.guest_hosting.guest_browser import MovedIn, move_in
+from tests.node.web.asking import Answer, ask
+from tests.shell import run_passby
+
+from passby.node.features.guest_hosting.gateway import _TAKES_ROOM
+from passby.node.features.guest_hosting.limits import GUEST_OFFERS_MAX, STRANGERS_AT_ONCE
+from passby.node.lab.demo.local_cluster import wait_for
+from passby.node.web.app import PHOTOS_HANDED_IN_MAX
+from passby.node.web.pages import PATHS
+from passby.protocol.limits import PICTURES_MAX
+
+HALF = 3 * 2**20
+"""Bytes of a form: from one megabyte on, a file is on the disk."""
+PATIENCE_S = 300
+"""A machine with other work to do gives a node little more than its share."""
+
+
+@pytest.fixture(scope="module")
+def greedy(ada: Operator) -> MovedIn:
+    """Give a guest who takes all that there is."""
+    return ada.take("Max")
+
+
+@pytest.fixture(scope="module")
+def other(ada: Operator) -> MovedIn:
+    """Give a guest beside."""
+    return ada.take("Lea")
+
+
+def test_no_node_leaves_its_keys_in_a_core_dump(ada: Operator, other: MovedIn) -> None:
+    assert other
+    for pid in (ada.pid, ada.guests.launcher(), ada.guests.home("Lea").daemon_pid()):
+        assert pid
+        assert max(resource.prlimit(pid, resource.RLIMIT_CORE)) <= 1
+
+
+def test_a_node_that_has_used_up_its_share_of_the_processor_rests_and_others_answer(
+    ada: Operator, greedy: MovedIn, other: MovedIn
+) -> None:
+    node, log = ada.node("Max"), ada.guests.home("Max").log_path
+    numbers, is_over = count(), threading.Event()
+
+    def is_used_up() -> bool:
+        return "used up its share of the processor" in log.read_text()
+
+    def work_on() -> None:
+        while not is_over.is_set():
+            names = [f"Lamp for room {next(numbers)}" for _ in range(GUEST_OFFERS_MAX)]
+            lots = [{"side": "offer", "unit": "H87", "amount": 1, "name": one} for one in names]
+            node.call("POST", "/v1/lots", body={"lots": lots, "dry_run": True})
+
+    with ThreadPoolExecutor() as asking:
+        for _ in range(4):
+            asking.submit(work_on)
+        try:
+            wait_for("the end of the share", is_used_up, PATIENCE_S)
+        finally:
+            is_over.set()
+    assert other.get("/node/phone").status == 200
+    assert greedy.get("/node/phone").status == 200
+
+
+class SlowForm:
+    """An offer with a file, on its way to a guest's node; half of it is there."""
+
+    def __init__(self, guest: MovedIn) -> None:
+        head = "--end\r\nContent-Disposition: form-data; name="
+        parts = [f'{head}"what"\r\n\r\nLamp, free\r\n', f'{head}"more"; filename="a"\r\n\r\n']
+        body = "".join(parts).encode() + bytes(2 * HALF) + b"\r\n--end--\r\n"
+        host = urlsplit(guest.origin).netloc
+        lines = [
+            "POST /offer HTTP/1.1",
+            f"Host: {host}",
+            f"Origin: {guest.origin}",
+            f"Cookie: {guest.cookie}",
+            "Content-Type: multipart/form-data; boundary=end",
+            f"Content-Length: {len(body)}",
+        ]
+        name, _, port = host.partition(":")
+        self._line = socket.create_connection((name, int(port)), timeout=60)
+        self._line.sendall("\r\n".join([*lines, "", ""]).encode() + body[:HALF])
+        self._rest = body[HALF:]
+
+    def finish(self) -> int:
+        """Send the rest; return the status of the answer."""
+        self._line.sendall(self._rest)
+        status = int(self._line.recv(4096).split()[1])
+        self._line.close()
+        return status
+
+
+def test_of_one_guest_one_form_with_photos_is_under_way_at_a_time(
+    ada: Operator, greedy: MovedIn, other: MovedIn
+) -> None:
+    home, pid = ada.guests.home("Max").path, ada.wait_for_guest("Max")
+
+    def on_their_way() -> int:
+        """Return how many files are being received; they have no names."""
+        opened = (one.readlink() for one in Path(f"/proc/{pid}/fd").iterdir() if one.is_symlink())
+        return sum(one.parent == home and one.name.startswith("#") for one in opened)
+
+    forms = [SlowForm(greedy) for _ in range(3)]
+    wait_for("a file", on_their_way)
+    assert SlowForm(other).finish() == 303
+    assert greedy.get("/node/phone").status == 200
+    assert on_their_way() == 1
+    with ThreadPoolExecutor() as sending:
+        assert {*sending.map(SlowForm.finish, forms)} == {303}
+
+
+def test_of_the_photos_in_refused_forms_few_are_kept_and_none_of_other_forms(
+    ada: Operator, greedy: MovedIn
+) -> None:
+    def send(path: str, *shades: int) -> Answer:
+        head = "--end\r\nContent-Disposition: form-data; name="
+        parts = [
+            f'{head}"photo"; filename="a.png"\r\n\r\n'.encode() + photo(shade) + b"\r\n"
+            for shade in shades
+        ]
+        kind = {"Content-Type": "multipart/form-data; boundary=end", "Cookie": greedy.cookie}
+        return ask(greedy.origin, path, b"".join([*parts, b"--end--\r\n"]), **kind)
+
+    def kept() -> int:
+        return len([*ada.guests.home("Max").pictures_path.glob("*.large.own")])
+
+    assert send("/node/phone", 0).status == 400
+    assert kept() == 0
+    for first in range(0, PHOTOS_HANDED_IN_MAX + PICTURES_MAX, PICTURES_MAX):
+        assert send("/offer", *range(first, first + PICTURES_MAX)).status == 422
+    assert kept() == PHOTOS_HANDED_IN_MAX
+
+
+def photo(shade: int) -> bytes:
+    made = io.BytesIO()
+    Image.new("RGB", (8, 8), (20 * shade, 90, 90)).save(made, "PNG")
+    return made.getvalue()
+
+
+def test_whoever_is_full_sends_no_form_with_photos() -> None:
+    with_photos = [
+        re.sub("{[^}]+}", "1", path)
+        for _, path, screen in PATHS
+        if getattr(screen, "has_photos", False)
+    ]
+    assert with_photos
+    assert all(_TAKES_ROOM.fullmatch(path) for path in with_photos)
+
+
+def test_made_up_links_shut_nobody_out_who_has_a_good_one(ada: Operator, other: MovedIn) -> None:
+    link = ada.command("add", "Zoe", "--anyway")["link"]
+    back = ada.command("add", "Lea")["link"].removeprefix(other.origin)
+    tried = [ask(other.origin, f"/begin/made-up-{number}").status for number in range(200)]
+    assert tried.count(404) >= STRANGERS_AT_ONCE
+    assert 429 in tried
+    assert ask(other.origin, back, Cookie=other.cookie).status == 303  # which uses it up
+    assert move_in(link, "Zoe").get("/").status in {200, 503}
+    again = ask(other.origin, back)
+    assert again.status == 401
+    assert "Ask whoever gave it to you for a new one." in again.page
+    assert "passby open" not in again.page
+
+
+def test_an_import_lists_no_more_than_a_guest_may_have(
+    ada: Operator, other: MovedIn, tmp_path: Path
+) -> None:
+    assert other
+    file = tmp_path / "shop.csv"
+    with file.open("w", newline="") as opened:
+        rows = csv.writer(opened)
+        rows.writerow(["name", "price", "amount"])
+        rows.writerows([f"Lamp {number}", "2 EUR", 1] for number in range(GUEST_OFFERS_MAX + 1))
+    home = str(ada.guests.home("Lea").path)
+    done = run_passby("import", str(file), "--home", home)
+    assert done.returncode
+    assert "200 things" in done.stderr
+    assert "Lamp 1" not in str(ada.node("Lea").call("GET", "/v1/book", query={"own": 1}))
+
+
+def test_a_form_waits_for_a_node_that_starts_again(ada: Operator, other: MovedIn) -> None:
+    lea = ada.wait_for_guest("Lea")
+    os.kill(lea, signal.SIGKILL)
+    wait_for("its end", lambda: ada.guests.home("Lea").daemon_pid() != lea)
+    assert other.post("/offer", what="Desk lamp, free").status == 303
+    ada.wait_for_guest("Lea", other_than=lea)

@@ -1,0 +1,143 @@
+"""An invitation in a browser: what it shows, what it hands out, and whom it lets in."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from hashlib import sha256
+from pathlib import Path
+from typing import Final
+
+import pytest
+from tests.node.features.guest_hosting.conftest import Operator
+from tests.node.features.guest_hosting.guest_browser import move_in
+from tests.node.web.asking import Answer, ask
+from tests.node.web.browsers import Browser, listed, words
+
+from passby.node.features.invitations.installer_packages import Packages
+from passby.node.features.invitations.pages import DOWNLOADS_PER_HOUR
+from passby.node.home.config import with_value
+from passby.node.lab.demo.local_cluster import wait_for
+from passby.node.trust.invite_link import Invite
+from passby.node.version import own_version
+from passby.protocol.errors import RefusedError
+
+NAME: Final = "passby_0.1.0_debian12_amd64.deb"
+ORIGIN: Final = "https://elm.example"
+LED: Final = {"Host": "elm.example", "Origin": ORIGIN}
+"""What a web server with a certificate says that leads to the door for guests."""
+
+
+@pytest.fixture(scope="module")
+def ada(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
+    found = Operator(tmp_path_factory.mktemp("i") / "ada")
+    text = with_value(found.home.config_path.read_text(), "guests_link", ORIGIN)
+    found.home.write_config(with_value(text, "guests_open", "true"))
+    found.start()
+    try:
+        found.wait_until_up()
+        wait_for("the door", lambda: found.is_answered(door(found)))
+        yield found
+    finally:
+        found.stop()
+
+
+def door(ada: Operator) -> str:
+    return f"http://{ada.home.config().guests}"
+
+
+def opened(ada: Operator, link: str, form: dict[str, str] | None = None) -> Answer:
+    return ask(door(ada), link.removeprefix(ORIGIN), form, **LED)
+
+
+def test_the_page_shows_offers_and_hands_out_the_package_that_the_message_names(
+    ada: Operator,
+) -> None:
+    owner, data = Browser(ada), b"!<arch> all of passby"
+    listed(owner, name="Ladder <b>")
+    (ada.home.path / "packages").mkdir()
+    for name in (NAME, "notes.txt"):
+        (ada.home.path / "packages" / name).write_bytes(data)
+    made = ada.get("/v1/invitation")
+    assert Invite.link_in(made["message"]) == made["link"]
+    assert f"{NAME}: {sha256(data).hexdigest()}" in made["message"]
+    page = opened(ada, made["page"])
+    assert "Ladder &lt;b&gt;" in page.page
+    ways = ("Ladder", "Begin in this browser", "double click", "With a terminal")
+    assert sorted(ways, key=words(page).index) == list(ways)
+    assert opened(ada, f"{made['page']}/{NAME}").page == data.decode()
+    assert owner.get(f"/invite/package/{NAME}").page == data.decode()
+    assert opened(ada, f"{made['page']}/notes.txt").status == 404
+    more = [opened(ada, f"{made['page']}/{NAME}").status for _ in range(DOWNLOADS_PER_HOUR)]
+    assert more[-2:] == [200, 429]
+    assert opened(ada, f"{ada.get('/v1/invitation')['page']}/{NAME}").status == 200
+    owner.post("/invite/package")
+    assert opened(ada, f"{made['page']}/{NAME}").status == 404
+
+
+def test_a_link_that_was_never_given_shows_nothing_and_gives_no_place(ada: Operator) -> None:
+    page = ada.get("/v1/invitation")["page"]
+    wrong = page[:-1] + ("A" if page[-1] != "A" else "B")
+    assert opened(ada, wrong).status == 404
+    assert "Ada" not in words(opened(ada, wrong))
+    assert opened(ada, f"{wrong}/begin", {}).status == 403
+
+
+def test_an_invitation_gives_one_place_whatever_its_guest_is_called(ada: Operator) -> None:
+    page = ada.get("/v1/invitation")["page"]
+    first, second = (opened(ada, f"{page}/begin", {"thing": "x"}).goes_to for _ in range(2))
+    assert opened(ada, first).status == 404
+    cleo = move_in(door(ada) + second, "Cleo / Tom", **LED)
+    assert opened(ada, f"{page}/begin", {}).status == 403
+    wait_for("the invite to be used", lambda: opened(ada, page).status == 404)
+    (name,) = ada.guests.names()
+    assert re.fullmatch("Invited [0-9a-f]+", name)
+
+    # No form of hers takes the 24 words, or a whole backup.
+    assert ask(door(ada), "/node/restore", {}, Cookie=cleo.cookie, **LED).status == 403
+    assert "no such page" in ask(door(ada), "/node/lost/ab", Cookie=cleo.cookie, **LED).page
+
+    # She invites, too: to the door that is open to all, and not to her own node.
+    shown = ask(door(ada), "/invite", Cookie=cleo.cookie, **LED).page
+    (hers,) = re.findall(r'href="(https://elm.example/hello/[^"]+)"', shown)
+    assert "Cleo / Tom invites you" in words(opened(ada, hers))
+    assert "passby://" not in opened(ada, hers).page
+    assert opened(ada, f"{hers}/begin", {"thing": "ab" * 32}).goes_to == f"/come?thing={'ab' * 32}"
+
+
+def test_a_neighbour_who_takes_guests_is_named_by_an_address_with_https(ada: Operator) -> None:
+    owner = Browser(ada)
+    assert owner.post("/invite/street", street="http://oak.example").status == 422
+    for typed in (" Oak.example ", "https://oak.example/come"):
+        owner.post("/invite/street", street=typed)
+        assert ada.get("/v1/invitation")["street"] == "https://oak.example/come"
+    owner.post("/invite/street", street="")
+    assert ada.get("/v1/invitation")["street"] is None
+
+
+async def test_all_that_a_release_builds_is_found_and_handed_out(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    (tmp_path / "Downloads").mkdir()
+    systems = ("macos_x86_64.pyz", "ubuntu24.04_arm64.deb")
+    for system in systems:
+        (tmp_path / "Downloads" / f"passby_{own_version()}_{system}").write_text(system)
+    packages = Packages(tmp_path / "packages")
+    for path in packages.at_hand():
+        if path.is_relative_to(tmp_path):
+            packages.take(path)
+    shown = [one.system for one in await packages.handed_out()]
+    assert shown == ["macos, x86_64", "ubuntu24.04, arm64"]
+
+
+def test_a_package_that_is_not_what_its_checksum_says_is_not_handed_out(tmp_path: Path) -> None:
+    packages, found = Packages(tmp_path / "packages"), tmp_path / NAME
+    found.write_bytes(b"half of it")
+    (tmp_path / "SHA256SUMS").write_text(f"{sha256(b'all of it').hexdigest()}  {NAME}\n")
+    with pytest.raises(RefusedError, match="checksum"):
+        packages.take(found)
+    assert list(packages.folder.iterdir()) == []
+    found.write_bytes(b"all of it")
+    packages.take(found)
+    assert (packages.folder / NAME).read_bytes() == b"all of it"

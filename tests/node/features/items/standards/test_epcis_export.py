@@ -1,0 +1,210 @@
+"""Lives of things as EPCIS documents, and back; and documents of others."""
+
+from __future__ import annotations
+
+import copy
+import json
+from typing import Any
+
+import pytest
+from hypothesis import given
+from tests.ledger.owners import Owner, give
+from tests.node.features.items.standards.epcis_form import check_document
+from tests.node.features.items.standards.lives import lives
+from tests.node.features.items.standards.test_epcis_export_event_ids import WORKSHOP
+
+from passby.ledger.item_provenance import check, read_history
+from passby.node.features.items.standards.epcis_export import epcis_document
+from passby.node.features.items.standards.epcis_import import read_epcis
+from passby.node.features.items.standards.epcis_items import EPCIS_THINGS_MAX
+from passby.protocol.errors import UsageError
+from passby.protocol.item_events import Happened, LifeStep, live, next_step
+from passby.protocol.product_description import Detail, Product
+from passby.protocol.units import Unit
+
+NOW_MS = 1_800_000_000_000
+FLUID = Product(name="Brake fluid", unit=Unit.MILLILITRE, gtin="4006381333931", batch="L-7")
+
+
+def fluid_life(*happened: tuple[Happened, int]) -> list[LifeStep]:
+    steps = [next_step(None, NOW_MS, Happened.MADE, FLUID, bytes(16), amount=500)]
+    for kind, amount in happened:
+        steps.append(next_step(steps[-1].id, NOW_MS, kind, Detail(), bytes(16), amount=amount))
+    return steps
+
+
+def events_of(*happened: tuple[Happened, int]) -> list[dict[str, Any]]:
+    document = epcis_document(fluid_life(*happened), NOW_MS)
+    events: list[dict[str, Any]] = document["epcisBody"]["eventList"]
+    return events
+
+
+@given(lives())
+def test_a_life_comes_back_as_it_was(steps: list[LifeStep]) -> None:
+    document = json.loads(json.dumps(epcis_document(steps, NOW_MS)))
+    check_document(document)
+    document["epcisBody"]["eventList"].reverse()
+    read = read_epcis(document)
+    assert (read.steps, read.drafts, read.refused) == (steps, [], [])
+
+
+def test_two_exports_tell_of_the_same_events() -> None:
+    steps = fluid_life((Happened.OPENED, 0))
+    first, second = (epcis_document(steps, now_ms) for now_ms in (NOW_MS, NOW_MS + 1))
+    assert first["epcisBody"] == second["epcisBody"]
+
+
+def test_amounts_stand_by_kind_and_batch() -> None:
+    used = events_of((Happened.OPENED, 0), (Happened.USED, 100), (Happened.USED, 400))[1:]
+    link = "https://id.gs1.org/01/04006381333931/10/L-7"
+    assert [event["quantityList"] for event in used] == [
+        [{"epcClass": link, "quantity": amount, "uom": "MLT"}] for amount in (500, 100, 400)
+    ]
+    assert [event["disposition"] for event in used] == [
+        "container_open",
+        "partially_dispensed",
+        "dispensed",
+    ]
+
+
+def test_owners_are_numbers() -> None:
+    sold = events_of((Happened.RECEIVED, 500))[1]
+    assert sold["type"] == "TransactionEvent"
+    assert sold["sourceList"][0]["source"].endswith("#owner-1")
+    assert sold["destinationList"][0]["destination"].endswith("#owner-2")
+
+
+def test_the_signatures_of_its_owners_go_along() -> None:
+    maker, buyer = Owner("maker"), Owner("buyer")
+    got = give(maker, buyer, maker.register(500), 200)
+    proof = read_history(buyer.shows(got, buyer.publish(got)))
+    document = json.loads(json.dumps(epcis_document(proof.steps, NOW_MS, proof)))
+    check_document(document)
+    read = read_epcis(document)
+    assert read.proof is not None
+    assert [one.thing.author for one in check(read.proof).owners] == [
+        buyer.party.public,
+        maker.party.public,
+    ]
+
+
+def test_a_document_that_was_changed_is_refused() -> None:
+    document = epcis_document(fluid_life((Happened.USED, 100)), NOW_MS)
+    document["epcisBody"]["eventList"][1]["quantityList"][0]["quantity"] = 10
+    with pytest.raises(UsageError, match="Event 2 says something else"):
+        read_epcis(document)
+
+
+def test_a_document_with_a_gap_is_refused() -> None:
+    document = epcis_document(fluid_life((Happened.OPENED, 0), (Happened.USED, 1)), NOW_MS)
+    del document["epcisBody"]["eventList"][1]
+    with pytest.raises(UsageError, match="not whole"):
+        read_epcis(document)
+
+
+# --- documents of others -------------------------------------------------------------------
+
+
+def test_a_document_about_several_things_gives_a_draft_of_each() -> None:
+    read = read_epcis(WORKSHOP)
+    assert not read.steps
+    assert [(one.product.name, one.product.serial, one.amount) for one in read.drafts] == [
+        ("Cargo bicycle", "B/42", 1),
+        ("Cargo bicycle", "9876", 1),
+        ("Thing with the number 4012345motor-3", "4012345motor-3", 1),
+        ("Thing with the number 4012345222227", None, 2500),
+        ("Thing with the number 4012345333336", None, 25),
+    ]
+    bicycle = next(one for one in read.drafts if one.product.serial == "9876")
+    assert [event.kind for event in bicycle.events] == [
+        Happened.REPAIRED,
+        Happened.MEASURED,
+        Happened.MEASURED,
+        Happened.PART_IN,
+    ]
+    assert bicycle.notes.text == "Recalled!\n2025-05-10 retail selling retail sold"
+    assert [(one.line, "parcel" in one.reason) for one in read.refused] == [(6, True)]
+
+
+def test_every_draft_can_be_written_down() -> None:
+    for draft in read_epcis(WORKSHOP).drafts:
+        steps = [
+            next_step(None, 1, Happened.REGISTERED, draft.product, bytes(16), amount=draft.amount)
+        ]
+        for event in draft.events:
+            steps.append(
+                next_step(
+                    steps[-1].id,
+                    event.at_ms,
+                    event.kind,
+                    event.detail,
+                    bytes(16),
+                    amount=event.amount,
+                )
+            )
+        assert live(steps).product == draft.product
+
+
+@pytest.mark.parametrize(
+    ("field", "value", "reason"),
+    [
+        ("eventTime", "yesterday", "does not say when"),
+        ("epcList", [], "names no thing"),
+        (
+            "epcList",
+            ["urn:epc:id:gsrn:4012345.9876540000"],
+            "is a parcel, a paper, a place or a person",
+        ),
+        ("epcList", [7], "something else than a text"),
+        (
+            "quantityList",
+            [{"epcClass": "urn:x:y", "quantity": 1, "uom": "A93"}],
+            '"A93" is no unit',
+        ),
+        ("quantityList", [{"epcClass": "urn:x:y", "quantity": -1}], '"-1" is no amount'),
+        ("quantityList", [{"epcClass": "urn:x:y", "quantity": "many"}], '"many" is no amount'),
+    ],
+)
+def test_what_is_no_thing_is_refused_with_its_reason(field: str, value: Any, reason: str) -> None:
+    event = {
+        "type": "ObjectEvent",
+        "eventTime": "2025-05-10T15:00:00Z",
+        "eventTimeZoneOffset": "+00:00",
+        "action": "OBSERVE",
+    }
+    read = read_epcis(event | {field: value})
+    assert not read.drafts
+    assert reason in read.refused[0].reason
+
+
+def test_forms_of_earlier_drafts_and_answers_to_queries_are_read() -> None:
+    event = copy.deepcopy(WORKSHOP["epcisBody"]["eventList"][1])
+    event["sourceList"], event["epcList"] = event["sourceList"][0], event["epcList"][0]
+    results = {"queryResults": {"resultsBody": {"eventList": [event]}}}
+    (draft,) = read_epcis({"type": "EPCISQueryDocument", "epcisBody": results}).drafts
+    assert draft.product.serial == "9876"
+
+
+def test_words_and_numbers_are_read_however_they_are_typed() -> None:
+    made = WORKSHOP["epcisBody"]["eventList"][0] | {"action": " add. ", "bizStep": "Commissioning"}
+    measured = copy.deepcopy(WORKSHOP["epcisBody"]["eventList"][2])
+    measured["sensorElementList"][0]["sensorReport"][0]["value"] = "4200.0"
+    measured["sensorElementList"][0]["sensorReport"][1]["value"] = "n/a"
+    drafts = {one.product.serial: one for one in read_epcis([made, measured]).drafts}
+    assert drafts["B/42"].product.made_ms is not None
+    assert [one.detail.value for one in drafts["9876"].events] == [None, 4200]
+
+
+@pytest.mark.parametrize("document", [None, 7, {}, {"epcisBody": {}}, ["x"]])
+def test_what_is_no_document_is_refused(document: Any) -> None:
+    with pytest.raises(UsageError, match="no EPCIS document"):
+        read_epcis(document)
+
+
+def test_more_things_than_a_home_holds_are_not_read() -> None:
+    event = WORKSHOP["epcisBody"]["eventList"][1] | {
+        "epcList": [f"urn:x:{number}" for number in range(EPCIS_THINGS_MAX + 1)]
+    }
+    read = read_epcis(event)
+    assert len(read.drafts) == EPCIS_THINGS_MAX
+    assert len(read.refused) == 1

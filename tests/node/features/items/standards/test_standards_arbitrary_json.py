@@ -1,0 +1,107 @@
+"""Whatever JSON somebody imports is read or refused, and nothing else comes of it."""
+
+from __future__ import annotations
+
+import contextlib
+import copy
+from typing import Any, Final
+
+from hypothesis import given
+from hypothesis import strategies as st
+from tests.node.features.items.standards.test_epcis_export_event_ids import WORKSHOP
+from tests.node.features.items.standards.test_product_passport import BIKE, ISSUER, KEY, NOW_MS
+
+from passby.node.features.items.standards.digital_link import WebLink, linkset, read_linkset
+from passby.node.features.items.standards.epcis_export import epcis_document
+from passby.node.features.items.standards.epcis_import import read_epcis
+from passby.node.features.items.standards.product_passport import (
+    Factory,
+    canonical_json,
+    product_passport,
+    prove,
+    proven_by,
+    read_passport,
+)
+from passby.protocol.errors import UsageError
+from passby.protocol.item_events import Happened, next_step
+from passby.protocol.product_description import Product, decode_detail, encode_detail
+
+_WORDS: Final = st.sampled_from(
+    [
+        *(
+            "",
+            "0",
+            "\ud800",
+            "\0",
+            "ObjectEvent",
+            "2026-01-01T00:00:00Z",
+            "0001-01-01",
+            "H87",
+            "KGM",
+        ),
+        *("urn:epc:id:sgtin:4012345.011111.9876", "https://x/01/04012345111118", "http://[", "ADD"),
+        *("commissioning", "destroying", "GRM", "AA", "zz", "did:key:z6Mk#z6Mk", "eddsa-jcs-2022"),
+    ]
+)
+_SINGLE: Final = st.none() | st.booleans() | st.integers() | st.floats() | _WORDS
+
+
+_ANY: Final = st.recursive(
+    _SINGLE,
+    lambda within: st.lists(within, max_size=2) | st.dictionaries(_WORDS, within, max_size=2),
+    max_leaves=4,
+)
+_PASSPORT: Final = product_passport(
+    BIKE, bytes(32), ISSUER, NOW_MS, Factory("Hall 3", "https://ahoj.example/hall-3", "DE")
+)
+_SIGNED: Final = prove(_PASSPORT, KEY, NOW_MS)
+_LIFE: Final = epcis_document(
+    [next_step(None, NOW_MS, Happened.MADE, BIKE, bytes(16), amount=1)], NOW_MS
+)
+_LINKS: Final = linkset("https://x", "x", [WebLink("dpp", "https://x/dpp", "Passport")])
+
+
+@st.composite
+def changed(draw: st.DrawFn, document: Any) -> Any:
+    """Draw a document in which a few values are others, wherever they stand."""
+    found = copy.deepcopy(document)
+    for _ in range(draw(st.integers(1, 4))):
+        within: Any = found
+        while True:
+            places = list(within) if isinstance(within, dict) else range(len(within))
+            if not places:
+                break
+            place = draw(st.sampled_from(places))
+            if isinstance(within[place], dict | list) and draw(st.integers(0, 7)):
+                within = within[place]
+                continue
+            within[place] = draw(_ANY)
+            break
+    return found
+
+
+@given(changed(WORKSHOP) | changed(_LIFE))
+def test_any_events_are_read_or_refused(document: Any) -> None:
+    with contextlib.suppress(UsageError):
+        for draft in read_epcis(document).drafts:
+            assert draft.amount > 0
+            assert encode_detail(draft.product)
+
+
+@given(changed(_PASSPORT))
+def test_any_passport_is_read_or_refused(document: Any) -> None:
+    with contextlib.suppress(UsageError):
+        product = read_passport(document)
+        assert decode_detail(encode_detail(product), Product) == product
+
+
+@given(changed(_SIGNED))
+def test_nothing_is_proven_by_chance(document: Any) -> None:
+    if proven_by(document) is not None:
+        assert canonical_json(document) == canonical_json(_SIGNED)
+
+
+@given(changed(_LINKS))
+def test_any_list_of_links_is_read_or_refused(document: Any) -> None:
+    with contextlib.suppress(UsageError):
+        assert len(read_linkset(document)) <= 1

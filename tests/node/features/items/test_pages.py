@@ -1,0 +1,301 @@
+"""Things at home and their lives, asked as a browser without script asks: two homes, real nodes."""
+
+from __future__ import annotations
+
+import re
+
+from tests.node.pictures.test_barcode_reader import ean, photo
+from tests.node.web.asking import asked_again_at
+from tests.node.web.browsers import Browser, listed, seen, words
+
+from passby.node.features.items.timeline import OfferHistory
+from passby.node.lab.demo.local_cluster import wait_for
+from passby.node.web.http_base import make_environment
+
+
+def added(browser: Browser, what: str, **more: str) -> str:
+    """Write a thing down; return the path of its page."""
+    answer = browser.post("/at-home/add", what=what, **more)
+    assert (answer.status, "done=added" in answer.goes_to) == (303, True)
+    return answer.goes_to.partition("?")[0]
+
+
+def test_a_name_is_enough_and_a_sentence_says_more(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    typed = {"what": "half a litre of paint, 12 euro", "place": "cellar, shelf 2"}
+    assert "Paint, 500 ml, paid € 12, Cellar, Shelf 2" in anna.read("/at-home/add", **typed)
+    whole = "drill, brand Bosch, serial B-1, in the garage, best before march 2091"
+    drill = anna.read(added(anna, whole))
+    assert "Garage Good until 31 March 2091" in drill
+    assert "Maker Bosch Serial number B-1" in drill
+    paint = anna.read(added(anna, **typed))
+    assert "Cellar, Shelf 2 500 ml" in paint
+    assert "It cost € 12" in paint
+    umbrella = added(anna, "umbrella")
+    assert "Umbrella" in anna.read("/things")
+    assert anna.post("/at-home/add", what="").status == 422
+    wrong = anna.post("/at-home/add", what="Milk", good="some day")
+    assert (wrong.status, 'value="some day"' in wrong.page) == (422, True)
+    # Nothing of it is on the market.
+    assert anna.home.get("/v1/book", own=1, text="umbrella")["lots"] == []
+    assert bo.get(umbrella).status == 409
+    assert Browser(anna.home, "look").get(umbrella).status == 403
+
+
+def test_a_bar_code_names_what_is_here_already(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    code = "(01)04006381333931(10)L7"
+    paste = added(anna, "wallpaper paste", code=code)
+    assert "Batch L7 Bar code 4006381333931" in anna.read(paste)
+    again = anna.get("/at-home/add", code="4006381333931", live="1")
+    assert f'<a href="{paste}">Wallpaper paste</a>' in again.page
+    assert "Wallpaper paste" in anna.read(added(anna, "", code="4006381333931"))
+    wrong = anna.post("/at-home/add", what="paste", code="4006381333932")
+    assert (wrong.status, 'id="code-wrong"' in wrong.page) == (422, True)
+
+
+def test_a_photo_of_a_bar_code_fills_in_its_field(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    sent = {"what": "Glue", "read": "yes"}
+    read = anna.post_file("/at-home/add", "code-photo", photo(ean("4006381333931")), **sent)
+    assert (read.status, 'value="4006381333931"' in read.page) == (200, True)
+    assert 'value="Glue"' in read.page
+    none = anna.post_file("/at-home/add", "code-photo", photo(), **sent)
+    assert "Bar code" in words(none).partition("What do you have?")[2]
+    assert (none.status, "4006381333931" in none.page) == (422, False)
+    assert "Glue" not in anna.read("/things")
+
+
+def test_home_names_what_is_good_for_some_days_only(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    added(anna, "yeast", good="2 days")
+    added(anna, "salt", good="2 years")
+    added(anna, "old radio")
+    soon = anna.read("/").partition("Soon")[2]
+    assert ("Yeast good until" in soon, "Salt" in soon, "radio" in soon) == (True, False, False)
+    assert "Yeast good until" in anna.read("/things")
+
+
+def test_things_are_found_by_name_place_and_tag(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    tent = added(anna, "tent", place="attic")
+    added(anna, "skis", place="attic, rack")
+    answer = anna.post(f"{tent}/note", name="Tent", place="Attic", tags="summer, camping")
+    assert answer.goes_to == f"{tent}?done=noted"
+    for asked in ("tent", "camping attic", "SUMMER"):
+        found = anna.read("/things", q=asked)
+        assert ("Tent" in found, "Skis" in found) == (True, False), asked
+    assert "Skis" in anna.read("/things", room="Attic")
+    assert "Nothing here is called that." in anna.read("/things", q="zebra")
+
+
+def test_what_happened_is_one_tap_and_taken_back_by_another(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    bike = added(anna, "bicycle")
+    for _ in range(2):
+        done = anna.post(f"{bike}/happened", kind="repaired", word="New chain", once="1")
+    assert done.goes_to == f"{bike}?done=repaired"
+    shown = anna.get(done.goes_to)
+    assert words(shown).count("New chain") == 1
+    assert asked_again_at(shown) == {bike}
+    anna.post(f"{bike}/happened", kind="wasted")
+    assert "Nothing of it is here any more." in anna.read(bike)
+    assert anna.post(f"{bike}/undo").goes_to == f"{bike}?done=undone"
+    assert "What happened to it?" in anna.read(bike)
+    # The Enter key in the field beside the buttons presses none of them.
+    assert anna.post(f"{bike}/happened", kind="", word="New chain").status == 422
+    assert anna.post(f"{bike}/forget").goes_to == "/things?done=forgotten"
+    assert anna.get(bike).status == 409
+
+
+def test_what_went_without_an_offer_is_noted_and_its_offer_taken_back(
+    both: tuple[Browser, Browser],
+) -> None:
+    anna, _ = both
+    lamps = added(anna, "4 garden lamps")
+    assert "Half: 2" in anna.read(lamps)
+    anna.post(f"{lamps}/offer", way="give", much="all")
+    assert "on offer than is left" not in anna.read(lamps)
+    one = anna.post(f"{lamps}/apart", much="1").goes_to.partition("?")[0]
+    assert "More of it is on offer than is left." in anna.read(lamps)
+    anna.post(f"{lamps}/withdraw")
+    shown = anna.read(lamps)
+    assert ("than is left" in shown, "On offer" in shown) == (False, True)
+    anna.post(f"{lamps}/happened", kind="handed_on", word="To my sister")
+    assert "Sold or given away" in anna.read(lamps)
+    assert "It is still on offer." in anna.read(lamps)
+    anna.post(f"{lamps}/withdraw")
+    shown = anna.read(lamps)
+    assert ("still on offer" in shown, "On offer" in shown) == (False, False)
+    assert "still on offer" not in anna.read(one)
+
+
+def test_three_pieces_have_no_half(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    shown = anna.read(added(anna, "3 garden chairs"))
+    assert ("All: 3" in shown, "Half" in shown) == (True, False)
+
+
+def test_a_bottle_is_used_up_by_its_level_and_put_into_another(
+    both: tuple[Browser, Browser],
+) -> None:
+    anna, _ = both
+    oil = added(anna, "1 litre of engine oil")
+    assert re.findall(r'name="left" value="(\d+)"', anna.get(oil).page) == [
+        "0",
+        "250",
+        "500",
+        "750",
+    ]
+    anna.post(f"{oil}/left", left="750")
+    assert "750 ml of 1 l" in anna.read(oil)
+    for wrong in ("750", "-1", "all", "9" * 40):
+        assert anna.post(f"{oil}/left", left=wrong).status == 422
+    assert anna.post(f"{oil}/apart", much="2 litres").status == 422
+    assert anna.post(f"{oil}/apart", much="3 jars").status == 422
+    new = anna.post(f"{oil}/apart", much="200 ml")
+    assert "200 ml" in anna.read(new.goes_to)
+    assert "550 ml of 1 l" in anna.read(oil)
+
+
+def test_half_a_bottle_goes_to_a_neighbour_with_its_history(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    oil = added(anna, "1 litre of chain oil", place="Secret drawer")
+    anna.post(f"{oil}/happened", kind="opened")
+    assert "What does it cost?" in words(anna.post(f"{oil}/offer", way="sell"))
+    up = anna.post(f"{oil}/offer", way="sell", much="half", price="4 euro")
+    path = up.goes_to.partition("?")[0]
+    assert "Chain oil" in anna.read(oil).partition("On offer")[2]
+    assert f'href="{oil}"' in anna.get(path).page
+    seen(bo, path.rpartition("/")[2])
+    page = wait_for("its life", lambda: _with(bo.read(path, whole="1"), "1 owner, opened."))
+    assert "Your node has just checked it" in page
+    assert "Secret" not in page
+    trade = bo.post(f"{path}/ask", amount="500").goes_to
+    trade_id = trade.rpartition("/")[2]
+    anna.home.wait_for_trade(trade_id)
+    anna.post(f"{trade}/yes")
+    bo.home.wait_for_state(trade_id, "CONFIRMED")
+    anna.home.wait_for_state(trade_id, "CONFIRMED")
+    code = bo.home.get(f"/v1/trades/{trade_id}")["code"]
+    assert anna.post(f"{trade}/hand-over", code=code).status == 303
+    bo.home.wait_for_state(trade_id, "IN_CUSTODY")
+    bo.post(f"{trade}/received")
+    got = wait_for("the thing", lambda: _with(bo.read(trade), "It came with its history: 2 owners"))
+    assert "It is among your things." in got
+    assert "Chain oil 500 ml" in bo.read("/things")
+    wait_for("the rest", lambda: "500 ml of 1 l" in anna.read(oil))
+
+
+def test_what_came_without_a_history_is_kept_by_one_tap(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    path = seen(bo, listed(anna, name="Garden gnome"))
+    trade = bo.post(f"{path}/ask").goes_to
+    trade_id = trade.rpartition("/")[2]
+    assert bo.post("/at-home/got", trade=trade_id).status == 422
+    anna.home.wait_for_trade(trade_id)
+    anna.post(f"{trade}/yes")
+    anna.home.wait_for_state(trade_id, "CONFIRMED")
+    bo.home.wait_for_state(trade_id, "CONFIRMED")
+    code = bo.home.get(f"/v1/trades/{trade_id}")["code"]
+    anna.post(f"{trade}/hand-over", code=code)
+    bo.home.wait_for_state(trade_id, "IN_CUSTODY")
+    bo.post(f"{trade}/received")
+    assert "Keep it among my things" in bo.read(trade)
+    first, second = (bo.post("/at-home/got", trade=trade_id) for _ in range(2))
+    assert first.goes_to == second.goes_to
+    assert "Bought from Anna" in bo.read(first.goes_to)
+    assert "It is among your things." in bo.read(trade)
+
+
+def test_texts_about_things_are_text(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    markup = "<img src=x onerror=alert(1)>"
+    thing = {"product": {"name": markup, "brand": markup}, "notes": {"place": [markup]}}
+    (one,) = anna.home.post("/v1/things", {"things": [thing]})["things"]
+    path = f"/at-home/{one['id']}"
+    anna.post(f"{path}/happened", kind="repaired", word=markup)
+    for page in (path, "/things"):
+        assert "<img src=x" not in anna.get(page, q=markup).page
+
+
+def test_a_false_history_is_a_clear_warning_and_an_absent_one_is_none() -> None:
+    page = make_environment().from_string(
+        '{% from "parts.html" import icon %}{% include "offer_history.html" %}'
+    )
+    thing = {"path": "/thing/1"}
+    told = page.render(history=OfferHistory("false", fault="bad-link"), thing=thing, owner="Bo")
+    assert ('role="alert"' in told, "Better not buy this." in told) == (True, True)
+    calm = page.render(history=OfferHistory("away"), thing=thing, owner="Bo")
+    assert ("alert" in calm, "which comes once Bo is here" in calm) == (False, True)
+
+
+def _with(page: str, text: str) -> str:
+    """Return a page that has a text, else nothing."""
+    return page if text in page else ""
+
+
+def test_a_recall_is_somebodys_turn_until_it_is_answered(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    product = {"name": "Kettle", "gtin": "4012345678901", "batch": "K1"}
+    mint = anna.home.post("/v1/mints", {"product": product, "first": "K01", "last": "K09"})
+    code = anna.home.get(f"/v1/mints/{mint['id']}/codes", limit=1)["codes"][0]["code"]
+    assert "Kettle, K01" in bo.read("/at-home/add", code=code)
+    kettle = added(bo, "", code=code)
+    told = {"kind": "recall", "maker": "Teaworks", "text": "It leaks."}
+    anna.home.post("/v1/own-notices", told | {"gtin": product["gtin"], "batch": "K1"})
+    page = wait_for("the recall", lambda: _with(bo.read("/"), "Teaworks recalls: Kettle It leaks."))
+    assert "Your turn" in page
+    shown = bo.get(kettle)
+    assert "Offer it although it is recalled." in shown.page
+    (notice,) = re.findall(r'name="notice" value="(\w+)"', shown.page)
+    for _ in range(2):
+        done = bo.post(f"{kettle}/answer", notice=notice, answer="What now?", once="1")
+        assert done.goes_to == f"{kettle}?done=answered"
+    assert "You answered: What now?" in bo.read(kettle)
+    assert "Teaworks recalls" not in bo.read("/")
+    (maker,) = re.findall(r'name="maker" value="(\w+)"', shown.page)
+    bo.post(f"{kettle}/mute", maker=maker)
+    assert "You hear nothing of Teaworks." in bo.read(kettle)
+    bo.post(f"{kettle}/mute", maker=maker, again="yes")
+    assert "It leaks." in bo.read(kettle)
+
+
+def test_a_code_without_a_product_number_is_read_as_well(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    mint = anna.home.post("/v1/mints", {"product": {"name": "Honey"}, "first": "1", "last": "9"})
+    code = anna.home.get(f"/v1/mints/{mint['id']}/codes", limit=1)["codes"][0]["code"]
+    jar = bo.read(added(bo, "", code=code))
+    assert "Honey" in jar
+    assert "Serial number 1" in jar
+
+
+def test_what_only_the_owner_knows_is_no_part_of_the_name(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    path = added(anna, "old toys, top shelf, from my sister")
+    thing = anna.home.get(f"/v1/things/{path.rpartition('/')[2]}")
+    assert thing["product"]["name"].casefold() == "old toys"
+    assert thing["notes"]["place"] == ["Top shelf"]
+    assert thing["notes"]["text"] == "from my sister"
+
+
+def test_a_year_is_a_picture_whose_figures_open(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    added(anna, "trombone")
+    page = anna.get("/things/year", figure="kept")
+    assert "Trombone" in page.page
+    before = _kept(anna.read("/things/year"))
+    added(anna, "380 wood screws")
+    assert _kept(anna.read("/things/year")) == before + 1
+    assert "380 Wood screws" in anna.read("/things/year", figure="kept")
+    (year,) = re.findall(r'src="/things/year/(\d+).svg"', page.page)
+    picture = anna.get(f"/things/year/{year}.svg").page
+    assert picture.startswith("<svg")
+    assert ("Trombone" in picture, f">{year}<" in picture) == (False, True)
+    assert "0 kept in use" in anna.read("/things/year", year="1999", figure="what")
+
+
+def _kept(shown: str) -> int:
+    """Return how many things a year says are in use."""
+    (count,) = re.findall(r"(\d+) kept in use", shown)
+    return int(count)

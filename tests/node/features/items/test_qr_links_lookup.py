@@ -1,0 +1,37 @@
+"""What a bar code stands for is asked of others only if the owner allows it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import msgspec
+from tests.node.features.items.facts_server import NUTELLA, facts_server
+from tests.node.networks import MemoryMaker
+from tests.node.street import street
+
+from passby.node.features.items.documents import ThingDocuments
+from passby.node.features.items.qr_links import FoodFacts, ProductCodes, ProductFacts
+from passby.node.home.atomic_files import PrivateFile
+from passby.node.home.config import Config
+from passby.node.pictures.exchange import Pictures
+from passby.node.pictures.store import PictureStore
+
+
+async def test_nobody_learns_a_code_unless_the_owner_allows_the_question(tmp_path: Path) -> None:
+    config = Config(name="ann", cell="881969c9b7fffff", language="de")
+    async with street(MemoryMaker()) as here:
+        (ann,) = await here.settle("ann")
+        node = ann.participant
+        store = PictureStore(tmp_path / "pictures", node.clock)
+        pictures = Pictures(ann.network, node.chains, node.peer_identities, store)
+        with facts_server() as server:
+            kept = PrivateFile(None, dict[str, ProductFacts], {})
+            facts = FoodFacts(kept, node.clock, server.url, at_home=True)
+            documents = ThingDocuments(node, ann.things)
+            codes = ProductCodes(documents, facts, pictures, lambda: config)
+            assert (await codes.said(NUTELLA))["facts"] is None
+            assert server.asked == []
+            config = msgspec.structs.replace(config, food_facts=True)
+            found = await codes.said(NUTELLA)
+            assert (found["gtin"], found["facts"]["name"]) == (NUTELLA, "Nutella")
+            assert [code for code, _ in server.asked] == [NUTELLA]

@@ -1,0 +1,58 @@
+"""What is used up soon is foretold from how it was used, and a rule asks for more in time."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+
+import pytest
+from tests.node.features.items.test_history_exchange import FLUID
+from tests.node.features.sensors.test_rule_drafts import watching
+from tests.node.networks import MemoryMaker
+from tests.node.street import Street, street
+
+from passby.node.features.items.standards.item_draft import ThingDraft
+from passby.node.features.learning.depletion_forecast import Supplies
+from passby.node.features.learning.market_history import DAY_MS
+from passby.node.features.sensors.rule_parser import read_when
+from passby.node.market.inventory_rules import WhenRule
+from passby.protocol.item_events import Happened
+
+
+@pytest.fixture
+async def lane() -> AsyncIterator[Street]:
+    async with street(MemoryMaker()) as here:
+        yield here
+
+
+@pytest.mark.parametrize(("within", "fires"), [(9, False), (30, True)])
+async def test_a_rule_asks_for_more_before_it_is_used_up(
+    lane: Street, within: int, *, fires: bool
+) -> None:
+    (ann,) = await lane.settle("ann")
+    things, began_ms = ann.things, ann.clock() - 56 * DAY_MS
+    (bottle,) = await things.add([ThingDraft(product=FLUID, amount=1000, at_ms=began_ms)])
+    for week in range(1, 9):
+        await things.happened(
+            bottle, Happened.USED, amount=80 + week, at_ms=began_ms + week * 7 * DAY_MS
+        )
+    rule = WhenRule(thing="brake fluid", runs_out_days=within, then="ask")
+    drafts, sensors = watching(ann, rule)
+    supplies = Supplies(things, sensors, ann.clock)
+    drafts.lasts = supplies.lasts
+    await drafts.check()
+    assert not list(drafts.every())  # nobody has looked yet
+    await supplies.look()
+    lasts = supplies.lasts(bottle.id)
+    assert lasts is not None
+    assert 20 < lasts.likely < 30
+    await drafts.check()
+    assert [one.reason[:30] for one in drafts.every()] == (
+        ["As it is used, it lasts for ab"] if fires else []
+    )
+
+
+def test_the_rule_is_said_as_people_say_it() -> None:
+    for said in ("when the oil runs out in 9 days, ask for more",
+                 "wenn das Öl in 9 Tagen ausgeht, frage nach mehr"):  # fmt: skip
+        rule = read_when(said, "EUR")
+        assert (rule.runs_out_days, rule.then) == (9, "ask")

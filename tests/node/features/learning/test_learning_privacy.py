@@ -1,0 +1,68 @@
+"""No search, no thing at home and no advice leaves the node: every byte sent is looked through."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from tests.node.every_byte import every_byte_sent
+from tests.node.features.items.test_history_exchange import FLUID
+from tests.node.networks import MemoryMaker, eventually
+from tests.node.street import HOME, TurnedClock, street
+
+from passby.geo.book_lots import Side
+from passby.geo.cells import cell_text
+from passby.geo.lexicon.classify import listed_categories
+from passby.node.features.items.standards.item_draft import ThingDraft
+from passby.node.features.learning.components import KindsAtHome, Learner, OfferHints
+from passby.node.features.learning.market_history import DAY_MS
+from passby.node.features.learning.search_counts import SEASON_DAYS, OwnSearches, SearchPool
+from passby.node.home.config import Config
+from passby.node.home.initialize import create_home
+from passby.node.notifications.notice_store import NoticeStore
+
+SEARCHED, OWNED = "xylophone", "Nappies"
+PIECE = {"unit": "H87", "amount": 1, "price": {"minor": 500, "per_amount": 1, "currency": "EUR"}}
+
+
+async def test_who_searches_learns_and_is_advised_tells_nobody_of_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sent, later = every_byte_sent(monkeypatch), TurnedClock()
+    async with street(MemoryMaker(), tmp_path) as lane:
+        ann, ben = await lane.settle("ann", "ben")
+        node = ann.participant
+        await ann.things.add([ThingDraft(product=FLUID.__replace__(name=OWNED), amount=1)])
+        searches = OwnSearches(
+            None, node.identity.key, node.market.meanings, listed_categories, later, bytes
+        )
+        SearchPool(None, node.network, searches.told, later, node.peer_identities.of)
+        for _ in range(9):
+            await node.market.search(Side.OFFER, SEARCHED, radius_m=5_000, limit=9)
+            searches.note(SEARCHED)
+        # What Ann asks for, she says herself; that she does so again and again, nobody has to know.
+        for _ in range(4):
+            await ann.list(**PIECE, side="request", name="Honey", category="food")
+        home, _ = create_home(
+            tmp_path / "home", Config(name="Ann", cell=cell_text(HOME)), now_ms=ann.clock()
+        )
+        home.database_path.unlink(missing_ok=True)
+        home.database_path.symlink_to(tmp_path / "ann.db")
+        # Her node learns a week later: who has just had honey is told of none.
+        later.ahead_ms = 8 * DAY_MS
+        learner, notices = Learner(home, later, lambda: {ann.author}), NoticeStore(None, later)
+        await learner.learn()
+        assert [one.kind for one in learner.learned.own] == ["food/honey"]
+        has = KindsAtHome(ann.things, node.market.meanings)
+        OfferHints(node, notices, learner, lambda: True, None, has)
+        await ben.list(**PIECE, name="Forest honey", category="food")
+        await eventually(lambda: bool(notices.latest()))
+        (hint,) = notices.latest()
+        later.ahead_ms = SEASON_DAYS * DAY_MS
+        whose = ben.participant.peer_identities.of
+        await SearchPool(None, ben.participant.network, bytes, later, whose).ask()
+    assert b"Forest honey" in sent
+    assert b"toys" in sent or b"music" in sent
+    learnt = [path.read_bytes() for path in home.learned_path.iterdir()]
+    secrets = [SEARCHED.encode(), OWNED.encode(), hint.text.encode(), *learnt]
+    assert not [secret for secret in secrets if secret in sent or secret.lower() in sent]

@@ -1,0 +1,238 @@
+"""From a photo to an offer, a search and an own thing, on real nodes with a model of colours."""
+
+from __future__ import annotations
+
+import html
+import re
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+import zxingcpp
+from tests.node.features.photo_recognition.colour_model import photo, weights
+from tests.node.pictures.test_barcode_reader_rotation import photo as photo_of_code
+from tests.node.web.asking import Answer, ask
+from tests.node.web.browsers import Browser, listed, seen, words
+from tests.node.web.conftest import both
+
+from passby.geo.lexicon.classify import called
+from passby.node.features.photo_recognition.model_manager import FILE, PhotoModel
+from passby.node.features.photo_recognition.name_matching import ThingVectors
+from passby.node.lab.bench import photo_recognition as bench
+from passby.node.lab.demo.local_cluster import wait_for
+from passby.protocol.errors import LocalError, RefusedError
+
+__all__ = ["both"]
+STARTED_BY = ("tests.node.features.photo_recognition.overheard",)
+RED, GREEN, BLUE = (250, 0, 0), (0, 250, 0), (0, 0, 250)
+
+
+def put_model(home: Path) -> None:
+    (home / FILE).parent.mkdir(exist_ok=True)
+    np.savez(home / FILE, **{name: one.astype("f") for name, one in weights().items()})
+
+
+@pytest.fixture(scope="module")
+def anna(both: tuple[Browser, Browser]) -> Browser:
+    """She has the model."""
+    put_model(both[0].home.home.path)
+    return both[0]
+
+
+@pytest.fixture(scope="module")
+def bo(both: tuple[Browser, Browser]) -> Browser:
+    """He has none, and offers frying pans."""
+    for minor in (300, 400, 900):
+        price = {"minor": minor, "per_amount": 1, "currency": "EUR"}
+        seen(both[0], listed(both[1], name="Old frying pan", price=price))
+    return both[1]
+
+
+def handed_in(browser: Browser, jpeg: bytes) -> str:
+    return str(browser.home.client.call("POST", "/v1/pictures", body=jpeg)["picture"])
+
+
+def names(browser: Browser, jpeg: bytes) -> list[dict[str, Any]]:
+    return list(browser.home.get(f"/v1/pictures/{handed_in(browser, jpeg)}/names")["names"])
+
+
+def fields(answer: Answer) -> dict[str, str]:
+    found = re.findall(r'<input [^>]*?name="([^"]+)"[^>]*? value="([^"]*)"', answer.page)
+    return {name: html.unescape(value) for name, value in found}
+
+
+def keep(browser: Browser, name: str, *pictures: str, **product: str) -> None:
+    thing = {"product": {"name": name, "unit": "H87", **product}, "notes": {"pictures": pictures}}
+    browser.home.post("/v1/things", {"things": [thing]})
+
+
+def offered(browser: Browser, **form: str) -> dict[str, Any]:
+    lot = browser.post("/offer", **form).goes_to.removeprefix("/thing/").partition("?")[0]
+    return dict(browser.home.get(f"/v1/lots/{lot}"))
+
+
+def test_a_photo_is_named_with_its_category_and_what_neighbours_ask(
+    anna: Browser, bo: Browser
+) -> None:
+    price = {"minor": 400, "currency": "EUR"}
+    first, *others = names(anna, photo(RED))
+    assert first == {"name": "Frying pan", "category": "kitchen", "price": price, "is_sure": True}
+    assert [one["is_sure"] for one in others] == [False, False]
+    sent = {"pictures": handed_in(anna, photo(RED))}
+    german = ask(anna._origin, "/photo/names", sent, Cookie=anna._cookie, Accept_Language="de")
+    assert re.search(r'value="(Pfanne|Bratpfanne)" data-price="4\s€" data-sure', german.page)
+
+
+def test_where_nothing_is_known_nothing_is_said(anna: Browser) -> None:
+    assert words(anna.post_file("/photo/names", "photo", photo(BLUE))) == ""
+
+
+def test_a_file_that_is_no_photo_is_told_at_once(anna: Browser) -> None:
+    assert "cannot be read" in words(anna.post_file("/photo/names", "photo", b"a note"))
+
+
+def test_a_known_bar_code_wins_and_its_name_stays_a_name(anna: Browser) -> None:
+    keep(anna, '7" Up for 2 euro', gtin="4012345111118")
+    code = photo_of_code("4012345111118", zxingcpp.BarcodeFormat.EAN13, 0)
+    page = anna.post_file("/photo/names", "photo", code).page
+    (what,) = re.findall(r'value="([^"]*)" data-price="" data-sure', page)
+    assert 'data-gtin="4012345111118"' in page
+    assert "check digit" in words(anna.post("/offer", what="Tea", gtin="4012345111119"))
+    lot = offered(anna, what=html.unescape(what), gtin="4012345111118")
+    said = lot["name"], lot["price"]["minor"], lot["gtin"]
+    assert said == ("7\N{DOUBLE PRIME} Up for 2 euro", 0, "4012345111118")
+
+
+def test_the_category_follows_the_name_until_one_is_chosen(anna: Browser) -> None:
+    assert '<option value="">Tools (suggested)<' in anna.get("/offer", what="Hammer").page
+    assert 'value="toys" selected' in anna.get("/offer", what="Hammer", category="toys").page
+    assert offered(anna, what="Hammer", category="")["category"] == "tools"
+    assert offered(anna, what="Hammer", category="toys")["category"] == "toys"
+
+
+def test_the_usual_price_gives_way_to_any_other(anna: Browser) -> None:
+    def minor(**typed: str) -> int:
+        form = {"what": "Pot", "price": "€ 4", "usual": "€ 4", **typed}
+        return int(offered(anna, **form)["price"]["minor"])
+
+    assert (minor(), minor(what="Pot, 9 euro"), minor(price="€ 5")) == (400, 900, 500)
+    assert (minor(what="Pot, free"), minor(way="lend")) == (0, 0)
+
+
+def test_a_photo_finds_offers_and_own_things_and_nothing_of_it_leaves(
+    anna: Browser, bo: Browser
+) -> None:
+    folder = anna.home.home.path
+    keep(anna, "Skillet")
+    keep(anna, "Grandma’s", handed_in(anna, photo((240, 0, 0))))
+    keep(anna, "Tent", "tent.jpg")
+    before, dialled = (folder.with_suffix(one).read_bytes() for one in (".sent", ".dialled"))
+    found = anna.post_file("/photo", "photo", photo((230, 0, 0))).goes_to
+    picture, page = found.partition("=")[2], anna.read(found)
+    assert "Among your things Grandma’s Skillet Near you" in page
+    assert "Old frying pan" in page
+    anna.read(f"{found}&several=1")
+    assert "not here any more" in anna.read("/photo", picture="ab" * 44)
+    seen(bo, listed(anna, name="Something else"))
+    sent = folder.with_suffix(".sent").read_bytes().removeprefix(before)
+    assert b"Something else" in sent
+    named = bytes.fromhex(picture)
+    pixels = [one.read_bytes()[-40:] for one in folder.glob(f"pictures/{picture[:64]}.*")]
+    assert len(pixels) == 2
+    secrets = [named[:16], named[32:], picture[:16].encode(), b"\xab" * 16, b"rying", b"kitchen"]
+    assert [one for one in (*secrets, *pixels) if one in sent] == []
+    assert folder.with_suffix(".dialled").read_bytes() == dialled
+    seen(bo, offered(anna, what="Frying pan", pictures=picture)["id"])
+    assert named in folder.with_suffix(".sent").read_bytes()
+
+
+def test_all_own_photos_are_compared_once_and_meanwhile_that_is_said(anna: Browser) -> None:
+    for number in range(5):
+        keep(anna, f"Heirloom {number}", handed_in(anna, photo((number * 5, 240, 0))))
+    picture, folder = handed_in(anna, photo(GREEN)), PhotoModel(anna.home.home.path).seen
+    assert "Still looking" in anna.read("/photo", picture=picture)
+    page = anna.read("/photo", picture=picture)
+    assert (page.count("Heirloom"), "Still looking" in page) == (5, False)
+    # What is on the disk counts, unless it is cut short, or of no thing any more.
+    cut, *whole = folder.iterdir()
+    written = [one.stat().st_mtime_ns for one in whole]
+    cut.write_bytes(b"\0")
+    (folder / ("ab" * 44)).write_bytes(whole[0].read_bytes())
+    assert anna.read("/photo", picture=picture) == page
+    assert set(folder.iterdir()) == {cut, *whole}
+    assert [one.stat().st_mtime_ns for one in whole] == written
+
+
+def test_several_things_become_several_offers_once_or_none_does(anna: Browser, bo: Browser) -> None:
+    def up() -> list[tuple[str, int]]:
+        lots = anna.home.get("/v1/book", own=1)["lots"]
+        mine = [one for one in lots if one.get("pictures") == [picture]]
+        return sorted((one["name"], one["price"]["minor"]) for one in mine)
+
+    picture = handed_in(anna, photo(RED, GREEN))
+    form = fields(anna.get("/photo", picture=picture, several="1"))
+    assert "Tick what you want" in words(anna.post("/photo/offers", **form))
+    form |= {
+        key.replace("what", "take"): "on"
+        for key, what in form.items()
+        if what.startswith(("Frying", "Lemons"))
+    }
+    assert anna.post("/photo/offers", **form | {"what-2": "3 euro"}).status == 422
+    assert "the price, or how" in words(anna.post("/photo/offers", **form | {"what-2": "Hammer 3"}))
+    assert up() == []
+    for _ in range(2):
+        assert anna.post("/photo/offers", **form).goes_to == "/things"
+    assert up() == [("Frying pan", 400), ("Lemons", 0)]
+
+
+def test_without_the_model_a_yes_is_asked_for_and_a_failure_is_told(bo: Browser) -> None:
+    asked = bo.post_file("/photo/names", "photo", photo(RED))
+    assert "Yes, download it (372 MB)" in words(asked)
+    assert not (bo.home.home.path / FILE).parent.exists()
+    with pytest.raises(LocalError, match="model for photos is not here"):
+        names(bo, photo(RED))
+    assert bo.post("/photo/model", wanted="yes").goes_to == "/photo"
+    wait_for("the failure", lambda: "not fetched while HF_HUB_OFFLINE" in bo.read("/photo"))
+    assert bo.post_file("/offer", "photo", photo(RED), what="Pot").status == 303
+
+
+def test_a_damaged_model_is_deleted_and_a_whole_one_when_that_is_asked(bo: Browser) -> None:
+    file = bo.home.home.path / FILE
+    put_model(bo.home.home.path)
+    data = bytearray(file.read_bytes())
+    data[len(data) // 2] ^= 1
+    file.write_bytes(data)
+    said = words(bo.post_file("/photo/names", "photo", photo(RED)))
+    assert "damaged, and is deleted" in said
+    assert "Yes, download it" in said
+    file.write_bytes(data)
+    keep(bo, "Lemonade", gtin="4012345111118")
+    code = handed_in(bo, photo_of_code("4012345111118", zxingcpp.BarcodeFormat.EAN13, 0))
+    assert re.search("Lemonade .* damaged, and is deleted", bo.read("/photo", picture=code))
+    put_model(bo.home.home.path)
+    bo.post("/photo/model")
+    assert list(file.parent.iterdir()) == []
+
+
+def test_a_guest_has_the_model_of_the_host_and_cannot_delete_it(anna: Browser) -> None:
+    model = PhotoModel(anna.home.home.path / "guests/cem")
+    with pytest.raises(RefusedError, match="Only your host"):
+        model.want(wanted=False)
+    assert (model.state()["state"], model.state()["is_own"]) == ("here", False)
+
+
+def test_the_things_that_photos_show_are_still_listed() -> None:
+    assert [thing for thing in ThingVectors().things if thing and not called(thing, "en")] == []
+
+
+def test_the_bench_counts_what_is_right_and_what_is_sure_and_wrong(tmp_path: Path) -> None:
+    put_model(tmp_path)
+    for name, colour in (("red", RED), ("green", GREEN), ("blue", BLUE)):
+        (tmp_path / f"{name}.jpg").write_bytes(photo(colour))
+    rows = "file,things\nred.jpg,kitchen/frying-pan\ngreen.jpg,tools/axe\nblue.jpg,\n"
+    (tmp_path / "photos.csv").write_text(rows)
+    figures = bench.run(lambda _: None, data=tmp_path, home=tmp_path)
+    expected = {"photos": 3, "first": 0.5, "among_three": 0.5, "sure_and_wrong": 1 / 3}
+    assert {key: figures[key] for key in expected} == expected
+    assert figures["silent_of_nothing"] == 1

@@ -1,0 +1,329 @@
+"""Phones are told by a push service on this machine: once, and as each of its answers asks."""
+
+from __future__ import annotations
+
+import base64
+import json
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+from types import SimpleNamespace
+from typing import cast
+
+import pytest
+import trio
+import trio.testing
+from msgspec.structs import replace
+from py_vapid import Vapid02
+from tests.node.features.push.push_service import PushedBrowser, PushService, push_service
+from tests.node.networks import eventually
+
+from passby.node.api.service import Service
+from passby.node.clock import machine_clock
+from passby.node.features.push import subscriptions as phones_module
+from passby.node.features.push.api import PushFeature
+from passby.node.features.push.subscriptions import PUSH_TRIES_MAX, Phones, post, service_of
+from passby.node.home.browser_sessions import BrowserSessions
+from passby.node.home.config import Config
+from passby.node.network.http_client import HttpResponse
+from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id
+from passby.node.notifications.notifier import Notifier
+from passby.protocol.errors import LocalError, UsageError
+
+HOUR_MS = 3_600_000
+
+
+class Home:
+    """The phones of a home, on a clock that is set by hand."""
+
+    def __init__(self, folder: Path, service: PushService) -> None:
+        self.now_ms = machine_clock()
+        self.config = Config(
+            name="Anna", cell="881969c9b7fffff", notify="off", push_services=(service.origin,)
+        )
+        self.passes = BrowserSessions(folder / "passes.json", self.clock)
+        self.results = Counter[str]()
+        self.path = folder / "phones.json"
+        self.phones = self.opened()
+
+    def clock(self) -> int:
+        return self.now_ms
+
+    def opened(self) -> Phones:
+        """Return the phones as the disk has them."""
+        return Phones(self.path, self.passes, lambda: self.config, self.clock, self.results)
+
+    def teller(self) -> Notifier:
+        """Return what tells the person, with the ways that the feature adds."""
+        book = NoticeStore(None, machine_clock)
+        teller = Notifier(book, self.path.parent, lambda: self.config)
+        node = SimpleNamespace(
+            home=self.path.parent,
+            passes=self.passes,
+            config=lambda: self.config,
+            participant=SimpleNamespace(clock=self.clock),
+            pushes=self.results,
+            teller=teller,
+            notices=book,
+            tasks={},
+        )
+        self.phones = PushFeature(cast("Service", node))._phones
+        return teller
+
+    def let_in(self, browser: PushedBrowser, language: str = "en") -> str:
+        """Give a browser a pass, and tell it from now on; return the id of the pass."""
+        held = self.passes.holder(self.passes.give("door", "Phone"))
+        assert held is not None
+        self.phones.add(held.id, browser.address, language)
+        return held.id
+
+
+@pytest.fixture
+def service() -> Iterator[PushService]:
+    with push_service() as found:
+        yield found
+
+
+@pytest.fixture
+def home(tmp_path: Path, service: PushService) -> Home:
+    return Home(tmp_path, service)
+
+
+async def test_a_phone_reads_in_its_language_that_something_waits(
+    home: Home, service: PushService
+) -> None:
+    phone, tablet = PushedBrowser(service, "phone"), PushedBrowser(service, "tablet")
+    home.let_in(phone, "de")
+    home.let_in(tablet)
+    teller = home.teller()
+    asks = [Notice(notice_id(who), "ask", f"{who} asks for “Ladder”.", 1) for who in ("Bo", "Cy")]
+    home.passes.page_link = "https://home.test:4481"
+    assert await teller.tell(asks) == {"phones": None}
+    assert teller.check() == (True, "on your phone")
+    assert home.results == {"sent": 2}
+    by_path = {one.path.partition("?")[0]: one for one in service.came}
+    assert len(service.came) == len(by_path) == 2
+    assert phone.read(by_path["/phone"]) == {"text": "Etwas wartet auf dich"}
+    assert tablet.read(by_path["/tablet"]) == {"text": "Something waits for you"}
+    for one in service.came:
+        assert one.path.endswith("?token=a%2Fb")
+        assert (one.headers["Content-Encoding"], one.headers["TTL"]) == ("aes128gcm", "86400")
+        signed = one.headers["Authorization"]
+        assert Vapid02.verify(signed)
+        claims = json.loads(base64.urlsafe_b64decode(signed.split(".")[1] + "=="))
+        # Apple's service answers only to a name that it finds.
+        assert (claims["aud"], claims["sub"]) == (service.origin, "https://home.test")
+        assert not any(word in str(one) for word in ("Ladder", "passby"))
+
+
+@pytest.mark.parametrize("status", [404, 410])
+async def test_a_browser_that_is_gone_is_forgotten(
+    home: Home, service: PushService, status: int
+) -> None:
+    home.let_in(PushedBrowser(service, "phone"))
+    service.answers = [(status, {})]
+    assert await home.phones.tell() is None
+    assert home.results == {"gone": 1}
+    assert home.opened().all() == ()
+
+
+async def test_a_service_without_room_for_words_gets_none(home: Home, service: PushService) -> None:
+    home.let_in(PushedBrowser(service, "phone"))
+    service.answers = [(413, {})]
+    assert await home.phones.tell() is None
+    assert [bool(one.body) for one in service.came] == [True, False]
+    assert home.results == {"sent": 1}
+
+
+@pytest.mark.parametrize(
+    ("status", "retry_after", "waits_ms"),
+    [
+        (429, "7200", 2 * HOUR_MS),
+        (503, "Fri, 31 Dec 9999 23:59:59 GMT", 24 * HOUR_MS),
+        (500, "", 60_000),
+        (429, "soon", 60_000),
+    ],
+)
+async def test_a_busy_service_is_left_alone_as_long_as_it_asks_and_then_told_once(
+    home: Home,
+    service: PushService,
+    monkeypatch: pytest.MonkeyPatch,
+    status: int,
+    retry_after: str,
+    waits_ms: int,
+) -> None:
+    monkeypatch.setattr(phones_module, "QUIET_LOOK_S", 0.01)
+    home.let_in(PushedBrowser(service, "phone"))
+    service.answers = [(status, {"Retry-After": retry_after} if retry_after else {})]
+    assert await home.phones.tell() is None
+    assert home.results == {"later": 1}
+    # What is new meanwhile needs no message of its own, also after a restart.
+    home.phones = home.opened()
+    assert await home.phones.tell() is None
+    (waiting,) = home.phones.all()
+    assert waiting.due_ms == home.now_ms + waits_ms
+    is_quiet = True
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(home.phones.run, lambda: is_quiet, lambda: True)
+        home.now_ms += waits_ms
+        await trio.testing.wait_all_tasks_blocked()
+        assert len(service.came) == 1
+        is_quiet = False
+        await eventually(lambda: home.results["sent"] == 1)
+        nursery.cancel_scope.cancel()
+    assert len(service.came) == 2
+    (told,) = home.opened().all()
+    assert (told.due_ms, told.tries) == (0, 0)
+
+
+async def test_who_has_looked_meanwhile_is_not_told_and_nobody_is_tried_for_ever(
+    home: Home, service: PushService, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(phones_module, "QUIET_LOOK_S", 0.01)
+    home.let_in(PushedBrowser(service, "phone"))
+    service.answers = [(500, {})] * PUSH_TRIES_MAX
+    await home.phones.tell()
+    waits = True
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(home.phones.run, lambda: False, lambda: waits)
+        for number in range(2, PUSH_TRIES_MAX + 1):
+            home.now_ms += 24 * HOUR_MS
+            await eventually(lambda number=number: home.results.total() == number)  # type: ignore[misc]  # a default binds it
+        assert home.results == {"later": PUSH_TRIES_MAX - 1, "given_up": 1}
+        waits = False
+        service.answers = [(500, {})]
+        await home.phones.tell()
+        home.now_ms += HOUR_MS
+        await eventually(lambda: not home.phones.all()[0].due_ms)
+        nursery.cancel_scope.cancel()
+    assert len(service.came) == PUSH_TRIES_MAX + 1
+
+
+async def test_on_a_full_disk_a_phone_waits_instead_of_being_told_again_and_again(
+    home: Home, service: PushService, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(phones_module, "QUIET_LOOK_S", 0.01)
+    home.let_in(PushedBrowser(service, "phone"))
+    service.answers = [(500, {})]
+    await home.phones.tell()
+    home.now_ms += HOUR_MS
+    tries: list[object] = []
+
+    def fail(value: object) -> None:
+        tries.append(value)
+        raise LocalError("The disk is full.")
+
+    async with trio.open_nursery() as nursery:
+        with monkeypatch.context() as full:
+            full.setattr(home.phones._file, "write", fail)
+            nursery.start_soon(home.phones.run, lambda: False, lambda: True)
+            await eventually(lambda: len(tries) > 2)
+            assert len(service.came) == 1
+        await eventually(lambda: home.results["sent"] == 1)
+        nursery.cancel_scope.cancel()
+    assert len(service.came) == 2
+
+
+async def test_a_service_that_was_away_is_no_fault_once_its_phone_is_told(
+    home: Home, service: PushService, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(phones_module, "QUIET_LOOK_S", 0.01)
+    home.let_in(PushedBrowser(service, "phone"))
+    teller = home.teller()
+    with monkeypatch.context() as away:
+        away.setattr(phones_module, "post", _away)
+        assert await teller.tell([Notice(notice_id("a"), "ask", "Bo asks.", 1)]) == {
+            "phones": "Nobody there."
+        }
+    assert not teller.check()[0]
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(home.phones.run, lambda: False, lambda: True)
+        home.now_ms += HOUR_MS
+        await eventually(lambda: home.results["sent"] == 1)
+        nursery.cancel_scope.cancel()
+    assert teller.check()[0]
+
+
+def _away(*_: object) -> HttpResponse:
+    raise LocalError("Nobody there.")
+
+
+async def test_a_refusal_is_named_and_the_next_notice_tries_again(
+    home: Home, service: PushService
+) -> None:
+    home.let_in(PushedBrowser(service, "phone"))
+    service.answers = [(403, {})]
+    assert "refuses" in str(await home.phones.tell())
+    assert await home.phones.tell() is None
+    assert home.results == {"refused": 1, "sent": 1}
+
+
+async def test_a_pass_has_one_phone_which_goes_with_it(home: Home, service: PushService) -> None:
+    held = home.let_in(PushedBrowser(service, "before"))
+    home.phones.add(held, PushedBrowser(service, "after").address, "en")
+    await home.phones.tell()
+    assert [one.path.partition("?")[0] for one in service.came] == ["/after"]
+    home.passes.take_back(held)
+    assert home.phones.all() == ()
+
+
+@pytest.mark.parametrize(
+    "endpoint",
+    [
+        "http://fcm.googleapis.com/wp/a",
+        "https://fcm.googleapis.com:8443/wp/a",
+        "https://fcm.googleapis.com.else.test/wp/a",
+        "https://me@fcm.googleapis.com/wp/a",
+        "https://push.apple.com/a",
+        "https://127.0.0.1/a",
+        "http://[::1",
+        "https://fcm.googleapis.com/a b\r\nHost: x",
+        "",
+    ],
+)
+def test_only_services_of_known_browsers_are_told(endpoint: str) -> None:
+    with pytest.raises(UsageError):
+        service_of(endpoint, ())
+    assert service_of("https://fcm.googleapis.com/wp/a", ()) == "https://fcm.googleapis.com"
+
+
+def test_a_known_name_that_leads_home_is_not_called(
+    monkeypatch: pytest.MonkeyPatch, service: PushService
+) -> None:
+    port = int(service.origin.rpartition(":")[2])
+    found = [(2, 1, 6, "", ("127.0.0.1", port))]
+    monkeypatch.setattr("socket.getaddrinfo", lambda *_, **__: found)
+    with pytest.raises(UsageError, match="home network"):
+        post("https://fcm.googleapis.com/wp/a", {}, b"", ())
+    assert service.came == []
+
+
+async def test_a_topic_of_ntfy_hears_the_same(home: Home, service: PushService) -> None:
+    home.config = replace(home.config, ntfy=f"{service.origin}/anna-7f3a")
+    teller = home.teller()
+    service.answers = [(200, {}), (429, {})]
+    notice = Notice(notice_id("a"), "ask", "Bo asks for “Ladder”.", 1)
+    assert await teller.tell([notice]) == {"ntfy": None}
+    assert (service.came[0].path, service.came[0].body) == (
+        "/anna-7f3a",
+        b"Something waits for you",
+    )
+    assert "429" in str(await teller.tell([notice]))
+    assert not teller.check()[0]
+
+
+async def test_safari_is_not_promised_what_its_service_refuses(
+    home: Home, service: PushService
+) -> None:
+    """Nothing is sent here: Apple's service refuses a message of https://localhost."""
+    keys = PushedBrowser(service, "mac").address.keys
+    safari = phones_module.PushAddress("https://web.push.apple.com/mac", keys)
+    held = home.passes.holder(home.passes.give("door", "Mac"))
+    assert held is not None
+    with pytest.raises(UsageError, match="Safari"):
+        home.phones.add(held.id, safari, "en")
+    home.passes.page_link = "https://home.test/guest"
+    home.phones.add(held.id, safari, "en")
+    assert home.phones._contact() == "https://home.test"
+    home.passes.page_link = None
+    assert not home.phones.can_tell(safari)

@@ -1,0 +1,159 @@
+"""Devices as Zigbee2MQTT and ESPHome announce them, and brokers that refuse; with Mosquitto."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, closing
+from datetime import UTC
+from functools import partial
+from pathlib import Path
+from typing import Any, cast
+
+import paho.mqtt.publish
+import pytest
+import trio
+from tests.node.features.sensors.brokers import Mosquitto, mosquitto
+from tests.node.networks import eventually
+
+from passby.node.clock import machine_clock
+from passby.node.features.items.inventory import OwnThings
+from passby.node.features.sensors import commands
+from passby.node.features.sensors.home_assistant import ShownThings
+from passby.node.features.sensors.mqtt import REFUSED_AGAIN_S, Broker
+from passby.node.features.sensors.mqtt_topics import Topics
+from passby.node.features.sensors.registry import Sensors, SensorSaid
+from passby.node.features.sensors.sources import SensorSources
+from passby.node.storage.chains import Chains
+
+JAR = "zigbee2mqtt/jar#level"
+
+
+@asynccontextmanager
+async def hearing(sensors: Sensors, address: str) -> AsyncIterator[SensorSources]:
+    shown = ShownThings("ann", "Ann", "1", OwnThings(None, cast(Chains, None)), sensors)
+    sources = SensorSources(None, sensors, Topics(UTC), machine_clock, "passby-a", UTC, shown)
+    sources.add(address)
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(sources.run)
+        yield sources
+        nursery.cancel_scope.cancel()
+
+
+def faults(sources: SensorSources) -> str:
+    return "".join(one.fault or "" for one in sources.every())
+
+
+async def send(broker: Mosquitto, *messages: tuple[str, Any], retain: bool = False) -> None:
+    said = [(topic, json.dumps(payload), 1, retain) for topic, payload in messages]
+    await trio.to_thread.run_sync(partial(paho.mqtt.publish.multiple, said, port=broker.port))
+
+
+def device(own_id: str, name: str, field: str = "level", **more: Any) -> tuple[str, Any]:
+    """Return an announcement; as those of ESPHome, its `unique_id` is that of all its like."""
+    kind = "binary_sensor" if more else "sensor"
+    return f"homeassistant/{kind}/{own_id}/{field}/config", {
+        "unique_id": field,
+        "state_topic": f"zigbee2mqtt/{name}",
+        "value_template": f'{{{{ value_json["{field}"] }}}}',
+        "device": {"identifiers": [own_id], "name": name},
+        **more,
+    }
+
+
+async def announce(broker: Mosquitto, sensors: Sensors, *devices: tuple[str, Any]) -> None:
+    """Announce devices, and wait until the node has heard it."""
+    mark = f"mark/{len(list(sensors.found()))}/{machine_clock()}"
+    await send(broker, *devices, (mark, 1), retain=True)
+    await eventually(lambda: mark in {one.sensor for one in sensors.found()})
+
+
+async def test_a_device_is_the_same_under_another_name_and_another_under_its_name_is_not(
+    tmp_path: Path,
+) -> None:
+    with mosquitto(tmp_path / "broker") as broker:
+        address = f"mqtt://127.0.0.1:{broker.port}"
+        with closing(Sensors(tmp_path / "series.db", machine_clock)) as sensors:
+            # As a home has it that knew no ids yet.
+            await sensors.listen(JAR, SensorSaid(title="Jar", quantity="level"))
+            async with hearing(sensors, address):
+                await announce(broker, sensors, device("0x01", "jar"))
+                await send(broker, ("zigbee2mqtt/jar", {"level": 80}))
+                await eventually(lambda: sensors.now(JAR).value == 80)
+            await sensors.listen(JAR, SensorSaid(title="Vinegar", quantity="level"))
+        with closing(Sensors(tmp_path / "series.db", machine_clock)) as sensors:
+            async with hearing(sensors, address):
+                await announce(broker, sensors, device("0x01", "pantry"), device("0x02", "jar"))
+                said = ("zigbee2mqtt/pantry", {"level": 30}), ("zigbee2mqtt/jar", {"level": 99})
+                await send(broker, *said)
+                await eventually(lambda: 99 in [one.value for one in sensors.found()])
+                (other,) = (one for one in sensors.found() if "#" in one.sensor)
+                await sensors.listen(other.sensor, SensorSaid(title="Oil", quantity="level"))
+                await send(broker, ("zigbee2mqtt/jar", {"level": 98}))
+                await eventually(lambda: sensors.now(other.sensor).value == 98)
+                assert sensors.now(JAR).value == 30
+
+
+async def test_a_door_is_open_when_its_contact_says_what_it_has_announced_for_that(
+    tmp_path: Path,
+) -> None:
+    sensors, door = Sensors(None, machine_clock), "zigbee2mqtt/door#contact"
+    words = {"payload_on": False, "payload_off": True, "device_class": "door"}
+    await sensors.listen(door, SensorSaid(title="Door", quantity="open"))
+    with mosquitto(tmp_path / "broker") as broker:
+        async with hearing(sensors, f"mqtt://127.0.0.1:{broker.port}"):
+            await announce(broker, sensors, device("0x03", "door", "contact", **words))
+            await send(broker, ("zigbee2mqtt/door", {"contact": True}))
+            await eventually(lambda: sensors.now(door).value is not None)
+            assert sensors.now(door).value == 0
+            await send(broker, ("zigbee2mqtt/door", {"contact": False}))
+            await eventually(lambda: sensors.now(door).value == 1)
+
+
+async def test_a_broker_that_refuses_a_topic_is_named(tmp_path: Path) -> None:
+    plugin = next(Path("/usr").glob("lib*/**/mosquitto_dynamic_security.so"), None)  # noqa: ASYNC240  # a look into a folder
+    if plugin is None:
+        pytest.skip("Mosquitto refuses a subscription only by a plugin, which is not here")
+    allowed = {"acltype": "subscribePattern", "topic": "shelf/#", "allow": True}
+    rights = {
+        "defaultACLAccess": {"subscribe": False},
+        "roles": [{"rolename": "shelf", "acls": [allowed]}],
+        "groups": [{"groupname": "all", "roles": [{"rolename": "shelf"}]}],
+        "anonymousGroup": "all",
+    }
+    (tmp_path / "rights.json").write_text(json.dumps(rights))
+    settings = f"plugin {plugin}\nplugin_opt_config_file {tmp_path / 'rights.json'}\n"
+    with mosquitto(tmp_path / "broker", settings) as broker:
+        address = f"mqtt://127.0.0.1:{broker.port}"
+        async with hearing(Sensors(None, machine_clock), address) as sources:
+            await eventually(lambda: "does not let your node hear #;" in faults(sources))
+            sources.remove(sources.add(address).id)
+            part = sources.add(f"{address}/shelf/#")
+            await eventually(lambda: not faults(sources))
+            heard = cast(Broker, sources._running[part.id].heard)
+            await eventually(lambda: not heard._asked)
+            assert not faults(sources)
+
+
+async def test_a_wrong_password_is_named_and_tried_again_when_the_person_says_so(
+    tmp_path: Path,
+) -> None:
+    (tmp_path / "passwords").write_text("")
+    log = tmp_path / "broker" / "log"
+    with mosquitto(tmp_path / "broker", f"password_file {tmp_path / 'passwords'}\n") as broker:
+        address = f"mqtt://ann:{{}}@127.0.0.1:{broker.port}"
+        async with hearing(Sensors(None, machine_clock), address.format("wrong")) as sources:
+            await eventually(lambda: "refuses this name and password" in faults(sources))
+            (running,) = sources._running.values()
+            assert cast(Broker, running.heard)._pause_s == REFUSED_AGAIN_S
+            sources.add(address.format("wrong"))
+            await eventually(lambda: log.read_text().count("not authorised") == 2)
+            other = sources.add(address.format("other"))
+            assert [one.source for one in sources.every()] == [other]
+
+
+@pytest.mark.parametrize("held_back", ["", "The last value is over a day old."])
+def test_the_terminal_says_once_that_a_value_is_old(held_back: str) -> None:
+    said = {"id": "1", "title": "Freezer", "thing_name": None, "value": 4, "unit": "Cel"}
+    said |= {"at_ms": 1, "doubt": None, "is_stale": True, "held_back": held_back}
+    assert commands._line(said).count("over a day old") == 1

@@ -1,0 +1,137 @@
+"""Sensors and rules as a browser without script meets them: real nodes, readings from a file."""
+
+from __future__ import annotations
+
+import json
+import re
+import time
+from pathlib import Path
+
+from tests.node.features.items.test_pages import added
+from tests.node.web.browsers import Browser, words
+
+from passby.node.lab.demo.local_cluster import wait_for
+
+
+def says(file: Path, *readings: tuple[str, str, float, float]) -> None:
+    """Add what sensors say to a file: the name, the unit, the value, and how many hours ago."""
+    now_s = time.time()
+    with file.open("a") as lines:
+        for name, unit, value, hours in readings:
+            said = {"n": name, "u": unit, "v": value, "t": now_s - hours * 3600}
+            lines.write(json.dumps([said]) + "\n")
+
+
+def test_a_shelf_that_runs_low_asks_its_person_and_then_the_neighbours(
+    both: tuple[Browser, Browser], tmp_path: Path
+) -> None:
+    anna, bo = both
+    oil = added(anna, "1 litre of chain oil")
+    file = tmp_path / "shelf.json"
+    says(file, ("oil-shelf", "%", 0.9, 50), ("oil-shelf", "%", 0.8, 2))
+    assert anna.post("/sensors/sources", address=f"file:{file}").status == 303
+    asked = wait_for("the sensor", lambda: _with(anna, "/sensors", "from “oil-shelf”"))
+    assert "A level of 80 % from “oil-shelf”: which thing is it?" in asked
+    # The thing that is called alike is chosen already.
+    page = anna.get("/sensors").page
+    (thing,) = re.findall(r'<option value="(\w+)" selected>', page)
+    assert oil.endswith(thing)
+    heard = anna.post("/sensors", sensor="shelf.json#oil-shelf", thing=thing, quantity="level")
+    assert heard.goes_to == f"{oil}#measured"
+    switch = '/rules/ready/low">'
+    assert 'aria-checked="true"' not in anna.get("/rules").page
+    assert anna.post("/rules/ready/low", on="yes").goes_to == "/rules#low"
+    assert 'aria-checked="true"' in anna.get("/rules").page.partition(switch)[2][:200]
+    # One low value alone buys nothing.
+    says(file, *(("oil-shelf", "%", 0.18, hours) for hours in (0.02, 0.01, 0)))
+    home = wait_for("the proposal", lambda: _with(anna, "/", "ask your neighbours for 900 ml?"))
+    assert "Your turn" in home
+    shown = anna.read(oil)
+    assert "180 ml 18 %" in shown
+    assert re.search(r"The last days|today: 18 %", shown)
+    (yes,) = set(re.findall(r'action="(/rules/proposals/\w+/agree)"', anna.get("/").page))
+    for _ in range(2):
+        done = anna.post(yes, once="1")
+        assert done.goes_to.endswith("?done=asked")
+    assert "Your neighbours see that you look for it." in anna.read(done.goes_to)
+    request = done.goes_to.partition("?")[0]
+    wait_for("the request", lambda: bo.get(request).status == 200)  # HTTP's
+    assert "ask your neighbours" not in anna.read("/")
+
+
+def test_a_sensor_that_lies_is_named_where_its_thing_stands(
+    both: tuple[Browser, Browser], tmp_path: Path
+) -> None:
+    anna, _ = both
+    tank = added(anna, "100 litres of rain water")
+    file = tmp_path / "tank.json"
+    says(file, ("rain", "%", 0.7, 1))
+    anna.post("/sensors/sources", address=f"file:{file}")
+    wait_for("the sensor", lambda: _with(anna, "/sensors", "from “rain”"))
+    thing = tank.rpartition("/")[2]
+    anna.post("/sensors", sensor="tank.json#rain", thing=thing, quantity="level")
+    says(file, ("rain", "%", 0.6, 0))
+    wait_for("its value", lambda: _with(anna, tank, "60 l 60 %"))
+    says(file, ("rain", "km", 3, 0))
+    page = wait_for("the doubt", lambda: _with(anna, tank, "Its latest value does not count."))
+    assert "It was measured in a unit of something else." in page
+    assert "60 l 60 %" in page
+    (number,) = [
+        one["id"] for one in anna.home.get("/v1/sensors")["sensors"] if one["thing"] == thing
+    ]
+    assert "The last days, from the lowest" in anna.get("/sensors", see=number).page
+    assert anna.post(f"/sensors/{number}/forget").goes_to == "/sensors?done=forgotten"
+    assert "60 l" not in anna.read(tank)
+
+
+def test_what_a_rule_did_alone_is_told_and_taken_back(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    flour = added(anna, "1 kg of flour")
+    said = "when the flour is under 200 g, ask for more, without asking"
+    assert anna.post("/rules", words=said).goes_to == "/rules?done=added#own"
+    anna.post(f"{flour}/left", left="0")
+    home = wait_for("the deed", lambda: _with(anna, "/", "Flour: your neighbours were asked"))
+    assert "Take it back" in home
+    (notice,) = [one for one in anna.home.get("/v1/news")["notices"] if "Flour" in one["text"]]
+    assert (notice["kind"], "passby rule undo" in notice["text"]) == ("rule", True)
+    (undo,) = set(re.findall(r'action="(/rules/proposals/\w+/undo)"', anna.get("/").page))
+    assert anna.post(undo).goes_to == "/"
+    assert "Flour" not in str(anna.home.get("/v1/book", own=1, side="request")["lots"])
+    assert "Take it back" not in anna.read("/")
+
+
+def test_what_should_always_be_there_is_looked_after(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    glue = added(anna, "500 ml of glue")
+    for wrong in ("some", "3 jars"):
+        assert anna.post(f"{glue}/least", least=wrong).status == 422  # HTTP's
+    assert anna.post(f"{glue}/least", least="250 ml").goes_to == f"{glue}?done=noted"
+    assert "at least 250 ml" in anna.read(glue)
+    anna.post(f"{glue}/left", left="125")
+    page = wait_for("the proposal", lambda: _with(anna, "/rules", "Glue: ask your neighbours"))
+    assert "You want to have 250 ml at least." in page
+
+
+def test_a_rule_that_nobody_can_read_is_refused_and_stays_typed(
+    both: tuple[Browser, Browser],
+) -> None:
+    anna, _ = both
+    odd = "<b>be nice</b>"
+    answer = anna.post("/rules", words=odd)
+    assert (answer.status, odd in answer.page, odd in words(answer)) == (422, False, True)
+    anna.post("/rules", words="when a <i>thing</i> is under 3 pieces, remind me")
+    assert "<i>thing" not in anna.get("/rules").page
+    (gone,) = re.findall(
+        r'action="(/rules/\w+/remove)"><button class="button" aria-label="[^"]*thing',
+        anna.get("/rules").page,
+    )
+    assert anna.post(gone).goes_to == "/rules?done=removed#own"
+    assert "under 3 pieces" not in anna.read("/rules")
+    for path in ("/rules", "/sensors"):
+        assert Browser(anna.home, "door").get(path).status == 403  # HTTP's
+
+
+def _with(browser: Browser, path: str, text: str) -> str:
+    """Return what stands on a page that has a text, else nothing."""
+    page = browser.read(path)
+    return page if text in page else ""

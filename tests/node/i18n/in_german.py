@@ -1,0 +1,225 @@
+"""All commands and pages, really run, in a German whose letters show that a catalogue has said it.
+
+Whatever keeps its plain letters is not German: English that was glued together, a value that nobody
+translated, a text that the catalogue lacks. No list of English words is needed, so none is missed.
+`test_i18n_completeness.py` opens each page; to have each form sent, too, blank, badly and well:
+
+    python -m tests.node.i18n.in_german
+"""
+
+from __future__ import annotations
+
+import io
+import json
+import re
+import shlex
+import unicodedata
+from collections import deque
+from collections.abc import Iterator
+from contextlib import contextmanager, redirect_stderr, redirect_stdout
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+import click
+from tests.node.web import every_state
+from tests.node.web.asking import Answer
+from tests.node.web.crawl import Visitor, everybody_knows
+from tests.node.web.read_page import Form, Page, route
+
+from passby.geo.lexicon.classify import called, names_in
+from passby.node.cli import passby
+from passby.node.cli.root_group import run
+from passby.node.home.config import KEYS
+from passby.node.i18n.catalogue import MARKED, catalogue
+from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.parsing.table_loader import lines_of, tables
+from passby.protocol.i18n import use_catalogue
+
+TABLES: Final = tables(__file__)
+_NO_LANGUAGE: Final = re.compile(
+    r"""`[^`]*`                                 # what is to be typed
+    | (?:passby|\uff50\uff41\uff53\uff53\uff42\uff59)
+      \ .*?(?=\ \ |\ \(|[;,]\ |$)  # a command, up to what is said of it
+    | (?<![\w-])--?[a-z][\w-]*(?:\ "[^"]*")?    # an option
+    | \S*[/_=@]\S* | \w+(?:\.\w+)+              # paths, addresses, keys, files
+    | \b[0-9a-f]{6,}\b | \b12D3\w+              # ids
+    | \b[A-Z]{3,}\b                             # a currency; what stands for a word to be typed
+    """,
+    re.VERBOSE | re.MULTILINE,
+)
+_NAMES: Final = {
+    "config": frozenset(KEYS),
+    **{name: frozenset(words.split()) for name, words in lines_of(TABLES["named"]).items()},
+}
+"""What is typed or stored just so, by the command that shows it."""
+_WORD: Final = re.compile(r"[^\W\d_]{2,}")
+
+
+def english_in(text: str, own: frozenset[str] = frozenset()) -> list[str]:
+    """Return the words of a text that no catalogue has said, but for people's `own`."""
+    known = own | set(TABLES["no language"].split())
+    words = _WORD.findall(_NO_LANGUAGE.sub(" ", text))
+    return [word for word in words if re.search("[A-Za-z]", word) and word not in known]
+
+
+def plain(text: str) -> str:
+    """Return a text without its marks."""
+    return unicodedata.normalize("NFKC", text)
+
+
+def commands(of: click.Command = passby, *words: str) -> Iterator[tuple[str, click.Command]]:
+    """Yield each command and each group of them, with the words that call it."""
+    yield " ".join(words), of
+    if isinstance(of, click.Group):
+        context = click.Context(of)
+        for name in of.list_commands(context):
+            found = of.get_command(context, name)
+            assert found is not None
+            yield from commands(found, *words, name)
+
+
+def printed(home: Path, line: str) -> str:
+    """Return what a command prints, on both streams."""
+    out = io.StringIO()
+    with redirect_stdout(out), redirect_stderr(out):
+        run(["--home", str(home), *shlex.split(line)])
+    return out.getvalue()
+
+
+def faults_of_help(home: Path) -> list[str]:
+    """Return what is not German in the help of any command; its examples are there to be typed."""
+    faults = []
+    for words, command in commands():
+        if words.partition(" ")[0] not in {"simulate", "bench"}:
+            text = re.sub(r"(?m)^  passby (?:.*\\\n)*.*", "", printed(home, f"{words} --help"))
+            typed = " ".join(
+                [*(name for name, _ in commands(command)), *map(_typed, command.params)]
+            )
+            faults += faults_in(f"`{words} --help`", text, frozenset(_WORD.findall(typed)))
+    return faults
+
+
+def _typed(parameter: click.Parameter) -> str:
+    """Return the values that the help names of a parameter, which are typed just so."""
+    choices = getattr(parameter.type, "choices", ())
+    return f"{parameter.metavar or ''} {choices} {parameter.default}"
+
+
+def faults_in(where: str, text: str, own: frozenset[str] = frozenset()) -> list[str]:
+    """Return each line of a text with English in it."""
+    lines = ((english_in(line, own), line) for line in text.splitlines())
+    return [f"{words} in {where}: {plain(line).strip()[:200]}" for words, line in lines if words]
+
+
+class Street:
+    """Homes with a trade, an offer and a thing in each state, whose nodes speak marked German."""
+
+    def __init__(self, homes: list[Household], folder: Path) -> None:
+        self.homes, self.folder = homes, folder
+        for home in homes:
+            home.post("/v1/settings", {"key": "language", "value": MARKED})
+        with use_catalogue(catalogue(MARKED)):  # as their pages and commands ask
+            every_state.fill(homes, folder)
+        (folder / "lager.csv").write_text("name,amount,price\nSofa,1,4 EUR\n")
+        anna = homes[0]
+        wait_for("the last yes", lambda: _is_carried(anna))
+        codes = [
+            home.get(f"/v1/trades/{one['id']}")
+            for home in homes
+            for one in home.get("/v1/trades")["trades"]
+        ]
+        said = " ".join(re.findall(r'code": "([^"]+)"', json.dumps(codes)))
+        kinds = " ".join(called(kind, "de") or "" for kind in names_in(""))
+        self.own = frozenset(_WORD.findall(f"{said} {TABLES['own']} {kinds}"))
+        """What people have typed themselves, the four words of the door, German categories."""
+
+    def typed(self) -> Iterator[tuple[Household, str]]:
+        """Yield who types which line: each trade is shown to each side, then the table is typed."""
+        anna, bo, cleo = self.homes
+        for home in (anna, bo):
+            for one in home.get("/v1/trades")["trades"]:
+                yield home, f"trade show {one['id']}"
+        ids = {one["legs"][0]["name"]: one["id"] for one in anna.get("/v1/trades")["trades"]}
+        values = {**ids, "folder": self.folder, "link": anna.get("/v1/invite")["link"]}
+        values["entry"] = anna.get("/v1/status")["head"]["id"]
+        for line in TABLES["typed"].strip().splitlines():
+            who, _, words = line.partition(": ")
+            for home in (anna, bo, cleo):
+                if home.name in who.split():
+                    yield home, words.format_map(values)
+
+    def faults_of_commands(self) -> list[str]:
+        """Type all; return what was not German."""
+        return [
+            fault
+            for home, line in self.typed()
+            for fault in faults_in(
+                f"{home.name}'s `{line[:30]}`",
+                printed(home.home.path, line),
+                self.own | _NAMES.get(line.partition(" ")[0], frozenset()),
+            )
+        ]
+
+    def faults_of_pages(self, *, sends: bool = False) -> list[str]:
+        """Open all pages, and if it `sends` all forms; return what was not German."""
+        readers = [_Reader(home, self, sends=sends) for home in self.homes[: 3 if sends else 2]]
+        for reader in readers:
+            reader.go()
+        assert len(readers[0].pages) > len(every_state.STORIES)
+        return [fault for reader in readers for fault in reader.english]
+
+
+def _is_carried(home: Household) -> bool:
+    """Tell whether the trade with a carrier has come to rest."""
+    trades = home.get("/v1/trades")["trades"]
+    return any(all(leg["committed"] for leg in one["legs"]) for one in trades if one["legs"][1:])
+
+
+class _Reader(Visitor):
+    def __init__(self, home: Household, street: Street, *, sends: bool) -> None:
+        super().__init__(home, MARKED, everybody_knows(street.homes, street.folder))
+        self._own, self._sends = street.own, sends
+        self.english: list[str] = []
+
+    def _is_new(self, address: str, found_on: str) -> bool:
+        """Unless it `sends`: each trade, and one page of every other kind; no picture."""
+        kind = (route("GET", address), address.partition("?")[2].partition("=")[0])
+        is_enough = not kind[0] or (kind[0] != "/trade/{id}" and self._opened[kind] > 0)
+        return (self._sends or not is_enough) and super()._is_new(address, found_on)
+
+    def _read(self, page: Page, where: str) -> None:
+        if not page.address.endswith("words"):  # the four of the door, and the 24
+            self.english += faults_in(where[:30], "\n".join(page.said), self._own)
+
+    def _try(self, form: Form, waiting: deque[str]) -> None:
+        if self._sends and not form.action.startswith("/node"):
+            super()._try(form, waiting)
+
+    def _send(self, form: Form, typed: dict[str, str]) -> Answer:
+        typed = {name: plain(text) for name, text in typed.items()}
+        self._own |= set(_WORD.findall(json.dumps(typed, ensure_ascii=False)))
+        return super()._send(form, typed)
+
+
+@contextmanager
+def street(folder: Path) -> Iterator[Street]:
+    """Have such a street, until the end."""
+    with every_state.neighbours(folder, "Anna", "Bo", "Cleo") as homes:
+        yield Street(homes, folder)
+
+
+def once_each(faults: list[str]) -> list[str]:
+    """Return the first place of each English."""
+    return list({fault.partition(" in ")[0]: fault for fault in reversed(faults)}.values())[::-1]
+
+
+def _main() -> int:
+    with TemporaryDirectory(prefix="pb-") as name, street(Path(name)) as there:
+        faults = once_each(there.faults_of_pages(sends=True))
+    print(*faults, f"{len(faults)} places with English", sep="\n")
+    return bool(faults)
+
+
+if __name__ == "__main__":
+    raise SystemExit(_main())

@@ -1,0 +1,124 @@
+"""Whoever reads German is told in German; the catalogue is whole, and fits what passby says."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from functools import cache
+from pathlib import Path
+from string import Formatter
+
+import pytest
+from scripts import texts
+
+from passby.node.i18n.catalogue import catalogue, of_system
+from passby.protocol.errors import RefusedError
+from passby.protocol.i18n import current_language, gettext_plural, use_catalogue
+from passby.protocol.i18n import gettext as _
+
+GERMAN = texts.LOCALE / "de" / "LC_MESSAGES" / "passby.po"
+
+
+def values_in(template: str) -> list[tuple[str, str | None, str]]:
+    try:
+        found = list(Formatter().parse(template))
+    except ValueError:  # braces that hold no value
+        return []
+    return sorted((name, spec, how or "") for _, name, spec, how in found if name)
+
+
+@pytest.mark.parametrize(
+    ("environment", "tag"),
+    [
+        ({}, "en"),
+        ({"LANG": "C.UTF-8"}, "en"),
+        ({"LANG": "de_DE.UTF-8"}, "de-DE"),
+        ({"LANG": "en_GB.UTF-8", "LC_ALL": "de_AT@euro"}, "de-AT"),
+        ({"LANGUAGE": "nl:de", "LANG": "de_DE.UTF-8"}, "nl"),
+    ],
+)
+def test_the_language_is_the_systems(environment: dict[str, str], tag: str) -> None:
+    assert of_system(environment) == tag
+
+
+UNREADABLE = "{path} cannot be read: {error}."
+
+
+def test_a_text_comes_in_the_language_that_is_spoken() -> None:
+    with use_catalogue(catalogue("de-AT")):
+        assert current_language() == "de"
+        assert _(UNREADABLE, path="{x}", error=1) != "{x} cannot be read: 1."
+        assert _("") == ""
+    assert _(UNREADABLE, path="{x}", error=1) == "{x} cannot be read: 1."
+    assert [gettext_plural(n, "{number} chain", "{number} chains") for n in (1, 2000)] == [
+        "1 chain",
+        "2,000 chains",
+    ]
+
+
+def test_what_is_refused_is_said_in_that_language_wherever_it_is_shown() -> None:
+    text = "Nothing is left of this."
+    with use_catalogue(catalogue("de")):
+        refusal = RefusedError(text, "Take less.")
+    assert (refusal.message, refusal.hint) == ("Davon ist nichts mehr da.", "Nimm weniger.")
+
+
+def test_a_language_that_nobody_has_written_is_english() -> None:
+    assert [catalogue(tag) for tag in ("en-GB", "tlh", "", "../de")] == [None] * 4
+
+
+all_texts = cache(texts.all_texts)  # it parses all of the source
+
+
+def test_every_text_has_a_german_one_with_the_same_values() -> None:
+    held = texts.read(GERMAN)
+    faults = []
+    for text in all_texts():
+        ours = (text,) if isinstance(text, str) else text
+        known = held.get(ours[0])
+        theirs = known.string if known is not None and known.string else ()
+        theirs = (theirs,) if isinstance(theirs, str) else tuple(theirs)
+        # A text that has a plural, too, stands there once, with both.
+        if len(theirs) < len(ours) or not all(theirs):
+            faults.append(("missing", text))
+        elif [values_in(form) for form in ours] != [
+            values_in(form) for form in theirs[: len(ours)]
+        ]:
+            faults.append(("other values", text))
+    assert not faults
+
+
+def test_what_passby_reads_is_what_people_wrote() -> None:
+    assert GERMAN.with_suffix(".mo").read_bytes() == texts.mo_bytes(texts.read(GERMAN))
+
+
+def test_whoever_makes_a_home_in_german_goes_on_in_german(tmp_path: Path) -> None:
+    def typed(*words: str, language: str) -> str:
+        done = subprocess.run(
+            [sys.executable, "-m", "passby.node.cli", "--home", str(tmp_path / "home"), *words],
+            env={**os.environ, "LANG": language, "LC_ALL": language, "LANGUAGE": ""},
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        return done.stdout + done.stderr
+
+    made = typed("init", "--name", "Eva", "--at", "52.375,4.884", "--yes", language="de_DE.UTF-8")
+    assert "Diese 24 Wörter sind dein Schlüssel." in made
+    assert "Der Knoten von" in typed("status", language="C.UTF-8")
+    assert "Verkauf etwas." in typed("offer", "--help", language="C.UTF-8")
+    assert '"message": "The node of' in typed("status", "--json", language="de_DE.UTF-8")
+    assert "language ist jetzt en." in typed("config", "set", "language", "en", language="C.UTF-8")
+    assert "The node of" in typed("status", language="de_DE.UTF-8")
+
+
+def test_labels_are_found_wherever_commands_stand() -> None:
+    places = all_texts()
+    for label, folder in (
+        ("Wish {id}", "node/features/saved_searches"),
+        ("lies in", "node/features/items"),
+        ("latency p50", "node/lab"),
+        ("cell", "node/cli"),
+    ):
+        assert any(place.startswith(folder) for place in places[label]), label

@@ -1,0 +1,106 @@
+"""Whoever reads German reads no English: in no command, no help and no page."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+import pytest
+from scripts import texts
+from tests.node.i18n import in_german
+from tests.node.i18n.in_german import TABLES, Street, english_in, once_each
+
+from passby.node.cli import formatting
+from passby.node.home.config import Config
+from passby.node.home.initialize import create_home
+from passby.node.i18n.catalogue import MARKED, HomeLanguage, catalogue
+from passby.node.parsing.amounts import TypedAmount, parse_amount
+from passby.node.parsing.localised import show_amount
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import gettext_plural, use_catalogue
+from passby.protocol.units import Unit
+
+
+@pytest.fixture(scope="module")
+def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Street]:
+    with in_german.street(tmp_path_factory.mktemp("g")) as there:
+        yield there
+
+
+def test_english_is_seen_however_it_comes_into_a_text() -> None:
+    with use_catalogue(catalogue(MARKED)):
+        assert english_in(_("Anna is no text of ours")) == [
+            "Anna",
+            "is",
+            "no",
+            "text",
+            "of",
+            "ours",
+        ]
+        assert english_in(_("in {span}", span="3 days")) == ["days"]
+        assert english_in(_("Save") + ", promised") == ["promised"]
+        assert english_in(gettext_plural(2, "{number} moon", "{number} moons")) == ["moons"]
+        assert english_in(f"passby trade list  {_('Save')} or not") == ["or", "not"]
+        assert english_in(_("in {span}", span=formatting.span(3 * 86_400))) == []
+
+
+def test_no_command_and_no_page_says_anything_in_english(street: Street) -> None:
+    faults = once_each([*street.faults_of_pages(), *street.faults_of_commands()])
+    assert not faults, "\n".join(faults)
+
+
+def test_every_command_is_typed_there() -> None:
+    typed = [line.partition(": ")[2] + " " for line in TABLES["typed"].splitlines()]
+    left_out = {
+        words
+        for words, command in in_german.commands()
+        if not isinstance(command, click.Group)
+        and not any(line.startswith(f"{words} ") for line in [*typed, "trade show "])
+    }
+    assert left_out == {line.partition(":")[0] for line in TABLES["not typed"].strip().split("\n")}
+
+
+def test_no_help_says_anything_in_english(tmp_path: Path) -> None:
+    config = Config(name="Eva", cell="881969c9b7fffff", language=MARKED)
+    home, _ = create_home(tmp_path / "h", config, now_ms=0)
+    faults = once_each(in_german.faults_of_help(home.path))
+    assert not faults, "\n".join(faults)
+
+
+def test_no_german_text_is_english_copied() -> None:
+    typed = re.compile(r"`[^`]*`|\{[^}]*\}|\"[^\"]*\"|„[^“]*“|passby .*")
+    english = re.compile(r"\b(?:the|you|your|and|with|this|there|are|have|what|is|not)\b")
+    said = (str(one.string) for one in texts.read(texts.files()[0]) if one.id)
+    assert [text for text in said if english.search(typed.sub("", text))] == []
+
+
+@pytest.mark.parametrize(
+    ("seconds", "english", "german"),
+    [
+        (0, "0 s", "0 s"),
+        (90, "2 min", "2 min"),
+        (86_400, "1 day", "1 Tag"),
+        (9 * 86_400, "9 days", "9 Tage"),
+        (35 * 86_400, "5 weeks", "5 Wochen"),
+    ],
+)
+def test_a_span_is_said_in_the_language_of_the_home_as_that_changes(
+    seconds: int, english: str, german: str
+) -> None:
+    spoken = HomeLanguage("en")
+    with use_catalogue(spoken):
+        assert formatting.span(seconds) == english
+        spoken.become("de")
+        assert formatting.span(seconds) == german
+
+
+@pytest.mark.parametrize(
+    "amount", [(1, Unit.PIECE), (3, Unit.PIECE), (1, Unit.SEAT), (2, Unit.SEAT)]
+)
+def test_an_amount_in_german_can_be_typed_as_it_is_shown(amount: tuple[int, Unit]) -> None:
+    with use_catalogue(catalogue("de")):
+        shown = show_amount(TypedAmount(*amount))
+    assert re.fullmatch(r"\d (Stück|Platz|Plätze)", shown)
+    assert tuple(parse_amount(shown)) == amount

@@ -1,0 +1,154 @@
+"""Which command line a sentence means, with each of its values; and what is asked instead."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+from tests.node.nlu.test_parser import CLEAR, NOW
+
+from passby.node.cli import line_of
+from passby.node.cli.aliases import CommandSuggestionError, OpenSentenceError
+from passby.node.cli.formatting import every
+from passby.node.nlu.dispatch import meant
+from passby.node.nlu.parser import KnownHere, ReadSentence, read
+from passby.node.nlu.phrase_commands import _phrases
+from passby.protocol.errors import LocalError
+
+NOWHERE = Path("/nowhere")
+
+
+@pytest.mark.parametrize(
+    ("said", "line"),
+    [
+        ("buy 1 muffin", "buy muffin --amount '1 piece'"),
+        ("buy 2 liter milk", "buy milk --amount '2000 ml'"),
+        ("buy 1 l milk --yes", "buy milk --amount '1000 ml' --yes"),
+        ("buy 1.5 hours of piano lessons", "buy piano lessons --amount '1.5 hours'"),
+        ("buy piano lessons for 90 minutes", "buy piano lessons --amount '1.5 hours'"),
+        ("take the bike for 70 euro", "buy bike for 70.00 EUR"),
+        ("cancel bike, the buyer never came", "cancel bike nobody came"),
+        ("offer a pot of basil for eggs", "swap basil for eggs"),
+        ("edit Tbale to Table", "edit Tbale --name Table"),
+        ("bo can have the lamp for 18 euro", "quote lamp --price '18.00 EUR' --to bo"),
+        ("sell my lamp for 5 euro, the shade is torn", None),
+        ("fondue set to lend out, 3 days, 2 euro", "lend '\"fondue' 'set\",' 2.00 EUR, for 3 days"),
+        (
+            "I lend my tent for a week, deposit 20 euro",
+            "lend '\"tent\",' for 7 days --text 'Deposit: 20.00 EUR'",
+        ),
+        ("why has nobody answered my request for a ladder", "matches ladder"),
+        ("sell three jars of jam for 2 euro each", "offer 3 jars of '\"jam\",' 2.00 EUR each"),
+    ],
+)
+def test_a_line_has_each_value_that_was_said(said: str, line: str | None) -> None:
+    found = line_of(said.split(), NOWHERE)
+    if line is None:  # what others should know goes along
+        assert found[-2:] == ["--text", "the shade is torn"]
+    else:
+        assert found == shlex.split(line)
+
+
+@pytest.mark.parametrize(
+    "said",
+    [
+        "buy folding chairs for 2 people",
+        "buy 2 or 3 kilos of potatoes",
+        "offer to bring soup from Anna to Bo on my way home for 1 euro",
+        "accept anna or bo for the bike",
+    ],
+)
+def test_a_part_for_which_a_line_has_no_place_is_asked_about(said: str) -> None:
+    with pytest.raises(LocalError) as asked:
+        line_of(said.split(), NOWHERE)
+    assert isinstance(asked.value, OpenSentenceError | CommandSuggestionError)
+
+
+@pytest.mark.parametrize(
+    "said",
+    [
+        "I have a sewing machine to lend, 3 days",
+        "we have a waffle iron to lend, friday",
+        "I am selling my old sofa, tomorrow at 7",
+    ],
+)
+def test_what_is_put_on_offer_is_no_reason_for_another_day(said: str) -> None:
+    assert meant(said.split(), (), NOW, KnownHere()).line[:1] != ("later",)
+
+
+def test_nothing_is_published_of_which_a_part_is_not_understood() -> None:
+    with pytest.raises(LocalError):
+        line_of(["I have a drill, anyone can blorp it for 2 days, 5 euro"], NOWHERE)
+
+
+def test_what_is_bought_by_itself_is_said_as_a_rule() -> None:
+    said = "buy eggs by itself under 30 cents each, at most 10 a week"
+    found = meant(said.split(), ("buy",), NOW, KnownHere())
+    assert found.line[:3] == ("wish", "save", "eggs")
+    assert found.reading is not None
+    assert found.reading.as_json().items() >= {"do": "rule", "then": "buy", "price": 30}.items()
+
+
+@pytest.mark.parametrize("said", CLEAR[::7])
+def test_what_is_shown_is_what_the_reader_says(said: str) -> None:
+    found = read(said, NOW)
+    if isinstance(found, ReadSentence):
+        assert meant(said.split(), (), NOW, KnownHere()).reading == found
+
+
+def test_a_month_is_no_four_weeks() -> None:
+    assert [every(days * 86_400) for days in (7, 28, 31)] == ["7 days", "4 weeks", "31 days"]
+
+
+@pytest.mark.parametrize(
+    "said",
+    [
+        "when am I away?",
+        "did you pause the bike?",
+        "is the lamp gone, remove it?",
+        "when do I pause?",
+        "why did I cancel the bike?",
+        "should I take down the lamp?",
+        "what if I pause the bike?",
+    ],
+)
+def test_a_question_changes_nothing(said: str) -> None:
+    found = meant(said.split(), (), NOW, KnownHere())
+    assert not found.is_sure or found.line[:1] in {(), ("news",), ("matches",), ("totals",)}
+
+
+def test_who_asks_for_somebodys_ladder_asks_them_alone() -> None:
+    said = "can I borrow Bo's ladder until Saturday?"
+    assert meant(said.split(), (), NOW, KnownHere()).line[:4] == ("buy", "--lent", "ladder", "Bo")
+    assert meant(["who", "has", "paid", "me?"], (), NOW, KnownHere()).line == ("owed",)
+
+
+@pytest.mark.parametrize(
+    ("said", "most"),
+    [("buy bread whenever someone sells it for less than 3 euros", "2.99 EUR"),
+     ("buy honey automatically up to 4 euro", "4.00 EUR")],
+)  # fmt: skip
+def test_what_is_bought_by_itself_costs_at_most_what_was_said(said: str, most: str) -> None:
+    line = meant(said.split(), ("buy",), NOW, KnownHere()).line
+    assert line == ("wish", "save", said.split()[1], "--buy", "--price", most)
+
+
+def test_a_phrase_says_all_that_its_line_takes_up() -> None:
+    for line, phrase in _phrases():
+        gaps = [set(re.findall(r"{(\w+)", one)) for one in (line, phrase)]
+        assert gaps[0] <= gaps[1], phrase
+    assert meant(["me", "lo", "dejas", "por", "20", "euros"], (), NOW, KnownHere()).line[0] == "bid"
+
+
+@pytest.mark.parametrize(
+    "said",
+    [
+        "a tent, 45 euro, first my neighbours",
+        "twee stoelen, 10 euro per stuk, tot vrijdag",
+        "dinner for 2, 25 euro",
+    ],
+)
+def test_an_ad_is_no_request_and_no_complaint(said: str) -> None:
+    assert line_of(said.split(), NOWHERE) == said.split()

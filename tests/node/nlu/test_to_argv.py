@@ -1,0 +1,67 @@
+"""A command line does all that a reading says; where it cannot, there is none."""
+
+from __future__ import annotations
+
+import pytest
+from tests.node.nlu.test_parser import NOW
+
+from passby.node.nlu.parse_result import Question, ReadSentence
+from passby.node.nlu.parser import KnownHere, read
+from passby.node.nlu.to_argv import line_of
+from passby.node.parsing.table_loader import words
+
+BINDING = words("""
+    buy bid quote accept later cancel nobody_came handover receive return paid got_paid refund
+    rate wish block edit pause resume repeat close swap
+""")
+NAMED = {"thing": "lamp", "who": "anna", "for": "vase", "stars": 3}
+NEEDED = {"bid": {"price": 900}, "quote": {"price": 900}, "rate": {}, "swap": {}}
+MORE = {"amount": 2, "price": 500, "lasts": 48, "until": "2026-12-25", "at_most": 3, "deposit": 900}
+
+
+@pytest.mark.parametrize("do", sorted(BINDING))
+@pytest.mark.parametrize("field", MORE)
+def test_a_value_changes_the_line_or_there_is_none(do: str, field: str) -> None:
+    about = {"rate": ["who", "stars"], "swap": ["thing", "for"], "block": ["who"]}
+    values = {key: NAMED[key] for key in about.get(do, ["thing"])} | NEEDED.get(do, {})
+    plain = line_of(ReadSentence(do, values, {}), "lamp")
+    more = line_of(ReadSentence(do, values | {field: MORE[field]}, {}), "lamp")
+    assert more is None or more != plain or (do, field) == ("pause", "lasts")
+
+
+@pytest.mark.parametrize(
+    ("said", "line"),
+    [
+        ("accept anna for 5 euro", None),
+        ("borrow 2 drills for 5 euro", 'request 2 pieces of "drills" to borrow, 5.00 EUR'),
+        ("swap 3 lamps for 2 kg apples", "swap 3 lamps for 2000 g apples"),
+        ("borrow 2 drills tomorrow", "buy --lent drills --amount 2 pieces --text tomorrow"),
+        ("edit lamp 2 dollars cheaper", "edit lamp 2.00 USD cheaper"),
+        ("buy sofa for 20 euro tomorrow", "buy sofa for 20.00 EUR --text tomorrow"),
+    ],
+)
+def test_a_line_has_units_times_and_sums(said: str, line: str | None) -> None:
+    found = read(said, NOW)
+    assert isinstance(found, ReadSentence)
+    made = line_of(found, said)
+    assert (made and " ".join(made)) == line
+
+
+@pytest.mark.parametrize(("currency", "sum_"), [("CHF", "20.00 CHF"), ("JPY", "20 JPY")])
+def test_money_without_a_name_is_that_of_the_home(currency: str, sum_: str) -> None:
+    found = read("bid 20 for the sofa", NOW, KnownHere(currency))
+    assert isinstance(found, ReadSentence)
+    assert line_of(found) == ["bid", "sofa", "--price", sum_]
+
+
+@pytest.mark.parametrize(
+    "said",
+    [
+        "lend a tent for 20 euro, deposit 50 dollars",
+        "bid -5 euro for the lamp",
+        "swap a bike for a lamp and 10 euro",
+        "give the sofa to anna",
+    ],
+)
+def test_what_would_be_lost_is_asked_about(said: str) -> None:
+    assert isinstance(read(said, NOW, KnownHere(people=("anna",), things=("red sofa",))), Question)

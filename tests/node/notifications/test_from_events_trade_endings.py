@@ -1,0 +1,46 @@
+"""Who has something left to do behind the end of a trade is told of that end."""
+
+from __future__ import annotations
+
+from tests.node.networks import MemoryMaker, eventually
+from tests.node.street import Household, street
+from tests.node.trade.test_trade_service_after_acceptance import bring_back, handed, lent
+
+from passby.node.clock import machine_clock
+from passby.node.notifications.from_events import News
+from passby.node.notifications.notice_store import NoticeStore
+from passby.protocol.trade import TradeState
+
+
+def news_of(household: Household) -> NoticeStore:
+    book = NoticeStore(None, machine_clock)
+    News(household.participant, book)
+    return book
+
+
+def ends(book: NoticeStore) -> list[str]:
+    return [one.text for one in book.latest() if one.kind == "reminder"]
+
+
+async def test_who_has_lent_hears_that_it_is_back_and_not_on_offer() -> None:
+    async with street(MemoryMaker()) as lane:
+        ann, ben = await lane.settle("ann", "ben")
+        anns, bens = news_of(ann), news_of(ben)
+        await bring_back(ann, ben, await lent(ann, ben))
+        await eventually(lambda: bool(ends(anns)))
+        assert ends(anns) == ["“Ladder” is back. It is on offer again when you say so."]
+        assert ends(bens) == []
+
+
+async def test_who_has_paid_hears_when_the_trade_can_be_rated() -> None:
+    async with street(MemoryMaker()) as lane:
+        ann, ben = await lane.settle("ann", "ben")
+        anns, bens = news_of(ann), news_of(ben)
+        trade = await handed(ann, ben, name="Kettle")
+        await ben.participant.desk.receive(trade, None)
+        lane.pass_time(1000, ann, ben)
+        await ann.participant.desk.paid(trade, None)
+        await ben.sees(trade, TradeState.SETTLED)
+        await eventually(lambda: bool(ends(bens)))
+        assert ends(bens) == ["ann has your money for “Kettle”. You can rate it."]
+        assert ends(anns) == []

@@ -1,0 +1,293 @@
+"""Pages by HTTPS: phones get whole passes, and a renewed certificate counts at once."""
+
+from __future__ import annotations
+
+import json
+import secrets
+import socket
+import ssl
+import time
+from collections.abc import Iterator
+from datetime import UTC, datetime, timedelta
+from http.client import HTTPException, HTTPSConnection
+from pathlib import Path
+from typing import Any, NamedTuple
+from urllib.parse import urlencode
+
+import msgspec
+import pytest
+from tests.node.features.push.push_service import PushedBrowser, PushService, push_service
+from tests.node.web.asking import ask
+from tests.node.web.browsers import CELL
+from tests.node.web.own_certificate import write_certificate
+from tests.shell import run_passby
+
+from passby.node.api.client import Client
+from passby.node.features.guest_hosting.guest_store import Guests
+from passby.node.home.config import with_value
+from passby.node.home.tls_certificate import PageCertificate, check_certificate
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.protocol.keys import Certificate, root_from_words, root_words
+
+NAME = "home.test"
+
+
+class Phone(NamedTuple):
+    """A phone that trusts one certificate, and finds its name at home."""
+
+    port: int
+    trusted: Path
+
+    def ask(self, path: str, body: bytes | None = None, **headers: str) -> tuple[int, str, str]:
+        """Return the status, the cookie as it is set, and the body."""
+        called = _ToHere(NAME, self.port, context=ssl.create_default_context(cafile=self.trusted))
+        sent = {name.replace("_", "-"): value for name, value in headers.items()}
+        if body is not None:
+            sent = {"Origin": f"https://{NAME}:{self.port}"} | sent
+        called.request("GET" if body is None else "POST", path, body, sent)
+        got = called.getresponse()
+        try:
+            return (
+                got.status,
+                got.getheader("Set-Cookie", ""),
+                got.read().decode("utf-8", "replace"),
+            )
+        finally:
+            called.close()
+
+
+class _ToHere(HTTPSConnection):
+    """Calls this machine, whatever name is asked for."""
+
+    def connect(self) -> None:
+        """Connect."""
+        raw = socket.create_connection(("127.0.0.1", self.port), 60)
+        context: ssl.SSLContext = self._context  # type: ignore[attr-defined]  # of http.client
+        self.sock = context.wrap_socket(raw, server_hostname=self.host)
+
+
+@pytest.fixture(scope="module")
+def files(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
+    """Name the files of a certificate, and write them."""
+    folder = tmp_path_factory.mktemp("c")
+    chain, key = folder / "fullchain.pem", folder / "privkey.pem"
+    write_certificate(chain, key, NAME)
+    return chain, key
+
+
+@pytest.fixture(scope="module")
+def service() -> Iterator[PushService]:
+    with push_service() as found:
+        yield found
+
+
+@pytest.fixture(scope="module")
+def anna(
+    tmp_path_factory: pytest.TempPathFactory, files: tuple[Path, Path], service: PushService
+) -> Iterator[Household]:
+    """Give a household whose pages at home, and those of its guests, have a certificate."""
+    port, guests = free_ports(2)
+    home = Household(tmp_path_factory.mktemp("s") / "a", "Anna", CELL, port, _now_ms())
+    text = home.home.config_path.read_text()
+    chain, key = map(str, files)
+    for name, value in {
+        "page_home": "127.0.0.1:0",
+        "guests": f"127.0.0.1:{guests}",
+        "certificate": chain,
+        "certificate_key": key,
+        "push_services": service.origin,
+        "guests_open": "true",
+    }.items():
+        text = with_value(text, name, value)
+    home.home.write_config(text)
+    home.start()
+    try:
+        home.wait_until_up()
+        yield home
+    finally:
+        home.stop()
+
+
+def _now_ms() -> int:
+    return time.time_ns() // 1_000_000
+
+
+def test_a_phone_may_do_everything_by_https_and_its_cookie_goes_no_other_way(
+    anna: Household, files: tuple[Path, Path]
+) -> None:
+    link = anna.post("/v1/page", {"name": "Anna’s phone"})["link"]
+    origin, _, key = link.partition("/enter/")
+    port = int(origin.rpartition(":")[2])
+    assert origin == f"https://{NAME}:{port}"
+    phone = Phone(port, files[0])
+    status, cookie, _ = phone.ask(f"/enter/{key}")
+    assert status == 303
+    assert "Secure" in cookie
+    held = cookie.partition(";")[0]
+    assert phone.ask("/node", Cookie=held)[0] == 200
+    assert phone.ask("/node/clock", b"", Cookie=held, Content_Length="0")[0] == 303
+    plain = f"http://{NAME}:{port}"
+    assert phone.ask("/node/clock", b"", Cookie=held, Origin=plain)[0] == 403
+    assert phone.ask("/node", Cookie=held, Host="else.test")[0] == 403
+    with pytest.raises((OSError, HTTPException)):  # nothing is said in the open
+        ask(f"http://127.0.0.1:{port}", "/node", Cookie=held)
+    assert phone.ask("/node", Cookie=held)[0] == 200
+
+
+def test_a_phone_is_told_until_its_pass_is_taken_back(
+    anna: Household, files: tuple[Path, Path], service: PushService
+) -> None:
+    link = anna.post("/v1/page", {"scope": "door", "name": "Phone"})["link"]
+    origin, _, key = link.partition("/enter/")
+    phone = Phone(int(origin.rpartition(":")[2]), files[0])
+    held = phone.ask(f"/enter/{key}")[1].partition(";")[0]
+    sent = {"Cookie": held, "Content_Type": "application/x-www-form-urlencoded"}
+    browser = PushedBrowser(service, "phone")
+
+    def tell(endpoint: str) -> int:
+        keys = browser.address.keys
+        form = {"endpoint": endpoint, "p256dh": keys.p256dh, "auth": keys.auth}
+        return phone.ask("/told", urlencode(form).encode(), Accept_Language="de", **sent)[0]
+
+    assert tell("https://else.test/phone") == 422
+    assert tell(browser.address.endpoint) == 303
+    assert json.loads(phone.ask("/told", Cookie=held)[2])["told"]
+    assert "Etwas wartet auf dich" in phone.ask("/worker.js", Cookie=held, Accept_Language="de")[2]
+    assert anna.post("/v1/notify/test")["told"] == [{"way": "phones", "fault": None}]
+    (pushed,) = service.came
+    assert browser.read(pushed) == {"text": "Etwas wartet auf dich"}
+    (given,) = (one for one in anna.get("/v1/passes")["passes"] if one["name"] == "Phone")
+    anna.post(f"/v1/passes/{given['id']}/take-back")
+    assert anna.get("/v1/phones")["told"] == []
+    assert anna.post("/v1/notify/test")["told"] == []
+
+
+def test_guests_are_answered_by_https(anna: Household, files: tuple[Path, Path]) -> None:
+    guests = Guests(anna.home.path)
+    wait_for("the host", guests.launcher)
+    phone = Phone(int(anna.home.config().guests.rpartition(":")[2]), files[0])
+    status, _, answer = phone.ask(f"/begin/{guests.invite('Marta', _now_ms())}/device")
+    assert status == 200
+    assert json.loads(answer)["host"] == "Anna"
+
+
+LADDER = {
+    "side": "offer",
+    "name": "Ladder",
+    "text": "4 metres & <light>",
+    "unit": "H87",
+    "amount": 1,
+    "price": {"minor": 500, "per_amount": 1, "currency": "EUR"},
+}
+
+
+def test_a_guest_shows_an_offer_to_the_street_and_who_has_a_pass_asks_at_once(
+    anna: Household, files: tuple[Path, Path]
+) -> None:
+    guests = Guests(anna.home.path)
+    wait_for("the host", guests.launcher)
+    phone = Phone(int(anna.home.config().guests.rpartition(":")[2]), files[0])
+    begin = f"/begin/{guests.invite('Marta', _now_ms())}/device"
+    device = bytes.fromhex(json.loads(phone.ask(begin)[2])["device"])
+    root = root_from_words(root_words(secrets.token_bytes(32)))
+    certificate = Certificate.issue(root, device, _now_ms()).raw.hex()
+    body = msgspec.json.encode({"certificate": certificate, "name": "Marta"})
+    status, cookie, _ = phone.ask(begin, body, Content_Type="application/json")
+    assert status == 201
+    held = f"passby-{device.hex()[:8]}={cookie.partition(';')[0].partition('=')[2]}"
+    wait_for("her pages", lambda: phone.ask("/", Cookie=held)[0] == 200)
+
+    # She can be told, too; but not by a service that nobody knows.
+    assert not json.loads(phone.ask("/told", Cookie=held)[2])["told"]
+    form = "application/x-www-form-urlencoded"
+    body = b"endpoint=https://else.test/a"
+    assert phone.ask("/told", body, Cookie=held, Content_Type=form)[0] == 422
+
+    marta = Client(guests.home("Marta"), "")
+    (lot,) = marta.call("POST", "/v1/lots", body={"lots": [LADDER]})["results"]
+    assert marta.call("GET", "/v1/shared") == {"offers": [], "from_afar": True}
+    named = f"/see/{device.hex()[:8]}/{lot['id'][:12]}"
+    assert phone.ask(named)[0] == 404
+    made = marta.call("POST", f"/v1/lots/{lot['id']}/share", body={})
+    assert made["link"] == f"https://{NAME}:{phone.port}{named}"
+    assert made["from_afar"]
+
+    status, _, page = phone.ask(named)
+    assert status == 200
+    assert f'property="og:image" content="{made["link"]}.jpg"' in page
+    assert "4 metres &amp; &lt;light&gt;" in page
+    assert "<script" not in page
+    assert len(page) < 4000
+    assert phone.ask(f"{named}.jpg")[0] == 200
+    assert "passby://join/" in phone.ask(f"{named}/ask")[2]
+    assert f'href="/come?thing={lot["id"][:12]}"' in phone.ask(f"{named}/ask")[2]
+    assert phone.ask("/come")[0] == 200
+    came, _, told = phone.ask("/come", b"name=Marta", Content_Type=form)
+    is_busy = "This machine" in told  # then it takes nobody
+    assert came == (403 if is_busy else 303)
+    assert is_busy or "Marta 2" in [one.name for one in guests.invited(_now_ms())]
+    assert phone.ask(f"{named}/ask", Cookie=held)[0] == 303
+    assert phone.ask(f"/thing/{lot['id'][:12]}", Cookie=held)[0] == 200
+
+    taken_back = phone.ask(f"/thing/{lot['id']}/share", b"on=no", Cookie=held, Content_Type=form)
+    assert taken_back[0] == 303
+    assert [phone.ask(named + more)[0] for more in ("", "/ask", ".jpg")] == [404] * 3
+
+
+def test_an_offer_is_shared_by_a_command(anna: Household, files: tuple[Path, Path]) -> None:
+    anna.post("/v1/lots", {"lots": [LADDER]})
+
+    def share(*words: str) -> Any:
+        return json.loads(
+            run_passby("share", *words, "--json", "--home", str(anna.home.path)).stdout
+        )
+
+    link = share("ladder")["link"]
+    origin, _, named = link.partition("/see/")
+    assert Phone(int(origin.rpartition(":")[2]), files[0]).ask(f"/see/{named}")[0] == 200
+    assert share()["link"] == link
+    assert share("ladder", "--off")["link"] is None
+    assert anna.get("/v1/shared")["offers"] == []
+
+
+def test_a_renewed_certificate_counts_at_once_and_half_a_one_never(
+    anna: Household, files: tuple[Path, Path], tmp_path: Path
+) -> None:
+    port = int(anna.get("/v1/passes")["home_address"].rpartition(":")[2])
+    chain, key = files
+    before = tmp_path / "before.pem"
+    before.write_bytes(chain.read_bytes())
+    write_certificate(tmp_path / "chain", tmp_path / "key", NAME)
+    chain.write_bytes((tmp_path / "chain").read_bytes())
+    assert Phone(port, before).ask("/")[0] == 401
+    (found,) = (one for one in anna.get("/v1/doctor")["checks"] if one["name"] == "certificate")
+    assert not found["ok"]
+    assert "do not fit" in found["detail"]
+    key.write_bytes((tmp_path / "key").read_bytes())
+    assert Phone(port, chain).ask("/")[0] == 401
+    with pytest.raises(ssl.SSLError):
+        Phone(port, before).ask("/")
+
+
+@pytest.mark.parametrize(
+    ("days", "is_fine", "says"), [(90, True, "until"), (5, False, "ends"), (-1, False, "ended")]
+)
+def test_a_certificate_that_nobody_renews_is_told_of(
+    tmp_path: Path,
+    days: int,
+    is_fine: bool,
+    says: str,  # a row of the table
+) -> None:
+    chain, key = tmp_path / "chain", tmp_path / "key"
+    write_certificate(chain, key, NAME, days)
+    now = datetime.now(UTC)
+    found, detail, mend = check_certificate(PageCertificate(chain, key), now)
+    assert (found, bool(mend)) == (is_fine, not is_fine)
+    assert says in detail
+    assert f"{now + timedelta(days=days):%Y-%m-%d}" in detail
+
+
+def test_a_certificate_that_is_missing_is_named(tmp_path: Path) -> None:
+    certificate = PageCertificate(tmp_path / "none", tmp_path / "none")
+    assert "cannot be read" in check_certificate(certificate, datetime.now(UTC))[1]
+    assert certificate.address(443) is None

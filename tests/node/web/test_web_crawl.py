@@ -1,0 +1,59 @@
+"""Every page of a home is opened, and every form sent, by visitors who never tire."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import pytest
+from tests.node.web.crawl import Visitor, full_homes, new_home
+from tests.node.web.read_page import ROUTES
+
+NEW_HOME: Final = {
+    ("GET", "/node/words"),
+    ("POST", "/node/words"),
+    ("GET", "/repairs"),
+    ("POST", "/repairs/{step}"),
+    ("GET", "/invite/code.svg"),
+}
+"""What only a home shows without neighbours, written words or a file that can be read."""
+BY_SCRIPT: Final = {
+    ("GET", "/told"): "told.js asks",
+    ("POST", "/told"): "told.js says where a browser is told",
+    ("POST", "/told/no-more"): "told.js",
+    ("GET", "/worker.js"): "told.js registers it",
+    ("POST", "/photo"): "who has the model: test_photo_recognition.py",
+    ("POST", "/photo/offers"): "who has the model: test_photo_recognition.py",
+    ("POST", "/photo/names"): "photo_names.js asks",
+    ("GET", "/state"): "live.js fetches it",
+    ("GET", "/node/lost/{device}"): "who has another device",
+    ("POST", "/node/lost/{device}"): "who has another device",
+    ("POST", "/node/lost/{device}/take-over"): "who has another device",
+    ("GET", "/node/leave"): "guests of a host",
+    ("GET", "/node/seal.svg"): "guests of a host",
+    ("GET", "/node/devices/{device}"): "guests of a host",
+    ("POST", "/node/devices/seal"): "guests of a host",
+    ("GET", "/arriving"): "guests of a host",
+    ("GET", "/invite/package/{name}"): "who has a package: test_invitations.py",
+    ("POST", "/invite/package"): "who has a package: test_invitations.py",
+}
+"""Where no link or form leads, and who asks instead."""
+
+
+def test_every_page_and_form_of_a_new_home_holds(tmp_path_factory: pytest.TempPathFactory) -> None:
+    assert reached(new_home(tmp_path_factory.mktemp("c"))) >= NEW_HOME
+
+
+def test_every_page_and_form_of_a_full_home_holds_and_no_route_is_left_out(
+    tmp_path_factory: pytest.TempPathFactory,
+) -> None:
+    left = {(way, path) for way, path, _ in ROUTES} - reached(
+        full_homes(tmp_path_factory.mktemp("c"))
+    )
+    assert left - NEW_HOME == BY_SCRIPT.keys()
+
+
+def reached(visitors: list[Visitor]) -> set[tuple[str, str]]:
+    """Return the routes at which visitors were, none of whom found a fault."""
+    faults = dict.fromkeys(fault for each in visitors for fault in each.faults)
+    assert not faults, "\n".join(faults)
+    return set().union(*(each.reached for each in visitors))

@@ -1,0 +1,154 @@
+"""What each template reads, compared with what each call gives it, before a page is opened."""
+
+from __future__ import annotations
+
+import ast
+from collections import Counter
+from collections.abc import Iterator
+from functools import cache
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import pytest
+from jinja2 import meta, nodes
+
+import passby.node
+from passby.node.web.http_base import make_environment
+
+NODE: Final = Path(passby.node.__file__).parent
+PAGES: Final = make_environment()
+NAMES: Final = frozenset(name.removesuffix(".html") for name in PAGES.list_templates())
+
+
+class Rendered(NamedTuple):
+    """A call that renders a template: where it stands, and the names of the values it gives."""
+
+    where: str
+    template: str
+    given: frozenset[str]
+
+
+@cache
+def parsed(template: str) -> nodes.Template:
+    source, _, _ = PAGES.loader.get_source(PAGES, f"{template}.html")
+    tree = PAGES.parse(source)
+    for node in tree.find_all((nodes.Filter, nodes.Test)):
+        if node.name in {"default", "defined"}:  # it may be missing there
+            node.node = nodes.Const("")
+    return tree
+
+
+@cache
+def read_by(template: str) -> frozenset[str]:
+    """Return what a template, all that it extends and all that it includes read of a call."""
+    tree = parsed(template)
+    others = [one.template.value for one in tree.find_all((nodes.Extends, nodes.Include))]
+    read = meta.find_undeclared_variables(tree)
+    made = {one.name for one in tree.find_all(nodes.Macro)}
+    for each in tree.find_all(nodes.FromImport):
+        made |= {one[1] if isinstance(one, tuple) else one for one in each.names}
+    for each in tree.find_all(nodes.Assign):
+        made |= {one.name for one in each.find_all(nodes.Name) if one.ctx == "store"}
+    read |= {name for one in others for name in read_by(one.removesuffix(".html"))}
+    return frozenset(read - made - PAGES.globals.keys())
+
+
+def renderers(tree: ast.Module) -> dict[str, frozenset[str]]:
+    """Return the functions that render what they are told to, and what each adds to it."""
+    found = {}
+    for function in ast.walk(tree):
+        if isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef):
+            for call in ast.walk(function):
+                if is_rendering(call) and isinstance(call.func.value.args[0], ast.JoinedStr):
+                    found[function.name] = names_in(call)
+    return found
+
+
+def is_rendering(call: ast.AST) -> bool:
+    """Tell whether this is `….get_template(name).render(…)`."""
+    return (
+        isinstance(call, ast.Call)
+        and isinstance(call.func, ast.Attribute)
+        and call.func.attr in {"render", "generate"}
+        and isinstance(call.func.value, ast.Call)
+    )
+
+
+def names_in(call: ast.Call) -> frozenset[str]:
+    return frozenset(one.arg for one in call.keywords if one.arg)
+
+
+def rendered() -> Iterator[Rendered]:
+    """Yield every call in `node/` that renders a template."""
+    trees = {path: ast.parse(path.read_text("utf-8")) for path in sorted(NODE.rglob("*.py"))}
+    everywhere = renderers(trees[NODE / "web" / "request_context.py"])
+    for path, tree in trees.items():
+        adds = everywhere | renderers(tree)
+        for call in ast.walk(tree):
+            if not isinstance(call, ast.Call) or not isinstance(call.func, ast.Attribute):
+                continue
+            named = call.func.value.args if is_rendering(call) else call.args
+            first = named[0] if named else None
+            renders = is_rendering(call) or call.func.attr in adds
+            if not renders or not isinstance(first, ast.Constant):
+                continue
+            where = f"{path.relative_to(NODE)}:{call.lineno}"
+            assert all(one.arg for one in call.keywords), f"{where}: name each value"
+            given = names_in(call) | adds.get(call.func.attr, frozenset())
+            yield Rendered(where, first.value.removesuffix(".html"), given)
+
+
+@pytest.fixture(scope="module")
+def calls() -> list[Rendered]:
+    return list(rendered())
+
+
+def test_each_call_gives_a_template_all_that_it_reads(calls: list[Rendered]) -> None:
+    lacking = {(one.where, one.template): read_by(one.template) - one.given for one in calls}
+    assert {call: names for call, names in lacking.items() if names} == {}
+
+
+def test_every_template_is_looked_at(calls: list[Rendered]) -> None:
+    seen = {call.template for call in calls}
+    for name in NAMES:
+        tree = parsed(name)
+        seen |= {
+            one.template.value.removesuffix(".html")
+            for one in tree.find_all((nodes.Extends, nodes.Include, nodes.FromImport))
+        }
+    assert NAMES - seen == set()
+
+
+def test_what_is_imported_is_there() -> None:
+    missing = {
+        (name, one.template.value, wanted)
+        for name in NAMES
+        for one in parsed(name).find_all(nodes.FromImport)
+        for wanted in (each[0] if isinstance(each, tuple) else each for each in one.names)
+        if not hasattr(PAGES.get_template(one.template.value).module, wanted)
+    }
+    assert missing == set()
+
+
+def test_what_is_imported_reads_nothing_of_a_page() -> None:
+    imported = {
+        one.template.value.removesuffix(".html")
+        for name in NAMES
+        for one in parsed(name).find_all(nodes.FromImport)
+    }
+    assert {name: read_by(name) for name in imported if read_by(name)} == {}
+
+
+@pytest.mark.parametrize("template", sorted(NAMES))
+def test_a_template_imports_what_is_there(template: str) -> None:
+    for each in parsed(template).find_all(nodes.FromImport):
+        source = parsed(each.template.value.removesuffix(".html"))
+        made = {one.name for one in source.find_all(nodes.Macro)}
+        assert {one[0] if isinstance(one, tuple) else one for one in each.names} <= made
+
+
+@pytest.mark.parametrize("folder", ["templates", "static"])
+def test_no_two_files_of_pages_have_one_name(folder: str) -> None:
+    """Those of the core and of all features are found by their names alone."""
+    names = [path.name for path in NODE.glob(f"**/{folder}/*") if "lab" not in path.parts]
+    assert [name for name, number in Counter(names).items() if number > 1] == []

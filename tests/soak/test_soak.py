@@ -1,0 +1,45 @@
+"""A loan on three real nodes, of which one or another is killed or away all the time.
+
+`python -m tests.soak` has the same people live at random, for hours.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from tests.soak.town import RealTown
+
+from passby.node.lab.simulate.random_trading import Move, Play
+
+DRAW = 65
+"""With it, Ann has a ladder to lend."""
+LOAN = (
+    "Ann: offer 1 ladder for 2.00, to lend for two days",
+    "Ben: propose ladder --amount 1",
+    "Ben: is killed",
+    "Ann: accept ladder of Ben",
+    "Ben: comes back",
+    "Ann: is killed",
+    "Ann: comes back",
+    "Ann: handover ladder of Ben --code WORDS",
+    "Ben: receive ladder of Ben",
+    "Cyd: goes off",
+    "Ann: nine days pass",
+    "Ben: return ladder of Ben --code WORDS",
+    "Ann: putback ladder of Ben",
+)
+
+
+async def test_people_on_real_nodes_agree_after_each_step_whoever_is_killed(
+    tmp_path: Path,
+) -> None:
+    town = RealTown(tmp_path, ("Ann", "Ben", "Cyd"))
+    try:
+        await town.move_in()
+        play = Play(town)
+        await play.again([Move(*said.split(": "), draw=DRAW, pause=True) for said in LOAN])
+    finally:
+        town.close()
+    assert [f"{move.who}: {move.name}" for move in play.moves] == list(LOAN)
+    assert [one.what for one in play.found] == []
+    assert play.trades == 1
