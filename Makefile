@@ -30,7 +30,7 @@ demo: .venv/.installed ## run five local nodes that trade; ARGS="--exit" stops a
 
 test: .venv/.installed ## run the tests; T="tests/ledger -k fork" selects some
 	@sh scripts/test-deps.sh --check
-	@$(BIN)/python -m pytest $(or $(T),-n 4 --dist loadfile --no-loadscope-reorder)
+	@$(BIN)/python -m pytest --durations=20 $(or $(T),-n 4 --dist loadfile --no-loadscope-reorder)
 
 test-deps: ## install system packages for the optional tests (needs root; enables no service)
 	@sh scripts/test-deps.sh
@@ -38,17 +38,8 @@ test-deps: ## install system packages for the optional tests (needs root; enable
 browser: .venv/.installed ## test the web app in Chromium (see test-deps)
 	@sh scripts/browser.sh $(T)
 
-# `make quick` runs the core tests except these slow files: about 100 s of CPU time in total.
-SLOW := protocol/trade_model protocol/trade_order protocol/stock_replay ledger/audit ledger/bundle \
-	ledger/checkpoint ledger/claims ledger/proof ledger/proof_model ledger/retention \
-	ledger/store_checkpoints ledger/stores_agree ledger/sync_order ledger/witness geo/book \
-	geo/place_names geo/lexicon/meaning
-QUICK := tests/protocol tests/ledger tests/geo tests/test_project_layout.py tests/test_former_names.py \
-	tests/node/parsing tests/node/home \
-	$(foreach one,$(SLOW),--ignore=tests/$(dir $(one))test_$(notdir $(one)).py)
-
-quick: .venv/.installed ## run the fast core tests (about a minute)
-	@HYPOTHESIS_PROFILE=quick $(BIN)/python -m pytest -n 2 $(QUICK)
+quick: .venv/.installed ## run the tests that are not marked slow or e2e (about three minutes)
+	@HYPOTHESIS_PROFILE=quick $(BIN)/python -m pytest -m "not slow and not e2e" -n 2 --dist loadfile
 
 check: .venv/.installed ## check lint, formatting, types and import contracts; count changed lines
 	$(BIN)/ruff check

@@ -1,7 +1,7 @@
 """The command line: every command by its task, and what a person reads when one fails.
 
 A command's module is imported when the command is called. `passby status` must answer at once, so
-nothing here may import the network, numpy or the database; tests/test_project_layout.py checks that.
+nothing here may import the network, numpy or the database (see tests/test_project_layout.py).
 """
 
 from __future__ import annotations

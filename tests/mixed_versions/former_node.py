@@ -15,7 +15,7 @@ from typing import Any, Final
 import trio
 
 from passby.node.api.client import Client
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 from passby.protocol.errors import LocalError
 
 ROOT: Final = Path(__file__).resolve().parents[2]

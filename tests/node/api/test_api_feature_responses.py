@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from importlib import import_module
+from importlib.util import find_spec
 from typing import Any, get_args, get_origin, get_type_hints, is_typeddict
 
 from tests.node.api.page import ROUTES, Shape, resolved
 
-from passby.node.feature import features, files, route_of
+from passby.node.feature import features, route_of
 
 
 def documented_fields(shape: Shape) -> object:
@@ -31,10 +32,11 @@ def declared_fields(annotation: Any) -> object:
 
 
 def response_type(handler: Callable[..., Any]) -> Any:
-    """Return a handler's return type if its feature declares it in answers.py, or else None."""
-    if handler.__module__ not in {package for package, _ in files("answers.py")}:
+    """Return a handler's return type if its feature declares it in responses.py, or else None."""
+    module = f"{handler.__module__.rpartition('.')[0]}.responses"
+    if find_spec(module) is None:
         return None
-    declared = vars(import_module(f"{handler.__module__}.answers"))
+    declared = vars(import_module(module))
     return declared.get(handler.__annotations__["return"])
 
 

@@ -28,7 +28,7 @@ CELL: Final = cell_text(cell_at(52.375, 4.884))
 DAY_MS: Final = 24 * 3600 * 1000
 UNSEEN: Final = (
     "GET /v1/peers.missed.",
-    "GET /v1/book.resting",  # `tests/node/cli/test_sentence_actions_complete_input.py` has a neighbour on holiday
+    "GET /v1/book.resting",  # covered by `tests/node/cli/test_sentence_actions_complete_input.py`
     "GET /v1/learned",  # much is learnt from much: `tests/node/features/learning`
     "GET /v1/witnesses/{id}.seen_by.",
     "LeftLot.",

@@ -106,7 +106,7 @@ async def test_a_neighbour_who_cannot_await_is_told_by_gossip(
 async def test_quiet_strangers_leave_room_for_others(
     autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for module in ("ask", "serve"):
+    for module in ("fetch", "serve"):
         monkeypatch.setattr(f"passby.ledger.sync_{module}.WANTS_OPEN_MAX", 6)
     async with street(MemoryMaker()) as here:
         ben, cat = await here.settle("ben", "cat")

@@ -328,7 +328,7 @@ def test_a_bundle_ends_with_the_audits_codes_where_there_is_no_home(
 def test_a_flipped_bit_anywhere_in_a_bundle_is_refused_by_the_command(
     town: Town, tmp_path: Path
 ) -> None:
-    """Every bit is tried in tests/node/features/audit/test_proof_bundle.py; here the command, byte after byte."""
+    """Test the command byte by byte; test_proof_bundle.py flips every bit."""
     path = tmp_path / "lot.proof"
     assert town.run("proof", town.deal.offers[0].id.hex(), "--out", str(path)) == 0
     data = path.read_bytes()
