@@ -73,6 +73,10 @@ def pytest_configure(config: pytest.Config) -> None:
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
+    # Under nohup, children would inherit the ignored SIGHUP. A handler is reset by exec instead.
+    if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, lambda _number, _frame: None)
+
     # Until all tests are collected there is next to no garbage, but a fifth of the time went to
     # looking for it.
     gc.disable()

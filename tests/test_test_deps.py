@@ -12,6 +12,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.e2e
+
 _ROOT = Path(__file__).resolve().parent.parent
 
 _ENTER_OVERLAY = """

@@ -46,6 +46,7 @@ def carried(heal: ForkResolution) -> list[Draft]:
     return [Draft(EntryType.STATEMENT, payload=encode_payload(Stated(heal.raw)))]
 
 
+@pytest.mark.slow
 async def test_both_halves_of_the_street_come_to_the_kept_branch() -> None:
     async with street(MemoryMaker()) as lane:
         anna, bo = await lane.settle("anna", "bo")
@@ -195,6 +196,7 @@ async def forked(lane: Street, *names: str) -> tuple[Household, list[Household],
     return anna, others, kept
 
 
+@pytest.mark.slow
 async def test_a_heal_frees_a_chain_that_is_frozen_everywhere_and_cannot_carry_it() -> None:
     async with street(MemoryMaker()) as lane:
         anna, (bo, cleo), kept = await forked(lane, "bo", "cleo")
@@ -304,6 +306,7 @@ async def test_a_heal_heard_before_the_chain_is_held_counts_once_it_is_found_for
         assert not cleo.participant.chains.is_frozen(anna.author)
 
 
+@pytest.mark.slow
 async def test_a_full_disk_does_not_end_who_has_a_seal_waiting(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -41,6 +41,7 @@ def block(who: Household, whom: Household) -> Block:
     return made
 
 
+@pytest.mark.slow
 async def test_a_blocked_authors_lots_vanish_and_no_more_are_taken(lane: Street) -> None:
     ann, bea, cat = await lane.settle("ann", "bea", "cat")
     old = await bea.list()

@@ -14,6 +14,8 @@ from passby.node.network.peer_exchange import EXCHANGE_PROTOCOL
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.discovery_messages import encode_peers_told
 
+pytestmark = pytest.mark.slow
+
 LIARS = 6
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from tests.ledger.people import Person
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, street
@@ -9,6 +10,8 @@ from tests.node.street import Household, street
 from passby.ledger.ingest import SignatureCheck
 from passby.protocol.entry import Record, parse_entry
 from passby.protocol.keys import SIGNATURE_BYTES, verify
+
+pytestmark = pytest.mark.slow
 
 
 def chain(count: int) -> list[Record]:

@@ -43,6 +43,7 @@ async def known_forger(here: Lane) -> None:
 FIRST = genesis(FORGER, machine_clock() - 60_000)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", FORGERIES)
 async def test_a_forged_entry_is_rejected_and_charged(tmp_path: Path, name: str) -> None:
     async with lane(tmp_path) as here:
@@ -62,6 +63,7 @@ BAD_MESSAGES: dict[str, bytes] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BAD_MESSAGES)
 async def test_a_message_no_honest_node_sends_is_charged(tmp_path: Path, name: str) -> None:
     async with lane(tmp_path) as here:
@@ -95,6 +97,7 @@ async def test_news_are_stored_as_they_were_judged_and_their_signatures_checked_
         assert checked.count(record.entry.raw) == 1
 
 
+@pytest.mark.slow
 async def test_replayed_gossip_is_ignored_and_charged_to_nobody(tmp_path: Path) -> None:
     async with lane(tmp_path) as here:
         await known_forger(here)
@@ -109,6 +112,7 @@ async def test_replayed_gossip_is_ignored_and_charged_to_nobody(tmp_path: Path) 
         assert here.ann.participant.chains.reader.counts().entries == entries + 2
 
 
+@pytest.mark.slow
 async def test_an_entry_from_the_future_is_not_taken_until_it_is_due(tmp_path: Path) -> None:
     async with lane(tmp_path) as here:
         await known_forger(here)
@@ -124,6 +128,7 @@ async def test_an_entry_from_the_future_is_not_taken_until_it_is_due(tmp_path: P
         await until_heard(here, encode_record(record), "held")
 
 
+@pytest.mark.slow
 async def test_a_flood_of_gossip_holds_nobody_up(tmp_path: Path) -> None:
     async with lane(tmp_path) as here:
         for number in range(300):
@@ -134,6 +139,7 @@ async def test_a_flood_of_gossip_holds_nobody_up(tmp_path: Path) -> None:
         await here.lives_on()
 
 
+@pytest.mark.slow
 async def test_fuzzed_gossip_ends_nothing(tmp_path: Path) -> None:
     dice = random.Random(33)
     async with lane(tmp_path) as here:

@@ -82,6 +82,7 @@ async def test_another_nodes_address_under_a_wrong_id_is_noticed() -> None:
         assert here.peers() == {}
 
 
+@pytest.mark.slow
 async def test_idle_connections_are_bounded_and_make_room_for_who_shakes_hands() -> None:
     async with village() as here:
         idle = [
@@ -111,6 +112,7 @@ async def test_who_comes_again_while_it_is_cut_off_is_not_let_in_uncounted() -> 
         await eventually(lambda: not here.victim._connections(peer))
 
 
+@pytest.mark.slow
 async def test_who_is_banned_and_dials_without_end_costs_a_handshake_now_and_then(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -142,6 +144,7 @@ async def test_who_is_banned_and_dials_without_end_costs_a_handshake_now_and_the
             assert b"/noise\n" in await read_until(elsewhere, b"/noise\n")
 
 
+@pytest.mark.slow
 async def test_redials_leave_nothing_behind() -> None:
     async with village() as here:
         address = here.victim.addresses()[0]
@@ -208,6 +211,7 @@ async def test_a_peer_that_writes_past_its_window_is_disconnected() -> None:
             assert await victim.events.receive() == PeerDisconnected(attacker.peer_id)
 
 
+@pytest.mark.slow
 async def test_a_peer_that_does_not_answer_is_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("passby.node.net_libp2p.hardening.PING_EVERY_S", 0.1)
     monkeypatch.setattr("passby.node.net_libp2p.hardening.PING_WITHIN_S", 0.2)

@@ -309,6 +309,7 @@ async def test_an_author_that_names_ever_new_mailboxes_makes_nobody_look_for_eve
     assert using.named_by(ann.author) == Posted("peer 2", ())
 
 
+@pytest.mark.slow
 async def test_a_holder_that_hands_over_rubbish_without_end_is_left(lane: Street) -> None:
     ann, hal, _ = await box(lane)
     handed = 0
@@ -417,6 +418,7 @@ async def test_garbage_and_oversized_mail_is_blamed_and_not_held(lane: Street) -
     assert hal.participant.mailbox_server.room.all() == []
 
 
+@pytest.mark.slow
 async def test_the_room_is_bounded_in_all_in_each_box_and_in_time(tmp_path: Path) -> None:
     now_ms = [1_800_000_000_000]
     room = MailboxStore(None, lambda: now_ms[0])

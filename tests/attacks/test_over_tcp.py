@@ -17,6 +17,8 @@ from tests.attacks.village import GOSSIP, varint
 from passby.node.net_libp2p import Libp2pNetwork
 from passby.protocol.errors import RemoteError
 
+pytestmark = pytest.mark.e2e
+
 
 @pytest.fixture(scope="module")
 def both(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:

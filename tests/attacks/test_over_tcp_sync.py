@@ -41,6 +41,8 @@ from passby.protocol.sync_messages import (
     frame,
 )
 
+pytestmark = pytest.mark.e2e
+
 FORGER = SigningKey(b"forger" + bytes(26))
 Attack = Callable[[Mallory], Awaitable[None]]
 

@@ -53,6 +53,7 @@ async def with_places(*households: Household) -> None:
         await who.restart(*(other for other in households if other is not who))
 
 
+@pytest.mark.slow
 async def test_places_of_a_delivery_are_told_to_the_carrier_alone_and_not_before_it_is_agreed(
     lane: Street, tap: Tap
 ) -> None:
@@ -103,6 +104,7 @@ async def test_steps_of_a_taker_alone_bring_it_no_place(lane: Street) -> None:
     assert told(ann) == set()
 
 
+@pytest.mark.slow
 async def test_a_place_that_waits_is_taken_back_when_the_trade_is_off(lane: Street) -> None:
     """Or whoever proposes, sleeps, and lets it lapse would still be told where somebody lives."""
     ann, ben = await lane.settle("ann", "ben")

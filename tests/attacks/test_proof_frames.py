@@ -91,6 +91,7 @@ def forgeries() -> Iterable[tuple[str, Proof]]:
     yield "checkpoints", Proof(ProofKind.CHECKPOINT, ROOTS_RULE, (), claims=claims)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "proof"), list(forgeries()), ids=lambda value: str(value)[:24])
 async def test_a_forged_proof_is_rejected_and_its_sender_scored(
     tmp_path: Path, name: str, proof: Proof
@@ -107,6 +108,7 @@ async def test_a_forged_proof_is_rejected_and_its_sender_scored(
             assert house.participant.chains.reader.evidence() == []
 
 
+@pytest.mark.slow
 async def test_proofs_about_authors_that_nobody_here_knows_are_ignored(tmp_path: Path) -> None:
     one, other = carl()
     async with lane(tmp_path) as here:
@@ -156,6 +158,7 @@ async def test_two_checkpoints_of_one_size_freeze_their_author_on_both_sides(
             await eventually(lambda chains=chains: chains.false_from(one.public) == 2)
 
 
+@pytest.mark.slow
 async def test_a_run_whose_inner_signatures_a_relay_swapped_still_proves(tmp_path: Path) -> None:
     liar, rule = oversold()
     liar.note()

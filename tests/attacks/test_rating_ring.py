@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from tests.node.networks import MemoryMaker, eventually
@@ -103,6 +104,7 @@ def test_a_partner_whom_one_rates_badly_is_trusted_no_more_and_hands_nothing_on(
     assert bad.trust == {}
 
 
+@pytest.mark.slow
 async def test_a_settled_trade_makes_trust_and_an_agreed_one_does_not() -> None:
     async with street(MemoryMaker()) as lane:
         ann, ben = await lane.settle("ann", "ben")

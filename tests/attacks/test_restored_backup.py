@@ -362,6 +362,7 @@ class Namer:
         return stream
 
 
+@pytest.mark.slow
 async def test_a_liar_that_comes_back_in_a_new_session_holds_up_nothing_again() -> None:
     async with street(MemoryMaker()) as lane:
         anna = await lane.open("anna")

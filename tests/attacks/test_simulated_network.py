@@ -111,14 +111,17 @@ async def stranger(town: Town) -> AsyncIterator[Household]:
     yield mallory
 
 
+@pytest.mark.slow
 async def test_attack_01_a_flipped_byte_is_rejected_and_scored(town: Town) -> None:
     await _is_rejected_and_scored(town, "flipped byte")
 
 
+@pytest.mark.slow
 async def test_attack_02_non_canonical_bytes_are_rejected_and_scored(town: Town) -> None:
     await _is_rejected_and_scored(town, "non-canonical")
 
 
+@pytest.mark.slow
 async def test_attack_03_s_plus_l_is_rejected_and_scored(town: Town) -> None:
     await _is_rejected_and_scored(town, "malleated")
     assert not is_point(SMALL_ORDER)
@@ -152,6 +155,7 @@ def with_torsion(key_seed: bytes, body: bytes) -> bytes:
     return point + crypto_core_ed25519_scalar_add(nonce, product) + body
 
 
+@pytest.mark.slow
 async def test_attack_04_torsion_in_r_has_one_verdict_everywhere(town: Town) -> None:
     first = genesis(FORGER, machine_clock() - 60_000)
     good = offer(FORGER, first, machine_clock())
@@ -174,6 +178,7 @@ async def test_attack_04_torsion_in_r_has_one_verdict_everywhere(town: Town) -> 
     assert {one.participant.chains.head_seq(FORGER.public) for one in town.folk} == {1}
 
 
+@pytest.mark.slow
 async def test_attack_07_who_dates_an_entry_before_its_last_one_is_proven_false(town: Town) -> None:
     liar = Author("backdater")
     liar.genesis()
@@ -188,6 +193,7 @@ async def test_attack_07_who_dates_an_entry_before_its_last_one_is_proven_false(
         )
 
 
+@pytest.mark.slow
 async def test_attack_13_a_withheld_tail_is_named_by_another_peer(town: Town) -> None:
     author = Author("cut short")
     author.genesis()
@@ -202,6 +208,7 @@ async def test_attack_13_a_withheld_tail_is_named_by_another_peer(town: Town) ->
         await eventually(lambda: victim.participant.chains.head_seq(author.public) == 10)
 
 
+@pytest.mark.e2e
 def test_attack_26_no_web_page_reaches_the_local_api(tmp_path: Path) -> None:
     with pair(tmp_path) as both:
         socket_path = both.ann.home.socket_path

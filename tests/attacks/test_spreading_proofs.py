@@ -217,6 +217,7 @@ def test_an_earlier_lie_takes_the_place_of_a_later_one_everywhere() -> None:
     in_a_row(story)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 def test_every_pair_of_a_fork_in_honest_hands_becomes_a_proof_wherever_there_is_a_way(
     seed: int,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import HOME, Household, street
 
@@ -61,6 +62,7 @@ async def hold(household: Household, *records: Record) -> None:
     await household.participant.chains.admit(records, SignatureCheck.RUNS)
 
 
+@pytest.mark.slow
 async def test_payloads_that_one_neighbour_left_out_come_from_another() -> None:
     async with street(MemoryMaker()) as here:
         ann, mallory, ben, cleo = [
@@ -100,6 +102,7 @@ async def test_what_was_erased_here_is_neither_asked_for_nor_stored() -> None:
         assert found.payload is None
 
 
+@pytest.mark.slow
 async def test_what_was_erased_at_a_neighbour_is_said_to_be_none() -> None:
     async with street(MemoryMaker()) as here:
         ann, ben, cleo = [await here.open(name) for name in ("ann", "ben", "cleo")]
@@ -114,6 +117,7 @@ async def test_what_was_erased_at_a_neighbour_is_said_to_be_none() -> None:
         await eventually(lambda: asked.had_not == {lot})
 
 
+@pytest.mark.slow
 async def test_a_payload_that_the_entry_does_not_commit_to_costs_its_sender() -> None:
     async with street(MemoryMaker()) as here:
         ann, mallory, cleo = [await here.open(name) for name in ("ann", "mallory", "cleo")]

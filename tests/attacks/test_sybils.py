@@ -98,6 +98,7 @@ def gossip(to: Household, record: Record, sender: str) -> GossipVerdict:
     return to.participant.gossip._judge(TOPIC, encode_record(record), sender)
 
 
+@pytest.mark.slow
 async def test_a_flood_of_sybils_leaves_honest_lots_in_sight(both: Street, small_room: int) -> None:
     """Attack 15."""
     ann, ben, mallory = await both.settle("ann", "ben", "mallory")
@@ -125,6 +126,7 @@ async def test_a_flood_of_sybils_leaves_honest_lots_in_sight(both: Street, small
     await eventually(lambda: baits() <= small_room // CHAIN_WEIGHT_MIN)
 
 
+@pytest.mark.slow
 async def test_a_flood_drives_out_nobody_who_is_known_for_a_day(
     lane: Street, small_room: int
 ) -> None:
@@ -142,6 +144,7 @@ async def test_a_flood_drives_out_nobody_who_is_known_for_a_day(
     assert ann.has_lot(lot)
 
 
+@pytest.mark.slow
 async def test_a_flood_through_sync_fills_no_disk(both: Street, small_room: int) -> None:
     """Attack 31: chains as long as they please, of as many authors as they please."""
     ann, mallory = await both.settle("ann", "mallory")
@@ -166,6 +169,7 @@ async def test_a_flood_through_sync_fills_no_disk(both: Street, small_room: int)
     assert peak_rss() - before < 64 * MIB
 
 
+@pytest.mark.slow
 async def test_who_had_to_make_room_is_not_fetched_again_at_once(
     lane: Street, small_room: int
 ) -> None:
@@ -185,6 +189,7 @@ async def test_who_had_to_make_room_is_not_fetched_again_at_once(
     await eventually(lambda: quotas.held(topic_cell(HOME)) <= small_room)
 
 
+@pytest.mark.slow
 async def test_a_full_room_takes_only_so_many_more_strangers(lane: Street, small_room: int) -> None:
     ann = await lane.open("ann")
     quotas = ann.participant.quotas
@@ -234,6 +239,7 @@ async def test_forgeries_in_a_friend_s_name_do_not_silence_it(lane: Street) -> N
     assert gossip(ann, real, "honest") is GossipVerdict.ACCEPT
 
 
+@pytest.mark.slow
 async def test_keys_behind_a_liar_are_cut_to_its_share(lane: Street) -> None:
     ann, mallory = await lane.settle("ann", "mallory")
     await ann.vouch(mallory)
@@ -285,6 +291,7 @@ async def test_a_stranger_whose_trade_is_over_may_have_another_lot(lane: Street)
     await ann.sees(second, TradeState.CONFIRMED)
 
 
+@pytest.mark.slow
 async def test_whom_a_settled_trade_joins_is_no_stranger_and_an_open_one_is_never_cut_off(
     lane: Street,
 ) -> None:

@@ -37,6 +37,7 @@ from passby.protocol.sync_messages import (
 FORGER = SigningKey(b"forger" + bytes(26))
 
 
+@pytest.mark.slow
 async def test_garbage_bytes_cost_the_sender_and_nobody_else(tmp_path: Path) -> None:
     async with lane(tmp_path) as here:
         await here.mallory.say(random.Random(1).randbytes(10_000))
@@ -69,6 +70,7 @@ async def test_a_flood_of_tiny_messages_is_cut(tmp_path: Path, kind: int) -> Non
         await here.mallory.is_cut_off()
 
 
+@pytest.mark.slow
 async def test_a_slow_reader_holds_nobody_up_and_costs_little(tmp_path: Path) -> None:
     async with lane(tmp_path) as here:
         long = BRAKE_FLUID | {"text": "x" * 1400}
@@ -96,6 +98,7 @@ async def test_a_peer_that_says_hello_and_falls_silent_is_no_trouble(tmp_path: P
         assert here.score == 0
 
 
+@pytest.mark.slow
 async def test_liars_who_name_heads_they_do_not_send_hold_nobody_up(tmp_path: Path) -> None:
     async with lane(tmp_path) as here:
         ann, ben = here.ann, here.ben
@@ -144,6 +147,7 @@ async def test_a_garbage_bulk_chain_wastes_one_frame(tmp_path: Path) -> None:
         assert here.holds(author.public) == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", FORGERIES)
 async def test_a_forged_entry_is_rejected(tmp_path: Path, name: str) -> None:
     async with lane(tmp_path) as here:
@@ -159,6 +163,7 @@ async def test_a_forged_entry_is_rejected(tmp_path: Path, name: str) -> None:
         assert here.holds(FORGER.public) == 1
 
 
+@pytest.mark.slow
 async def test_a_key_of_small_order_owns_no_chain(tmp_path: Path) -> None:
     async with lane(tmp_path) as here:
         await here.mallory.names(SMALL_ORDER, 1)
@@ -187,6 +192,7 @@ async def test_a_lying_clock_alone_stops_nobody_from_signing(tmp_path: Path) -> 
         await here.lives_on()
 
 
+@pytest.mark.slow
 async def test_fuzzed_conversations_end_nothing(tmp_path: Path) -> None:
     dice = random.Random(20)
     author = Author("fuzzed")

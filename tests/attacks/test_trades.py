@@ -119,6 +119,7 @@ async def test_a_reserve_that_would_bind_the_taker_for_ever_is_not_confirmed(
     assert ben.participant.desk.trade(trade).state is TradeState.CANCELLED
 
 
+@pytest.mark.slow
 async def test_proposes_of_strangers_do_not_crowd_out_a_trade_that_binds(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
@@ -139,6 +140,7 @@ async def test_proposes_of_strangers_do_not_crowd_out_a_trade_that_binds(lane: S
     assert trade in [found.id for found in ann.participant.desk.open_trades()]
 
 
+@pytest.mark.slow
 async def test_a_stranger_s_hundreds_of_proposals_push_out_nobody_else_s(lane: Street) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
     await ann.vouch(ben)
@@ -169,6 +171,7 @@ async def test_a_stranger_s_hundreds_of_proposals_push_out_nobody_else_s(lane: S
     assert asked[0] in waiting()
 
 
+@pytest.mark.slow
 async def test_proposes_of_made_up_keys_change_nothing_of_what_neighbours_are_told(
     lane: Street,
 ) -> None:

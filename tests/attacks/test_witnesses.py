@@ -262,6 +262,7 @@ def forged_by(claimed: Household) -> Answer:
     return answer
 
 
+@pytest.mark.slow
 async def test_a_buyer_whose_every_neighbour_lies_gets_no_quorum_and_does_not_confirm(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -334,6 +335,7 @@ async def test_in_an_eclipse_paying_in_advance_ends_in_no_quorum(lane: Street) -
     assert refused.value.exit_code == Exit.NO_QUORUM == 3
 
 
+@pytest.mark.slow
 async def test_an_old_checkpoint_with_true_cosignatures_covers_no_later_reserve(
     lane: Street,
 ) -> None:
@@ -391,6 +393,7 @@ async def test_false_lines_below_a_checkpoint_do_not_spoil_the_true_ones(lane: S
 # --- floods -------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_a_peer_that_floods_a_witness_is_put_off_and_others_are_served(lane: Street) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")
     ben.policy = policy(1, carl)

@@ -32,12 +32,14 @@ def home(tmp_path_factory: pytest.TempPathFactory) -> DamagedHome:
     return DamagedHome(tmp_path_factory.mktemp("pb"))
 
 
+@pytest.mark.slow
 def test_the_home_has_each_file_that_a_node_looks_for(home: DamagedHome) -> None:
     looked_for = {name for name in home.looked_for if "/" not in name and name[0] != "."}
     there = {name.partition("/")[0] for name in home.files}
     assert looked_for <= there, "`used_home.py` has to bring about what is missing"
 
 
+@pytest.mark.e2e
 @pytest.mark.parametrize("damage", DAMAGES)
 def test_a_node_starts_without_all_that_it_cannot_read_names_it_and_goes_on(
     home: DamagedHome, damage: str
@@ -66,6 +68,7 @@ def test_a_node_starts_without_all_that_it_cannot_read_names_it_and_goes_on(
         assert not any(name.endswith("-2") for name in home.aside())
 
 
+@pytest.mark.e2e
 def test_no_number_in_a_home_ends_its_node(home: DamagedHome) -> None:
     held = {name for name in home.files if name.endswith(".json")}
     with home.start(dict.fromkeys(held, "far")) as node:
@@ -75,6 +78,7 @@ def test_no_number_in_a_home_ends_its_node(home: DamagedHome) -> None:
         assert "Traceback" not in node.said()
 
 
+@pytest.mark.e2e
 def test_a_ledger_that_is_damaged_in_the_middle_is_named_before_anybody_reads_there(
     home: DamagedHome,
 ) -> None:
@@ -84,6 +88,7 @@ def test_a_ledger_that_is_damaged_in_the_middle_is_named_before_anybody_reads_th
         assert "Something in your home cannot be read" in node.page("/")
 
 
+@pytest.mark.e2e
 @pytest.mark.parametrize("name", sorted(NEEDED - {"passby.db"}))
 def test_without_a_key_a_node_says_which_file_it_needs_and_what_helps(
     home: DamagedHome, name: str
@@ -96,6 +101,7 @@ def test_without_a_key_a_node_says_which_file_it_needs_and_what_helps(
         assert "passby restore" in error["hint"]
 
 
+@pytest.mark.e2e
 def test_the_settings_that_worked_last_count_until_a_mistake_is_mended(home: DamagedHome) -> None:
     with home.start({"config.toml": "cut"}) as node:
         assert node.is_up(), node.said()
@@ -107,6 +113,7 @@ def test_the_settings_that_worked_last_count_until_a_mistake_is_mended(home: Dam
         assert (typed.returncode, "config.toml is cut short" in typed.stderr) == (78, True)
 
 
+@pytest.mark.e2e
 def test_a_file_comes_back_once_it_is_mended(home: DamagedHome) -> None:
     with home.start({"wishes.json": "cut"}) as node:
         assert node.is_up()

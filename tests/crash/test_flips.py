@@ -18,6 +18,7 @@ def case(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Case]:
     made.peer.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1000, 1020))
 def test_a_ledger_damaged_anywhere_is_healed_from_a_neighbour(case: Case, seed: int) -> None:
     check(case, seed)
@@ -54,6 +55,7 @@ def test_without_neighbours_a_cut_own_chain_refuses_to_go_on(case: Case) -> None
     node.close()
 
 
+@pytest.mark.slow
 def test_a_log_cut_off_at_any_frame_is_an_older_ledger_and_no_fork(case: Case) -> None:
     for at in (0, 31, 32, 4000, 5000, case.sizes["-wal"] // 2, case.sizes["-wal"] - 1):
         path = case.killed(f"cut-{at}")

@@ -14,6 +14,8 @@ from tests.crash.kill import Victim, run_until_killed
 
 from passby.ledger.store_sqlite import SqliteStore
 
+pytestmark = pytest.mark.e2e
+
 
 @pytest.fixture(scope="module")
 def rounds() -> int:

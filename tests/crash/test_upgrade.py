@@ -48,6 +48,7 @@ def left_by_kills(home: Path, *words: str) -> list[Path]:
     return sorted(home.parent.glob("home.*"))
 
 
+@pytest.mark.e2e
 def test_an_upgrade_killed_at_each_step_opens_again_with_nothing_lost(home: Path) -> None:
     shutil.copytree(home, home.parent / "whole")
     held = entries(home.parent / "whole")
@@ -63,6 +64,7 @@ def test_an_upgrade_killed_at_each_step_opens_again_with_nothing_lost(home: Path
         assert {path.name for path in one.iterdir()} == {"passby.db", "before"}
 
 
+@pytest.mark.e2e
 def test_going_back_killed_at_each_step_opens_again_with_nothing_lost(home: Path) -> None:
     Upgrade(home).run()
     held = entries(home)

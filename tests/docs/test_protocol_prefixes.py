@@ -79,6 +79,7 @@ def first_column(heading: str) -> set[str]:
     return set(re.findall(r"(?m)^\| `([^`]+)`", section))
 
 
+@pytest.mark.slow
 def test_every_hash_prefix_is_specified(prefixes_in_code: dict[str, set[str]]) -> None:
     assert first_column("Hash prefixes") == prefixes_in_code["hash"]
 

@@ -50,6 +50,7 @@ def test_every_valid_case_with_bytes_behind_it_is_refused_or_another_value(targe
             attempt(target, case + tail)
 
 
+@pytest.mark.slow
 @each_target
 def test_every_valid_case_with_any_one_byte_changed_is_refused_or_another_value(
     target: Target,

@@ -54,6 +54,7 @@ def readers() -> set[str]:
     return found
 
 
+@pytest.mark.slow
 def test_every_decoder_and_parser_is_fuzzed() -> None:
     covered = {name for target in everything() for name in target.covers}
     missing = readers() - covered - _WRAPPERS
@@ -73,6 +74,7 @@ def test_targets_have_names_of_their_own() -> None:
     assert len(names) == len(set(names))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("target", everything(), ids=[one.name for one in everything()])
 def test_changed_input_is_refused_in_plain_words_or_read(target: Target) -> None:
     runs = RUNS // 30 if target.name in SLOW else RUNS

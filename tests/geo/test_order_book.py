@@ -140,10 +140,11 @@ class BookAgainstDict(RuleBasedStateMachine):
             assert self.book.get(lot_id) == lot
 
 
-TestTheBookAgreesWithADict = BookAgainstDict.TestCase
+TestTheBookAgreesWithADict = pytest.mark.slow(BookAgainstDict.TestCase)
 TestTheBookAgreesWithADict.settings = settings(max_examples=examples(25), stateful_step_count=20)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("around", sorted(AROUND))
 @given(data=st.data())
 @settings(max_examples=examples(40))

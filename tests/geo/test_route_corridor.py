@@ -173,6 +173,7 @@ def test_the_cells_of_a_way_hold_its_points(start: tuple[float, float], heading:
         assert nearest_m < 800
 
 
+@pytest.mark.slow
 def test_what_is_passed_over_as_too_far_is_no_meeting(monkeypatch: pytest.MonkeyPatch) -> None:
     dice = random.Random(3)
     met = 0

@@ -247,6 +247,7 @@ def damaged_reports(key: SigningKey, seq: int, *, signatures: bool) -> Iterator[
         yield len(entry.raw), world.audit(signatures=signatures)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seq", [1, 2, 3, 6])
 def test_a_flipped_bit_anywhere_is_corrupt_and_accuses_nobody(seq: int) -> None:
     for at, report in damaged_reports(LISTER, seq, signatures=True):
@@ -593,6 +594,7 @@ def test_what_is_not_held_is_incomplete(scope: AuthorScope | LotScope | TradeSco
     assert report.exit_code is AuditExit.INCOMPLETE
 
 
+@pytest.mark.slow
 def test_a_ledger_of_a_hundred_thousand_entries_is_read_run_by_run() -> None:
     """The signatures inside the runs are garbage: what links to a valid one is authentic."""
     count = 100_000

@@ -131,6 +131,7 @@ def test_a_note_keeps_no_more_lines_than_a_reader_takes() -> None:
     assert parse_checkpoint(full.encode()) == full
 
 
+@pytest.mark.slow
 def test_every_flipped_bit_of_a_cosigned_checkpoint_is_refused_or_costs_its_line() -> None:
     good = COSIGNED.encode()
     ends = len(COSIGNED.head.text)

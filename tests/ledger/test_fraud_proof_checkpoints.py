@@ -178,6 +178,7 @@ def test_a_proof_has_two_sides_in_one_order_and_of_its_kind() -> None:
             verify_proof(wrong)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "proof",
     [

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import os
 
+import pytest
 from tests.ledger.proof_model import CHEATS, compare_all
 
 from passby.ledger.fraud_proof import RULES, ProofKind
+
+pytestmark = pytest.mark.slow
 
 HISTORIES = int(os.environ.get("PASSBY_HISTORIES", "500"))
 

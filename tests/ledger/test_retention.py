@@ -306,6 +306,7 @@ def test_damage_to_what_stands_for_pruned_history_is_found(
     assert total(report) == 5 * BLOCK
 
 
+@pytest.mark.slow
 def test_every_flipped_bit_of_a_kept_note_is_found(sqlite: SqliteStore) -> None:
     ada = quiet(3 * BLOCK)
     take(sqlite, ada.records)
@@ -454,6 +455,7 @@ def frames(
         start += size
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 def test_whatever_was_pruned_nobody_is_accused_and_everything_goes_on(
     seed: int, tmp_path: Path

@@ -5,6 +5,7 @@ from __future__ import annotations
 import tempfile
 from pathlib import Path
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from tests.examples import examples
@@ -16,6 +17,8 @@ from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
 from passby.protocol.entry import Record
 from passby.protocol.errors import RemoteError
+
+pytestmark = pytest.mark.slow
 
 
 def branches() -> list[list[Record]]:

@@ -167,6 +167,7 @@ def test_credit_for_more_than_was_sent_is_refused() -> None:
     assert refused(met(), SAID[FrameKind.CREDIT]) is Code.FLOOD
 
 
+@pytest.mark.slow
 def test_more_records_than_the_credit_are_refused() -> None:
     """A reader that has not admitted anything yet, and a peer that goes on."""
     session = met()

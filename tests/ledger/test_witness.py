@@ -437,7 +437,7 @@ class Witnessed(RuleBasedStateMachine):
         )
 
 
-TestWitnessed = Witnessed.TestCase
+TestWitnessed = pytest.mark.slow(Witnessed.TestCase)
 TestWitnessed.settings = settings(max_examples=examples(100), stateful_step_count=40, deadline=None)
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
 from tests.mixed_versions.former_node import TODAY, FormerNode, audited
 from tests.node.cli.neighbours import Neighbour, join, until
 from tests.node.features.devices.test_recovery_commands import Again, begun, end, restored, typed
@@ -15,6 +16,8 @@ from tests.node.features.devices.test_recovery_commands import Again, begun, end
 from passby.node.api.client import Client
 from passby.node.clock import machine_clock
 from passby.node.home.data_directory import Home
+
+pytestmark = pytest.mark.e2e
 
 ROWS = 39
 

@@ -14,6 +14,7 @@ from types import SimpleNamespace
 from typing import Any
 from unittest.mock import patch
 
+import pytest
 import trio
 from tests.mixed_versions.both_imported import former, former_imported
 from tests.mixed_versions.former_node import AWAITED, CALLED_OFF
@@ -22,6 +23,8 @@ from passby.ledger.audit import audit
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.node_cluster import Village, simulate
 from passby.node.trade import handover
+
+pytestmark = pytest.mark.slow
 
 HOUR_S = 3600
 PRICE = {"per_amount": 1, "currency": "EUR"}

@@ -9,6 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
 from tests.mixed_versions.former_node import AWAITED, CALLED_OFF, TODAY, FormerNode, audited
 from tests.node.networks import Libp2pMaker, eventually
 from tests.node.street import HOME, Household, Street, street
@@ -20,6 +21,8 @@ from passby.node.trust.invite_redemption import InviteAnswer
 from passby.protocol.direct_messages import MessageKind, MessageText, Order, OrderResult
 from passby.protocol.limits import ORDER_MAX
 from passby.protocol.trade import Trade, TradeState
+
+pytestmark = pytest.mark.e2e
 
 HOUR_MS, DAY_MS, DAY_S = 3_600_000, 86_400_000, 86_400
 NEXT_STREET = cell_at(52.381, 4.884)

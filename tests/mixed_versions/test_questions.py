@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import cast
 
+import pytest
 from tests.mixed_versions.former_node import FormerNode
 from tests.node.networks import Libp2pMaker, eventually
 from tests.node.street import BRAKE_FLUID, street
@@ -14,6 +15,8 @@ from passby.node.trust.invite_redemption import InviteAnswer
 from passby.node.web.http_base import make_environment
 from passby.node.web.pages.messages import talk_of
 from passby.node.web.request_context import RequestContext
+
+pytestmark = pytest.mark.e2e
 
 
 async def test_a_question_costs_no_score_and_the_thread_goes_on_with_the_trade(

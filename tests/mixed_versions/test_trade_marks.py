@@ -5,12 +5,15 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
 from tests.mixed_versions.former_node import TODAY, FormerNode, audited
 from tests.node.networks import Libp2pMaker, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.trust.invite_redemption import InviteAnswer
 from passby.protocol.trade import TradeState
+
+pytestmark = pytest.mark.e2e
 
 DAY_MS, DAY_S = 86_400_000, 86_400
 EGGS: dict[str, Any] = {

@@ -92,5 +92,6 @@ async def test_a_person_is_found_without_accents_unless_another_is_called_just_s
             names.find("Zoé", keys)
 
 
+@pytest.mark.slow
 def test_a_village_abroad_is_found_without_its_accents() -> None:
     assert find_place("Glogoczow", (52.375, 4.884)).name.startswith("Głogoczów")

@@ -74,6 +74,7 @@ async def confirmed(ann: Household, ben: Household, **listed: Any) -> tuple[byte
 # --- the first word --------------------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_an_offer_reaches_a_neighbours_book_by_gossip_alone(
     place: tuple[Maker, Path | None],
 ) -> None:
@@ -112,6 +113,7 @@ async def test_an_offer_from_a_topic_nobody_here_listens_to_comes_by_sync(tmp_pa
         await eventually(lambda: ben.has_lot(lot))
 
 
+@pytest.mark.slow
 async def test_a_peer_of_another_network_is_left_alone(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     stranger = await lane.open("stranger", network_id=b"another" + bytes(25))
@@ -126,6 +128,7 @@ async def test_a_peer_of_another_network_is_left_alone(lane: Street) -> None:
 # --- trades ----------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_a_trade_goes_all_the_way_and_the_rest_stays_on_offer(
     place: tuple[Maker, Path | None],
 ) -> None:
@@ -143,6 +146,7 @@ async def test_a_trade_goes_all_the_way_and_the_rest_stays_on_offer(
         await eventually(lambda: ben.remaining(lot) == ann.remaining(lot) == 473)
 
 
+@pytest.mark.slow
 async def test_a_gift_settles_without_a_word_about_money(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     free = {"minor": 0, "per_amount": 1, "currency": "EUR"}
@@ -154,6 +158,7 @@ async def test_a_gift_settles_without_a_word_about_money(lane: Street) -> None:
     await ben.sees(trade, TradeState.SETTLED)
 
 
+@pytest.mark.slow
 async def test_less_than_agreed_can_be_handed_over_and_the_rest_goes_back(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot, trade = await confirmed(ann, ben)
@@ -165,6 +170,7 @@ async def test_less_than_agreed_can_be_handed_over_and_the_rest_goes_back(lane: 
     await eventually(lambda: ben.remaining(lot) == 546)
 
 
+@pytest.mark.slow
 async def test_a_receiver_who_got_less_disputes_and_the_giver_can_agree(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     _, trade = await confirmed(ann, ben)
@@ -198,6 +204,7 @@ async def test_a_taker_can_cancel_before_it_is_confirmed(lane: Street) -> None:
     assert ann.remaining(lot) == 946
 
 
+@pytest.mark.slow
 async def test_whoever_calls_off_what_was_agreed_is_named_and_accused_of_nothing(
     lane: Street,
 ) -> None:
@@ -213,6 +220,7 @@ async def test_whoever_calls_off_what_was_agreed_is_named_and_accused_of_nothing
             assert not found.faults
 
 
+@pytest.mark.slow
 async def test_nobody_calls_off_a_trade_whose_goods_have_changed_hands(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     _, trade = await confirmed(ann, ben)
@@ -223,6 +231,7 @@ async def test_nobody_calls_off_a_trade_whose_goods_have_changed_hands(lane: Str
             await household.participant.desk.cancel(trade)
 
 
+@pytest.mark.slow
 async def test_a_lister_can_release_until_it_has_committed(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot, trade = await proposed(ann, ben)
@@ -244,6 +253,7 @@ async def test_what_nobody_confirms_is_released_without_being_asked(lane: Street
     await ann.sees(trade, TradeState.LAPSED)
 
 
+@pytest.mark.slow
 async def test_what_nobody_fetches_is_released_without_being_asked(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot, trade = await confirmed(ann, ben)
@@ -281,6 +291,7 @@ async def test_an_accept_after_the_time_to_answer_is_refused(lane: Street) -> No
     assert ann.remaining(lot) == 946
 
 
+@pytest.mark.slow
 async def test_a_wrong_code_is_refused_and_changes_nothing(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     _, trade = await confirmed(ann, ben)
@@ -297,6 +308,7 @@ async def test_a_wrong_code_is_refused_and_changes_nothing(lane: Street) -> None
     await ann.participant.desk.handover(trade, ben.code(trade).upper() + " ", None)
 
 
+@pytest.mark.slow
 async def test_a_step_out_of_turn_says_whose_turn_it_is(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     _, trade = await proposed(ann, ben)
@@ -360,6 +372,7 @@ async def test_price_bait_is_refused(lane: Street) -> None:
     assert ann.remaining(lot) == 946
 
 
+@pytest.mark.slow
 async def test_numbers_beyond_all_calendars_hold_up_neither_desk_nor_book(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
@@ -420,6 +433,7 @@ async def test_more_than_is_left_is_refused_on_both_sides(lane: Street) -> None:
     assert ann.remaining(lot) == 946
 
 
+@pytest.mark.slow
 async def test_of_two_proposes_for_the_last_piece_one_is_accepted(lane: Street) -> None:
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
     piece = {
@@ -480,6 +494,7 @@ async def test_nobody_proposes_for_what_is_gone_over_or_their_own(lane: Street) 
 # --- falling over and getting up ---------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_a_restart_before_each_step_loses_nothing(tmp_path: Path) -> None:
     async with street(MemoryMaker(), tmp_path) as here:
         ann, ben = await here.settle("ann", "ben")
@@ -512,6 +527,7 @@ async def test_a_restart_before_each_step_loses_nothing(tmp_path: Path) -> None:
         await eventually(lambda: ben.remaining(lot) == 473)
 
 
+@pytest.mark.slow
 async def test_when_the_eager_neighbour_dies_another_takes_over(lane: Street) -> None:
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
     dan = await lane.open("dan", home=AWAY)
@@ -530,6 +546,7 @@ async def test_when_the_eager_neighbour_dies_another_takes_over(lane: Street) ->
         await eventually(lambda household=household: household.has_lot(lots[-1]))
 
 
+@pytest.mark.slow
 async def test_a_neighbour_is_followed_where_its_chain_comes_from(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     cyd = await lane.open("cyd")
@@ -546,6 +563,7 @@ async def test_a_neighbour_is_followed_where_its_chain_comes_from(lane: Street) 
     await eventually(lambda: cyd.has_lot(lots[1]))
 
 
+@pytest.mark.slow
 async def test_who_claims_anothers_chain_and_withholds_it_holds_it_up_for_a_moment_only() -> None:
     maker = MemoryMaker()
     # No word by gossip.
@@ -570,6 +588,7 @@ async def test_who_claims_anothers_chain_and_withholds_it_holds_it_up_for_a_mome
         assert eager.get(ann.author) != mallory.network.peer_id
 
 
+@pytest.mark.slow
 async def test_nobody_gossips_what_all_neighbours_follow(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     await ben.vouch(ann)
@@ -593,6 +612,7 @@ async def test_nobody_gossips_what_all_neighbours_follow(lane: Street) -> None:
     await eventually(lambda: published)
 
 
+@pytest.mark.slow
 async def test_a_cell_that_has_heard_enough_is_told_by_sync_alone(lane: Street) -> None:
     ann = await lane.open("ann")
     gossip = ann.participant.gossip

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 from itertools import pairwise
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from tests.examples import examples
@@ -13,6 +14,8 @@ from passby.protocol.entry import Body, Entry
 from passby.protocol.entry_types import EntryType
 from passby.protocol.limits import AMOUNT_MAX
 from passby.protocol.stock_accounting import LotStock, Reserve, StockBreach, StockStep, apply
+
+pytestmark = pytest.mark.slow
 
 MOVES = (
     EntryType.OFFER,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from collections.abc import Iterator
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from tests.examples import examples
@@ -353,6 +354,7 @@ class World:
 seeds = st.integers(0, 2**32 - 1)
 
 
+@pytest.mark.slow
 @given(seeds)
 @settings(max_examples=examples(200))
 def test_whoever_keeps_to_the_turns_is_never_at_fault_and_never_stuck(seed: int) -> None:
@@ -366,6 +368,7 @@ def test_whoever_keeps_to_the_turns_is_never_at_fault_and_never_stuck(seed: int)
             assert len(resolved) == 1, (seed, number, resolved)
 
 
+@pytest.mark.slow
 @given(seeds)
 @settings(max_examples=examples(200))
 def test_who_calls_off_is_marked_and_nobody_else(seed: int) -> None:
@@ -396,6 +399,7 @@ def test_no_part_of_a_history_frames_the_honest_or_takes_a_fault_back(seed: int)
         proven = found
 
 
+@pytest.mark.slow
 @given(seeds)
 @settings(max_examples=examples(150))
 def test_who_trades_with_a_forker_is_judged_by_the_branch_that_its_own_entries_name(
@@ -437,6 +441,7 @@ def test_parties_that_hold_the_same_entries_agree(seed: int) -> None:
     assert trades[0] == trades[1] == trades[2]
 
 
+@pytest.mark.slow
 def test_the_histories_reach_every_state_and_prove_every_kind_of_fault() -> None:
     states: set[TradeState] = set()
     rules: set[str] = set()

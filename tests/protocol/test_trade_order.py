@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from tests.examples import examples
@@ -51,6 +52,7 @@ def test_the_order_of_arrival_changes_nothing(deal: Deal, data: st.DataObject) -
     assert view(deal.fold(now_ms, shuffled)) == view(deal.fold(now_ms))
 
 
+@pytest.mark.slow
 @given(st.sampled_from(STORIES), st.data())
 @settings(max_examples=examples(300))
 def test_no_fault_is_withdrawn_when_more_arrives(deal: Deal, data: st.DataObject) -> None:
@@ -69,6 +71,7 @@ numbers = st.one_of(
 )
 
 
+@pytest.mark.slow
 @given(st.sampled_from(STORIES), st.data())
 @settings(max_examples=examples(300))
 def test_entries_of_any_shape_never_raise(deal: Deal, data: st.DataObject) -> None:

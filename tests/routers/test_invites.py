@@ -6,11 +6,14 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import pytest
 from tests.routers.lab import Lab, Node, lab, until
 
 from passby.node.api.client import Client
 from passby.node.home.data_directory import Home
 from passby.node.trust.invite_link import Invite
+
+pytestmark = pytest.mark.e2e
 
 
 def neighbour_with_an_open_port(net: Lab, path: Path) -> Node:

@@ -5,7 +5,10 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
+import pytest
 from tests.routers.lab import INTERNET, INTERNET_V6, Namespace, lab
+
+pytestmark = pytest.mark.e2e
 
 LISTEN = """
 import socket

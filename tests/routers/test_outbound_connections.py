@@ -7,7 +7,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from tests.routers.lab import lab, until
+
+pytestmark = pytest.mark.e2e
 
 LISTEN = """
 import socket

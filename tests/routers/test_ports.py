@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 from tests.routers.lab import House, Lab, Node, lab, until
 
+pytestmark = pytest.mark.e2e
+
 
 @pytest.fixture(scope="module")
 def net(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:

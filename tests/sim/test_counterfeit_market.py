@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from passby.node.lab.simulate.counterfeit_market import HOMES_LEAST, market_day
+
+pytestmark = pytest.mark.slow
 
 
 def test_every_buyer_is_warned_of_cheats_and_an_honest_seller_only_until_the_way_is_shown() -> None:

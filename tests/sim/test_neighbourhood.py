@@ -75,6 +75,7 @@ def play(seed: int) -> tuple[Village, set[bytes], Diary]:
     return village, acknowledged, diary
 
 
+@pytest.mark.slow
 def test_twenty_nodes_converge_after_loss_a_partition_and_a_crash() -> None:
     village, acknowledged, _ = play(seed=7)
     assert village.converged()
@@ -88,6 +89,7 @@ def test_twenty_nodes_converge_after_loss_a_partition_and_a_crash() -> None:
         assert not villager.store.frozen()
 
 
+@pytest.mark.slow
 def test_the_same_seed_gives_the_same_trace() -> None:
     first, _, diary = play(seed=7)
     second, _, again = play.__wrapped__(seed=7)

@@ -17,6 +17,8 @@ from passby.node.lab.simulate.node_cluster import Village, Villager, simulate
 from passby.protocol.errors import LocalError
 from passby.protocol.trade import TradeState
 
+pytestmark = pytest.mark.slow
+
 BAD_DAY = NetworkFaults(delay_s=(0.005, 0.3), loss=0.1, duplication=0.05, stream_break=0.005)
 SEEDS = range(14, 20)
 

@@ -21,6 +21,7 @@ DRAW = 28
 play = cache(live)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_people_who_trade_at_random_agree_after_each_pause(seed: int) -> None:
     found = [one.what for one in play(seed).found]
@@ -32,6 +33,7 @@ def test_in_these_plays_people_do_trade() -> None:
     assert sum(play(seed).trades for seed in SEEDS) > len(SEEDS)
 
 
+@pytest.mark.slow
 def test_the_same_seed_is_the_same_play() -> None:
     one, other = play(3), live(3)
     assert one.moves == other.moves
@@ -42,6 +44,7 @@ async def _refuse(*_: Any) -> None:
     raise RefusedError("Not today.")
 
 
+@pytest.mark.slow
 def test_a_fault_is_told_by_the_shortest_way_there() -> None:
     names = (
         *("Ann: offer 1 ladder for 0.00", "Ben: goes off", "Ben: comes back"),

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from passby.node.lab.simulate.recall import HEARD_WITHIN_S, recall
+
+pytestmark = pytest.mark.slow
 
 
 def test_every_owner_hears_of_a_recall_once_and_the_maker_learns_of_none() -> None:

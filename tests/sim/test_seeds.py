@@ -10,6 +10,8 @@ import pytest
 from passby.node.lab.simulate.scenario import SHIPPED
 from passby.node.lab.simulate.scenario_runner import SeedRun, run
 
+pytestmark = pytest.mark.slow
+
 SEEDS = (19, 14, 6)
 """In the first a node is found out that tells no heads or no proofs, or believes a proven liar."""
 

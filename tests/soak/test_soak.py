@@ -7,9 +7,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from tests.soak.town import RealTown
 
 from passby.node.lab.simulate.random_trading import Move, Play
+
+pytestmark = pytest.mark.e2e
 
 DRAW = 65
 """With it, Ann has a ladder to lend."""

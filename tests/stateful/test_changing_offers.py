@@ -17,6 +17,7 @@ from hashlib import sha256
 from typing import Any
 from unittest.mock import patch
 
+import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import (
@@ -47,6 +48,8 @@ from passby.protocol.errors import RefusedError
 from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.root_statements import Revocation
 from passby.protocol.trade import Trade, TradeState
+
+pytestmark = pytest.mark.slow
 
 HOME = cell_at(52.375, 4.884)
 PIECES = 12

@@ -37,6 +37,8 @@ from passby.node.lab.simulate.node_cluster import EPOCH_MS, at_once, simulate
 from passby.node.lab.simulate.random_trading import VirtualHome
 from passby.protocol.errors import Exit, LocalError
 
+pytestmark = pytest.mark.slow
+
 MINUTE, HOUR, DAY = 60_000, 3_600_000, 86_400_000
 SEEDS = range(3)
 ROUNDS = 10

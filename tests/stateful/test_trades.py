@@ -541,12 +541,14 @@ class Trades(RuleBasedStateMachine):
         assert not [f for f in report.findings if f.severity is Severity.CORRUPT]
 
 
+@pytest.mark.slow
 def test_every_way_a_trade_can_go_ends_and_adds_up() -> None:
     run_state_machine_as_test(  # type: ignore[no-untyped-call]  # Hypothesis gives it no types
         Trades, settings=settings(max_examples=examples(40), stateful_step_count=20)
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("then_ms", [20 * MINUTE, 3 * HOUR, 4 * DAY])
 @pytest.mark.parametrize("rounds", range(1, 7))
 @pytest.mark.parametrize("shape", ["carried", "fetched", "together", "swapped", "quoted"])

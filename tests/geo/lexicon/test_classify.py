@@ -103,6 +103,7 @@ def test_a_name_that_says_nothing_means_nothing(name: str) -> None:
     assert shipped_names().meaning(name).thing is None
 
 
+@pytest.mark.slow
 def test_everyday_things_are_found_and_near_ones_are_not() -> None:
     figures = name_classification.run(lambda _: None, Path(__file__).with_name("more_things.json"))
     print(json.dumps(figures))

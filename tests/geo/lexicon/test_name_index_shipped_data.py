@@ -46,6 +46,7 @@ def test_things_that_a_table_names_are_listed(table: str) -> None:
             assert {word for word in line.split() if "/" in word} <= things
 
 
+@pytest.mark.slow
 def test_a_whole_list_is_spelt_as_word_by_word() -> None:
     names = [way for line in _lines() for ways in line.ways for way in ways]
     spelt = Spelt.of("\n".join(names))

@@ -78,6 +78,7 @@ def test_a_postcode_is_read_as_its_country_writes_it(
     assert not found.note
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("home", [None, BERLIN])
 @pytest.mark.parametrize(
     ("text", "note"),
@@ -173,6 +174,7 @@ def test_the_nearest_place_is_found_across_a_border_and_the_date_line() -> None:
     assert island.country == "FJ"
 
 
+@pytest.mark.slow
 def test_every_table_can_be_read() -> None:
     for country in all_countries():
         places = list(table(country))

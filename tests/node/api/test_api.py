@@ -25,6 +25,8 @@ from passby.node.market.limits import API_LOTS_MAX
 from passby.protocol.errors import Exit, LocalError, RefusedError
 from passby.protocol.keys import SigningKey
 
+pytestmark = pytest.mark.e2e
+
 CELL = cell_text(cell_at(52.375, 4.884))
 EURO = {"minor": 400, "per_amount": 946, "currency": "EUR"}
 DAY_MS = 24 * 3600 * 1000

@@ -25,6 +25,8 @@ from tests.node.api.page import ROOT, read_page
 from passby.geo.cells import cell_at, cell_text
 from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 
+pytestmark = pytest.mark.e2e
+
 GUIDE: Final = (ROOT / "docs" / "guides" / "api.md").read_text(encoding="utf-8")
 SOCKET_IN_GUIDE: Final = "/home/bo/.local/share/passby/passby.sock"
 TIMEOUT_S: Final = 30

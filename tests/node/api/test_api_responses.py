@@ -24,6 +24,8 @@ from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 from passby.protocol.errors import LocalError
 from passby.protocol.keys import Certificate, SigningKey
 
+pytestmark = pytest.mark.e2e
+
 CELL: Final = cell_text(cell_at(52.375, 4.884))
 DAY_MS: Final = 24 * 3600 * 1000
 UNSEEN: Final = (

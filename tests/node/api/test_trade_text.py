@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+import pytest
 from tests.node.delivery import ROOM, Delivery
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import street
@@ -11,6 +12,8 @@ from tests.node.street import street
 from passby.node.cli.trades import evidence_lines
 from passby.node.features.data_export.trade_receipt import receipt
 from passby.protocol.trade import TradeState
+
+pytestmark = pytest.mark.slow
 
 
 async def test_carried_goods_are_counted_as_their_giver_counts_them_and_not_as_room() -> None:

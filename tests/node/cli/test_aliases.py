@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 from tests.node.cli.neighbours import Capture, Pair, finds, refused, told, until
 
+pytestmark = pytest.mark.e2e
+
 
 def test_a_price_falls_every_day(pair: Pair, capsys: Capture) -> None:
     anna, _ = pair

@@ -5,7 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
 from tests.node.cli.neighbours import Capture, Neighbour
+
+pytestmark = pytest.mark.e2e
 
 TEXT = "left by the blue gate behind the mill"
 

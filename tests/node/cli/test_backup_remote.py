@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
+import pytest
 from tests.node.api.page import ROUTES
 from tests.node.api.test_api_responses import Seen
 from tests.node.cli.neighbours import Capture, Neighbour, join, until
@@ -12,6 +13,8 @@ from tests.node.cli.test_cli_two_devices import Phone
 from tests.node.features.devices.test_recovery_commands import Again, begun, end, typed
 
 from passby.node.home.data_directory import Home
+
+pytestmark = pytest.mark.e2e
 
 
 def key_of(home: Neighbour) -> str:

@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 from tests.node.cli.test_cli_read_only_disk import can_have_still_disks
 
+pytestmark = pytest.mark.e2e
+
 SCRIPT = """
 mount -t tmpfs -o size=64m tmpfs "$1" || exit 99
 passby() { "$PYTHON" -m passby.node.cli "$@"; }

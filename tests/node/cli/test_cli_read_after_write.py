@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from tests.node.cli.neighbours import Capture, awake, finds, join, told, until
 
 from passby.node.api.client import Client
 from passby.node.home.data_directory import Home
+
+pytestmark = pytest.mark.e2e
 
 
 def test_the_next_command_finds_what_the_last_one_promised(tmp_path: Path, capsys: Capture) -> None:

@@ -16,6 +16,8 @@ from passby.ledger.store_sqlite import SqliteStore
 from passby.node.home.config import Config
 from passby.node.home.initialize import create_home
 
+pytestmark = pytest.mark.e2e
+
 STILL = 'mount --bind "$0" "$0" && mount -o remount,ro,bind "$0" && ! touch "$0/x" && "$@"'
 
 

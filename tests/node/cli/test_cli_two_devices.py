@@ -11,6 +11,8 @@ from tests.node.cli.neighbours import Capture, Neighbour, join, until
 from passby.node.home.data_directory import Home
 from passby.protocol.keys import Certificate
 
+pytestmark = pytest.mark.e2e
+
 Three = tuple[Neighbour, Neighbour, Neighbour]
 MACHINE = ["offer", "Sewing machine", "--category", "tools/sewing", "--price", "20EUR"]
 

@@ -22,6 +22,8 @@ from passby.node.network.blocklist import Block, Blocklist
 from passby.node.network.known_peers import KnownPeers
 from passby.protocol.keys import SigningKey
 
+pytestmark = pytest.mark.e2e
+
 
 @pytest.fixture(scope="module")
 def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:

@@ -371,6 +371,7 @@ def test_an_import_that_cannot_be_says_why(
     assert said in shown.err
 
 
+@pytest.mark.e2e
 def test_a_reader_that_goes_away_is_not_an_error_worth_a_word(home: Path) -> None:
     command = [sys.executable, "-m", "passby.node.cli", "--home", str(home), "config", "get"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as child:
@@ -380,6 +381,7 @@ def test_a_reader_that_goes_away_is_not_an_error_worth_a_word(home: Path) -> Non
         assert child.stderr.read() == b""
 
 
+@pytest.mark.e2e
 def test_ctrl_c_ends_quietly_with_130(home: Path) -> None:
     with socket.socket(socket.AF_UNIX) as mute:
         mute.bind(str(Home.open(home).socket_path))

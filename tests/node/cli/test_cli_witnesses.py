@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, until
 
+pytestmark = pytest.mark.e2e
+
 
 @pytest.fixture
 def street(tmp_path: Path) -> Iterator[list[Neighbour]]:

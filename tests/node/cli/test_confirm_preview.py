@@ -11,6 +11,8 @@ from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, joined,
 from passby.node.cli import run
 from passby.node.cli.framework import Session
 
+pytestmark = pytest.mark.e2e
+
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:

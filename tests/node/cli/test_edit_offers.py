@@ -10,6 +10,8 @@ from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, join, r
 
 from passby.node.cli import run
 
+pytestmark = pytest.mark.e2e
+
 
 def test_an_offer_changes_as_people_say_it_and_keeps_its_name(pair: Pair, capsys: Capture) -> None:
     anna, _ = pair

@@ -10,6 +10,8 @@ from contextlib import suppress
 
 import pytest
 
+pytestmark = pytest.mark.e2e
+
 _LOG = """
 import logging
 from passby.node.daemon.logging_setup import log_to_stderr

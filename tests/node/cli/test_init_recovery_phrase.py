@@ -9,10 +9,13 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from tests.node.cli.neighbours import Capture
 
 from passby.node.cli import run
 from passby.node.home.data_directory import Home
+
+pytestmark = pytest.mark.e2e
 
 
 def test_words_wait_in_the_home_until_two_of_them_are_typed_from_paper(

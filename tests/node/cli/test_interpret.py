@@ -52,6 +52,7 @@ def meant(said: str) -> tuple[str, bool]:
         return " ".join(shown.line), True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("said", "line"), SENTENCES)
 def test_a_first_sentence_means_a_command(said: str, line: str) -> None:
     found = meant(said)[0]

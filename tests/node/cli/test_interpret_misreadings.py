@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import pytest
 from tests.node.cli.neighbours import Capture, Pair, finds, refused, told, until
+
+pytestmark = pytest.mark.e2e
 
 
 def test_whoever_borrows_is_offered_no_sale(pair: Pair, capsys: Capture) -> None:

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import shlex
 
+import pytest
 from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, refused, told, until
 
 from passby.node.cli import run
+
+pytestmark = pytest.mark.e2e
 
 
 def test_a_loan_is_found_asked_for_and_handed_over_by_plain_words(

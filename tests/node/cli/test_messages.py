@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import pytest
 from tests.node.cli.neighbours import Capture, Pair, until
+
+pytestmark = pytest.mark.e2e
 
 LADDER = ["offer", "Ladder", "--category", "tools/ladder", "--price", "10EUR"]
 CHAIR = ["offer", "Chair", "--category", "furniture/chair", "--price", "5EUR"]

@@ -12,6 +12,8 @@ from typing import Any
 import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, join, until
 
+pytestmark = pytest.mark.e2e
+
 NOTE = "import sys; open(sys.argv[1], 'a').write(sys.stdin.read())"
 LADDER = ["offer", "Ladder", "--category", "tools/ladder", "--price", "10EUR"]
 

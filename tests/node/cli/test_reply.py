@@ -10,6 +10,7 @@ import sys
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
+import pytest
 from tests.node.cli.neighbours import (
     Capture,
     Pair,
@@ -25,6 +26,8 @@ from tests.node.cli.neighbours import (
 
 from passby.node.cli import run
 from passby.node.cli.trade_state import day
+
+pytestmark = pytest.mark.e2e
 
 
 def test_a_yes_or_no_told_to_who_waits_for_it_is_shown_as_the_step(

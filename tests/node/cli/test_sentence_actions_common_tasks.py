@@ -13,7 +13,10 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, Pair, finds, join, refused, told, until
+
+pytestmark = pytest.mark.e2e
 
 
 def found(one: Neighbour, capsys: Capture, thing: str) -> Any:

@@ -8,6 +8,8 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from tests.node.cli.neighbours import Capture, Pair, finds, refused, told, until
 
+pytestmark = pytest.mark.e2e
+
 
 def test_what_ends_on_another_day_does_not_end_now(pair: Pair, capsys: Capture) -> None:
     anna, _ = pair

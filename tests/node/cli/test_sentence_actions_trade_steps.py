@@ -11,6 +11,8 @@ from tests.node.cli.neighbours import Capture, Pair, finds, joined, refused, tol
 
 from passby.node.cli import run
 
+pytestmark = pytest.mark.e2e
+
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:

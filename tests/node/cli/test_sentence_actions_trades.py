@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, Pair, finds, refused, told, until
+
+pytestmark = pytest.mark.e2e
 
 
 def code_of(one: Neighbour, capsys: Capture, thing: str) -> str:

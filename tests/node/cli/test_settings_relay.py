@@ -6,7 +6,10 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, until
+
+pytestmark = pytest.mark.e2e
 
 
 def test_doctor_says_whether_the_relay_that_was_asked_for_keeps_a_place(

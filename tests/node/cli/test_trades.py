@@ -13,6 +13,8 @@ from tests.node.cli.neighbours import Capture, Neighbour, Pair, join, until
 
 from passby.node.cli.trade_state import day
 
+pytestmark = pytest.mark.e2e
+
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:

@@ -7,6 +7,8 @@ from collections.abc import Iterator
 import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, until
 
+pytestmark = pytest.mark.e2e
+
 
 @pytest.fixture(scope="module")
 def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Neighbour]]:

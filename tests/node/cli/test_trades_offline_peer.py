@@ -6,7 +6,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, Pair, join, until
+
+pytestmark = pytest.mark.e2e
 
 
 @contextmanager

@@ -97,6 +97,7 @@ def _release(package: Path, version: str) -> None:
         file.write(f"\n\ndef own_version():\n    return {version!r}\n")
 
 
+@pytest.mark.e2e
 def test_an_upgrade_under_a_running_node_loses_nothing(
     package: Path, start: _Start, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -147,6 +148,7 @@ def test_an_upgrade_under_a_running_node_loses_nothing(
     assert not (tmp_path / "cache").exists()
 
 
+@pytest.mark.e2e
 def test_a_broken_upgrade_leaves_the_node_running_until_it_is_fixed(
     package: Path, start: _Start
 ) -> None:
@@ -173,6 +175,7 @@ def test_a_broken_upgrade_leaves_the_node_running_until_it_is_fixed(
     assert _logged(node, _REJECTED) == 2
 
 
+@pytest.mark.e2e
 def test_a_service_with_guests_restarts_without_announcing_a_stop(
     package: Path, start: _Start, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -203,6 +206,7 @@ def test_a_service_with_guests_restarts_without_announcing_a_stop(
     assert guest.call("GET", f"/v1/ledger/entries/{entry}")
 
 
+@pytest.mark.slow
 def test_the_trial_refuses_databases_of_a_later_version(tmp_path: Path) -> None:
     home = _household(tmp_path, "anna").home
     with closing(sqlite3.connect(home.database_path)) as database:
@@ -248,6 +252,7 @@ import passby.node.daemon.watchdog, segno  # unchanged files still load
 """
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("package")
 def test_modules_templates_and_children_of_another_version_are_refused() -> None:
     subprocess.run([sys.executable, "-c", _MIXING_PROGRAM], check=True)

@@ -25,6 +25,8 @@ from passby.node.lab.demo.local_cluster import wait_for
 from passby.node.market.limits import API_LOTS_MAX
 from passby.protocol.errors import Exit, LocalError
 
+pytestmark = pytest.mark.e2e
+
 CELL = cell_text(cell_at(52.375, 4.884))
 ANYWHERE = "/ip4/127.0.0.1/tcp/0"
 LOT: dict[str, Any] = {

@@ -33,6 +33,7 @@ def daemon(tmp_path: Path) -> Iterator[Daemon]:
         process.wait()
 
 
+@pytest.mark.e2e
 def test_a_node_that_was_killed_comes_back_with_what_it_held_and_says_so(daemon: Daemon) -> None:
     process = daemon.up()
     lots = daemon.offer(2)
@@ -50,6 +51,7 @@ def test_a_node_that_was_killed_comes_back_with_what_it_held_and_says_so(daemon:
     assert len(daemon.client.call("GET", "/v1/status")["failed_runs"]) == 1
 
 
+@pytest.mark.e2e
 def test_a_run_that_ends_by_a_fault_leaves_its_words(daemon: Daemon) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
@@ -59,6 +61,7 @@ def test_a_run_that_ends_by_a_fault_leaves_its_words(daemon: Daemon) -> None:
     assert failed["why"] == message
 
 
+@pytest.mark.e2e
 def test_the_service_manager_hears_that_it_is_ready_alive_and_stopping(
     daemon: Daemon, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -80,12 +83,14 @@ def test_the_service_manager_hears_that_it_is_ready_alive_and_stopping(
     assert process.returncode == 0
 
 
+@pytest.mark.e2e
 def test_a_diary_that_cannot_be_read_keeps_no_node_down(daemon: Daemon) -> None:
     daemon.home.runs_path.write_text("{")
     daemon.up()
     assert daemon.client.call("GET", "/v1/status")["failed_runs"] == []
 
 
+@pytest.mark.slow
 def test_only_failed_runs_of_the_last_day_are_told_and_few_are_kept(tmp_path: Path) -> None:
     now_ms = 10 * DAY_MS
     runs = DaemonRuns(tmp_path / "runs.json", lambda: now_ms)

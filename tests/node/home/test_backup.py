@@ -38,6 +38,7 @@ def test_a_file_of_the_person_comes_back_as_it_was(tmp_path: Path, name: str) ->
     assert found.stat().st_mode & 0o077 == 0
 
 
+@pytest.mark.e2e
 def test_a_copy_that_has_the_words_in_it_comes_back_alone_and_the_home_keeps_them(
     tmp_path: Path,
 ) -> None:

@@ -15,6 +15,8 @@ from passby.geo.cells import cell_at, cell_text
 from passby.node.home.config import Config
 from passby.node.home.initialize import create_home
 
+pytestmark = pytest.mark.e2e
+
 UID = 10001
 PASSBY = [sys.executable, "-m", "passby.node.cli"]
 

@@ -53,6 +53,7 @@ def test_degrees_and_cells_get_the_name_of_a_town(places: OwnPlaces, text: str) 
     assert places.find(text).name == "Amsterdam"
 
 
+@pytest.mark.slow
 def test_there_is_room_for_so_many_names(places: OwnPlaces) -> None:
     for number in range(LANDMARKS_MAX):
         places.add(f"customer {number}", "52.37,4.88")

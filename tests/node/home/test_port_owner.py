@@ -21,6 +21,8 @@ from passby.node.home.config import Config
 from passby.node.home.initialize import create_home
 from passby.protocol.errors import LocalError
 
+pytestmark = pytest.mark.e2e
+
 
 def _create_home(path: Path, port: int, language: str = "en") -> str:
     listen = (f"/ip4/127.0.0.1/tcp/{port}",)

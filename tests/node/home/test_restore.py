@@ -42,6 +42,7 @@ def in_use(folder: Path) -> Home:
     return home
 
 
+@pytest.mark.slow
 def test_both_homes_are_whole_wherever_it_was_cut_short(
     tmp_path: Path, anna: tuple[Backup, SigningKey], monkeypatch: pytest.MonkeyPatch
 ) -> None:

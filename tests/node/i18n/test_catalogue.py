@@ -71,6 +71,7 @@ def test_a_language_that_nobody_has_written_is_english() -> None:
 all_texts = cache(texts.all_texts)  # it parses all of the source
 
 
+@pytest.mark.slow
 def test_every_text_has_a_german_one_with_the_same_values() -> None:
     held = texts.read(GERMAN)
     faults = []
@@ -93,6 +94,7 @@ def test_what_passby_reads_is_what_people_wrote() -> None:
     assert GERMAN.with_suffix(".mo").read_bytes() == texts.mo_bytes(texts.read(GERMAN))
 
 
+@pytest.mark.e2e
 def test_whoever_makes_a_home_in_german_goes_on_in_german(tmp_path: Path) -> None:
     def typed(*words: str, language: str) -> str:
         done = subprocess.run(

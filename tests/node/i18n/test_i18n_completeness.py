@@ -46,6 +46,7 @@ def test_english_is_seen_however_it_comes_into_a_text() -> None:
         assert english_in(_("in {span}", span=formatting.span(3 * 86_400))) == []
 
 
+@pytest.mark.e2e
 def test_no_command_and_no_page_says_anything_in_english(street: Street) -> None:
     faults = once_each([*street.faults_of_pages(), *street.faults_of_commands()])
     assert not faults, "\n".join(faults)
@@ -62,6 +63,7 @@ def test_every_command_is_typed_there() -> None:
     assert left_out == {line.partition(":")[0] for line in TABLES["not typed"].strip().split("\n")}
 
 
+@pytest.mark.slow
 def test_no_help_says_anything_in_english(tmp_path: Path) -> None:
     config = Config(name="Eva", cell="881969c9b7fffff", language=MARKED)
     home, _ = create_home(tmp_path / "h", config, now_ms=0)

@@ -44,6 +44,7 @@ def _running(directory: Path, *command: str) -> Iterator[subprocess.Popen[str]]:
                     os.kill(pid, signal.SIGKILL)
 
 
+@pytest.mark.e2e
 @pytest.mark.parametrize(
     ("arguments", "started", "number"),
     [
@@ -93,6 +94,7 @@ command()
 """
 
 
+@pytest.mark.slow
 def test_stubborn_descendants_are_killed_but_the_browser_and_nohup_are_respected(
     tmp_path: Path,
 ) -> None:

@@ -238,6 +238,7 @@ async def tell(store: SqliteStore, data: st.DataObject) -> None:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("opened", [memory, sqlite])
 @settings(max_examples=examples(60), deadline=None)
 @given(data=st.data())
@@ -248,6 +249,7 @@ def test_books_put_away_at_any_moment_come_back_as_those_that_are_read_anew(
         trio.run(tell, store, data, clock=MockClock(autojump_threshold=0))
 
 
+@pytest.mark.e2e
 def test_a_node_that_is_killed_comes_back_with_the_lots_that_are_open(tmp_path: Path) -> None:
     (port,) = free_ports(1)
     node = Household(tmp_path / "ada", "ada", f"{HERE:x}", port, NOW_MS)

@@ -127,6 +127,7 @@ async def test_a_filter_by_category_finds_what_names_put_there() -> None:
         assert near("tools/drill") == []
 
 
+@pytest.mark.slow
 async def test_of_many_lots_at_once_the_names_are_read_beside_and_then_told_of() -> None:
     async with street(MemoryMaker()) as lane:
         (ann,) = await lane.settle("ann")

@@ -55,6 +55,7 @@ async def settled(ann: Household, ben: Household) -> bytes:
     return trade.id
 
 
+@pytest.mark.slow
 async def test_a_withdrawn_request_leaves_every_book_and_stays_away_after_a_restart(
     tmp_path: Path,
 ) -> None:

@@ -187,6 +187,7 @@ async def test_of_one_person_so_many_devices_have_room_and_the_oldest_makes_way(
     assert found.device == devices[-2].public
 
 
+@pytest.mark.slow
 async def test_every_day_the_other_device_and_one_neighbour_get_a_backup(
     lane: Street, tmp_path: Path
 ) -> None:

@@ -101,6 +101,7 @@ async def test_what_is_said_to_a_sleeper_waits_across_a_restart_and_comes_once(
     assert (tmp_path / "ben.json").stat().st_mode & 0o077 == 0
 
 
+@pytest.mark.slow
 async def test_place_and_account_are_told_with_the_confirmed_trade_and_not_before(
     lane: Street,
 ) -> None:
@@ -152,6 +153,7 @@ async def test_long_words_make_room_before_their_file_is_too_long_to_be_read(
 # --- attacks -----------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_what_is_said_is_never_on_the_wire_in_the_open(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await confirmed(ann, ben)
@@ -222,6 +224,7 @@ async def test_outsiders_old_words_and_floods_are_not_kept(lane: Street) -> None
     assert len(ann.participant.messenger.about(trade)) == TALK_ABOUT_MAX
 
 
+@pytest.mark.slow
 async def test_a_stranger_who_says_a_lot_keeps_no_other_from_being_heard(lane: Street) -> None:
     ann = await lane.open("ann")
     lots = [await ann.list() for _ in range(TALK_STRANGERS_MAX + 1)]

@@ -19,6 +19,8 @@ from passby.node.network.interface import PeerConnected
 from passby.protocol.discovery_messages import SeenAddress
 from passby.protocol.errors import RemoteError
 
+pytestmark = pytest.mark.slow
+
 
 @asynccontextmanager
 async def called(

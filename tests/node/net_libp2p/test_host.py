@@ -41,6 +41,7 @@ print("left")
 """
 
 
+@pytest.mark.slow
 def test_a_process_with_the_network_says_nothing_of_its_own_and_exits_zero() -> None:
     clean = {name: value for name, value in os.environ.items() if "LIBP2P" not in name}
     done = subprocess.run(
@@ -120,6 +121,7 @@ async def test_a_late_subscriber_hears_what_was_said_a_moment_ago() -> None:
         await eventually(lambda: b"before" in ear.data())
 
 
+@pytest.mark.slow
 async def test_leaving_hangs_up_on_every_peer() -> None:
     hub = Libp2pNetwork(bytes(32), ["/ip4/127.0.0.1/tcp/0"])
     others = [Libp2pNetwork(sha256(b"%d" % n).digest(), []) for n in range(12)]

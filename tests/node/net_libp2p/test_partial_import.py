@@ -6,6 +6,8 @@ import os
 import subprocess
 import sys
 
+import pytest
+
 PROGRAM = """
 import logging, sys
 from passby.node.daemon.memory_tuning import loading_little
@@ -56,6 +58,7 @@ def test_an_environment_variable_turns_lazy_imports_off() -> None:
     subprocess.run([sys.executable, "-c", EAGER_PROGRAM], check=True, env=environment)
 
 
+@pytest.mark.slow
 def test_what_a_node_does_not_call_is_loaded_only_for_who_does() -> None:
     done = subprocess.run(
         [sys.executable, "-c", PROGRAM], capture_output=True, text=True, check=False

@@ -102,6 +102,7 @@ async def test_gossip_goes_through_a_circuit() -> None:
         await eventually(lambda: b"news" in ear.data())
 
 
+@pytest.mark.slow
 async def test_a_circuit_is_dialled_again_when_the_relay_comes_back() -> None:
     first = new("relay")
     async with up(first):
@@ -121,6 +122,7 @@ async def test_a_circuit_is_dialled_again_when_the_relay_comes_back() -> None:
             await eventually(lambda: not hidden.addresses())
 
 
+@pytest.mark.slow
 async def test_a_peer_is_gone_once_this_node_breaks_its_circuit() -> None:
     async with relayed() as (_relay, hidden, other):
         await other.connect(hidden.addresses()[0])
@@ -130,6 +132,7 @@ async def test_a_peer_is_gone_once_this_node_breaks_its_circuit() -> None:
         await eventually(lambda: hidden.peer_id not in other.peers())
 
 
+@pytest.mark.slow
 async def test_a_relay_serves_only_whom_it_chooses() -> None:
     friend, stranger, other = (new(name, listens=False) for name in ("friend", "stranger", "other"))
     relay = new("relay", serves=lambda peer: peer == friend.peer_id)
@@ -148,6 +151,7 @@ async def test_a_relay_serves_only_whom_it_chooses() -> None:
                 await other.connect(f"{relay.addresses()[0]}/p2p-circuit/p2p/{node.peer_id}")
 
 
+@pytest.mark.slow
 async def test_a_relay_cannot_pass_itself_off_as_whom_it_relays_to() -> None:
     async with relayed() as (relay, hidden, other):
         impostor = new("impostor", listens=False, relays=(relay.addresses()[0],))
@@ -197,6 +201,7 @@ async def test_a_circuit_ends_when_its_bytes_are_used_up(monkeypatch: pytest.Mon
         assert 150_000 < sent < 200_000  # so much in each direction
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "said",
     [
@@ -296,6 +301,7 @@ class Hidden:
         raise NotImplementedError(address)
 
 
+@pytest.mark.slow
 async def test_two_households_that_nobody_can_dial_join_by_invite_and_trade() -> None:
     relay = new("relay", serves=lambda _peer: True)
     async with up(relay), street(Hidden(relay.addresses()[0])) as here:

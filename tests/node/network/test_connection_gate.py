@@ -236,6 +236,7 @@ def test_a_block_file_that_is_none_is_told_of(tmp_path: Path) -> None:
         Blocklist(path).all()
 
 
+@pytest.mark.slow
 async def test_where_a_banned_peer_dials_without_end_others_still_get_in(
     autojump_clock: trio.testing.MockClock,
 ) -> None:

@@ -91,6 +91,7 @@ async def joined(hub: Node, others: Sequence[Node]) -> None:
         await eventually(lambda other=other: other.peer_id in hub.network.peers())
 
 
+@pytest.mark.slow
 async def test_neighbours_of_a_cell_tell_each_other_of_those_who_are_willing() -> None:
     hub, ann, bea, shy, far = (
         make("hub"),
@@ -123,6 +124,7 @@ async def test_who_has_left_is_told_of_no_more() -> None:
         assert await ann.exchange.ask(hub.peer_id) == 0
 
 
+@pytest.mark.slow
 async def test_an_address_that_is_not_where_its_owner_comes_from_is_not_passed_on() -> None:
     hub, ann, ben, liar = make("hub"), make("ann"), make("ben"), make("liar")
     async with up(hub, ann, ben, liar):
@@ -204,6 +206,7 @@ def test_an_address_at_home_is_for_who_is_in_the_same_home() -> None:
     assert not may_hear(read_ip("192.168.1.9"), "/dns4/example.org/tcp/1/p2p/x")
 
 
+@pytest.mark.slow
 async def test_neighbours_are_sought_in_three_subnets_where_there_are_so_many() -> None:
     me = make("me")
     crowd = [make(f"crowd {n}", "127.0.1.1") for n in range(limits.NEIGHBOURS_WANTED)]
@@ -246,6 +249,7 @@ async def test_anchors_are_dialled_first_after_a_restart(
             nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 async def test_whoever_comes_cannot_take_the_room_of_those_this_node_chooses(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -269,6 +269,7 @@ async def test_a_disconnect_is_seen_at_both_ends_and_ends_the_streams(maker: Mak
         assert told(b) == [PeerDisconnected(a.peer_id)]
 
 
+@pytest.mark.slow
 async def test_a_peer_that_returns_on_its_port_is_redialled(maker: Maker) -> None:
     a, b = maker.node("a"), maker.node("b")
     async with running(a):
@@ -283,6 +284,7 @@ async def test_a_peer_that_returns_on_its_port_is_redialled(maker: Maker) -> Non
         assert kinds == [PeerConnected, PeerDisconnected] * 2
 
 
+@pytest.mark.slow
 async def test_a_peer_that_was_disconnected_on_purpose_is_left_alone(maker: Maker) -> None:
     async with pair(maker) as (a, b):
         await a.disconnect(b.peer_id)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from pathlib import Path
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -55,6 +56,7 @@ def test_one_teller_fills_its_own_share_and_no_more() -> None:
     assert known.tell("real", [at("203.0.113.1", "real")], "honest")
 
 
+@pytest.mark.slow
 def test_hearsay_makes_room_and_what_was_reached_does_not() -> None:
     known = KnownPeers()
     known.reached("friend", at("192.0.2.1", "friend"), 1)

@@ -37,6 +37,7 @@ def outcome(said: str, meant: str) -> str:
     return "right" if found.do == do and wanted.items() <= values.items() else "misread"
 
 
+@pytest.mark.slow
 def test_most_sentences_are_read_right_and_hardly_any_misread() -> None:
     # None of them is among those that the network learnt from.
     counted = Counter(outcome(said, meant) for said, meant in SAID)
@@ -121,6 +122,7 @@ def test_any_text_has_an_answer(text: str) -> None:
     read(text, NOW)
 
 
+@pytest.mark.e2e
 def test_read_needs_no_home_and_does_nothing(tmp_path: Path) -> None:
     home = tmp_path / "none"
     line = ["read", "--json", "--now", "2026-12-22T10:00", "buy", "1", "muffin"]

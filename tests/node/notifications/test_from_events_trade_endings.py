@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, street
 from tests.node.trade.test_trade_service_after_acceptance import bring_back, handed, lent
@@ -22,6 +23,7 @@ def ends(book: NoticeStore) -> list[str]:
     return [one.text for one in book.latest() if one.kind == "reminder"]
 
 
+@pytest.mark.slow
 async def test_who_has_lent_hears_that_it_is_back_and_not_on_offer() -> None:
     async with street(MemoryMaker()) as lane:
         ann, ben = await lane.settle("ann", "ben")

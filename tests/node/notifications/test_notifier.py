@@ -105,6 +105,7 @@ async def test_a_command_that_fails_is_named_and_holds_nothing_up(
     assert fault in detail
 
 
+@pytest.mark.slow
 async def test_several_are_told_in_one_and_none_twice_also_after_a_restart(
     tmp_path: Path, script: Path
 ) -> None:
@@ -244,6 +245,7 @@ async def gnome(abilities: Sequence[str] = ("body",)) -> AsyncIterator[list[tupl
             nursery.cancel_scope.cancel()
 
 
+@pytest.mark.e2e
 @pytest.mark.usefixtures("bus")
 @pytest.mark.parametrize(
     ("abilities", "text"),
@@ -259,6 +261,7 @@ async def test_a_desktop_shows_the_text_and_reads_no_markup_in_it(
         assert [one[2] for one in shown] == [text]
 
 
+@pytest.mark.e2e
 @pytest.mark.usefixtures("bus")
 async def test_notices_stay_on_gnome_while_the_node_runs_and_that_of_a_command_for_good() -> None:
     assert DESKTOP_FILE.is_file()
@@ -271,6 +274,7 @@ async def test_notices_stay_on_gnome_while_the_node_runs_and_that_of_a_command_f
         await eventually(lambda: [one[2] for one in shown] == ["It does not start."])
 
 
+@pytest.mark.e2e
 @pytest.mark.usefixtures("bus")
 async def test_a_node_that_starts_before_the_desktop_tells_it_what_came_meanwhile(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

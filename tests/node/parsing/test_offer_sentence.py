@@ -191,6 +191,7 @@ def test_no_sentence_raises_anything_but_a_usage_error(text: str) -> None:
         assert found.amount.value > 0
 
 
+@pytest.mark.slow
 def test_what_neighbours_write_is_understood() -> None:
     """`sentences.txt` has a sentence, and below it what was understood."""
     lines = Path(__file__).with_name("sentences.txt").read_text(encoding="utf-8").splitlines()

@@ -61,6 +61,7 @@ def until_ready(helper: BulkProcess) -> None:
         time.sleep(0.01)
 
 
+@pytest.mark.slow
 def test_the_helper_stores_what_would_be_stored_here(
     path: Path, tmp_path: Path, records: list[Record]
 ) -> None:
@@ -95,6 +96,7 @@ def test_frames_before_a_bad_one_are_kept_and_those_behind_it_are_not(
     assert digest.appended == 500
 
 
+@pytest.mark.slow
 def test_a_killed_helper_is_gone_and_a_new_one_goes_on(path: Path, records: list[Record]) -> None:
     frames = frames_of(records)
     helper = up(path)
@@ -119,6 +121,7 @@ class Dying(BulkProcess):
         raise BulkWriterGoneError("killed")
 
 
+@pytest.mark.slow
 def test_what_a_dying_helper_had_committed_is_met_as_held(
     path: Path, records: list[Record]
 ) -> None:
@@ -150,6 +153,7 @@ def test_behind_a_refused_frame_nothing_of_its_session_is_read(
     store.close()
 
 
+@pytest.mark.slow
 def test_trouble_with_the_disk_is_told_as_here(path: Path, records: list[Record]) -> None:
     helper = up(path)
     path.write_bytes(b"no database" * 1000)
@@ -176,6 +180,7 @@ async def bulk_until_helped(storage: SqliteStorage, frames: list[bytes]) -> int:
     return times
 
 
+@pytest.mark.slow
 async def test_storage_starts_the_helper_for_bulk_and_stops_it_at_the_end(
     path: Path, records: list[Record]
 ) -> None:
@@ -192,6 +197,7 @@ async def test_storage_starts_the_helper_for_bulk_and_stops_it_at_the_end(
         os.kill(pid, 0)
 
 
+@pytest.mark.slow
 async def test_an_idle_helper_ends(
     path: Path, records: list[Record], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -206,6 +212,7 @@ async def test_an_idle_helper_ends(
         assert (await take(storage, frames_of(records[:2]))).outcome().repeated == 2
 
 
+@pytest.mark.slow
 def test_an_answer_that_never_comes_is_not_waited_for(
     path: Path, records: list[Record], monkeypatch: pytest.MonkeyPatch
 ) -> None:

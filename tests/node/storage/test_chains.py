@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 import trio
 from tests.ledger.authors import NOW_MS
 from tests.ledger.people import Person
@@ -19,6 +20,8 @@ from passby.node.storage.writer_tasks import Intake
 from passby.node.storage.writer_thread import InlineStorage, open_storage
 from passby.protocol.entry import Record, encode_record
 from passby.protocol.keys import SigningKey
+
+pytestmark = pytest.mark.slow
 
 OWN = SigningKey(bytes(range(32)))
 

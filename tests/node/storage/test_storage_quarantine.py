@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from tests.ledger.authors import Author
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import street
 
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import SqliteStore
+
+pytestmark = pytest.mark.slow
 
 
 async def test_entries_behind_a_damaged_one_are_taken_in_again(tmp_path: Path) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 from pathlib import Path
 
+import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import AWAY, HOME, Household, Street, street
 
@@ -51,6 +52,7 @@ async def complete(taker: Household, lister: Household, lot: bytes) -> None:
         await party.sees(trade, TradeState.SETTLED)
 
 
+@pytest.mark.slow
 async def test_a_stranger_s_propose_reaches_the_lister_through_a_relay_in_its_cell() -> None:
     async with street(MemoryMaker()) as lane:
         lister, relay, taker = await settle(lane, lister=HOME, relay=HOME, taker=AWAY)
@@ -62,6 +64,7 @@ async def test_a_stranger_s_propose_reaches_the_lister_through_a_relay_in_its_ce
         await complete(taker, lister, lot)
 
 
+@pytest.mark.slow
 async def test_a_lister_outside_its_relay_s_cells_is_found_and_served() -> None:
     async with street(MemoryMaker()) as lane:
         lister, relay, taker = await settle(lane, lister=AWAY, relay=FAR, taker=AWAY)
@@ -156,6 +159,7 @@ async def test_a_liar_who_names_false_cells_is_not_followed() -> None:
             )
 
 
+@pytest.mark.slow
 async def test_a_node_that_comes_back_goes_on_with_the_parties_of_its_trades() -> None:
     async with street(MemoryMaker()) as lane:
         lister, relay, taker = await settle(lane, lister=HOME, relay=HOME, taker=AWAY)

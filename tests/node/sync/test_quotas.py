@@ -42,6 +42,7 @@ def wanted(at: Household, of: Household) -> int:
     return at.participant.quotas.wanted_to(of.author)
 
 
+@pytest.mark.slow
 async def test_of_a_stranger_the_first_entries_are_taken_and_of_a_friend_all(here: Street) -> None:
     ann, ben, cyd = await here.settle("ann", "ben", "cyd")
     await ben.vouch(ann)
@@ -59,6 +60,7 @@ async def test_the_bytes_of_a_stranger_are_bounded_too(here: Street) -> None:
     assert held(ben, ann) < UNVOUCHED_ENTRIES
 
 
+@pytest.mark.slow
 async def test_who_becomes_vouched_for_is_fetched_to_the_end_at_once(here: Street) -> None:
     ann, ben = await here.settle("ann", "ben")
     await list_many(ann, 200)
@@ -98,6 +100,7 @@ async def test_another_device_of_the_same_person_is_no_stranger(here: Street) ->
     await eventually(lambda: held(laptop, phone) == 151)
 
 
+@pytest.mark.slow
 async def test_what_came_by_gossip_counts_like_what_came_by_sync(here: Street) -> None:
     ann = await here.open("ann")
     author = Author("stranger")
@@ -111,6 +114,7 @@ async def test_what_came_by_gossip_counts_like_what_came_by_sync(here: Street) -
     assert len(quotas.taken(author.records)) == UNVOUCHED_ENTRIES
 
 
+@pytest.mark.slow
 async def test_quotas_hold_over_a_restart(tmp_path: Path) -> None:
     async with street(MemoryMaker(), tmp_path) as here:
         ann, ben, cyd = await here.settle("ann", "ben", "cyd")
@@ -125,6 +129,7 @@ async def test_quotas_hold_over_a_restart(tmp_path: Path) -> None:
         assert held(ben, ann) == UNVOUCHED_ENTRIES
 
 
+@pytest.mark.slow
 async def test_a_newcomer_s_everyday_changes_reach_a_neighbour_who_vouches_for_nobody(
     here: Street,
 ) -> None:
@@ -191,6 +196,7 @@ async def test_no_date_in_a_chain_makes_its_author_better_known(here: Street) ->
     assert quotas.share(old.public) == UNVOUCHED_ENTRIES_MAX
 
 
+@pytest.mark.slow
 async def test_the_days_go_on_after_a_restart(tmp_path: Path) -> None:
     async with street(MemoryMaker(), tmp_path) as here:
         ann, ben = await here.settle("ann", "ben")

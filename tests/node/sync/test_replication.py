@@ -44,6 +44,7 @@ def published(home: Household, monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
     return said
 
 
+@pytest.mark.slow
 async def test_news_are_sent_on_without_gossip_and_only_within_the_quota(
     autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -71,6 +72,7 @@ async def test_a_burst_beyond_what_is_awaited_comes_whole(autojump_clock: object
         await eventually(lambda: dan.participant.chains.head_seq(ann.author) == 42)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("before", range(2))
 async def test_a_changed_offer_is_never_gone_in_between(
     autojump_clock: object, before: int

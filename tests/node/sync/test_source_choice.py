@@ -16,6 +16,7 @@ from passby.node.network.interface import PeerId
 from passby.node.storage.limits import SYNC_STALL_S
 
 
+@pytest.mark.slow
 async def test_a_chain_is_followed_where_its_news_come_earlier() -> None:
     maker = MemoryMaker()
     maker.world.air.weather = NetworkFaults(delay_s=(0.4, 0.4), loss=1)
@@ -37,6 +38,7 @@ async def test_a_chain_is_followed_where_its_news_come_earlier() -> None:
         await eventually(lambda: dan.has_lot(lot))
 
 
+@pytest.mark.slow
 async def test_a_neighbour_that_trickles_a_chain_does_not_keep_it(
     autojump_clock: trio.testing.MockClock,
 ) -> None:

@@ -48,6 +48,7 @@ def trades_of(who: Household) -> TradesApi:
     return TradesApi(node, MessagesApi(node), WitnessesApi(node))
 
 
+@pytest.mark.slow
 async def test_a_yes_after_a_lower_price_is_to_the_lower_price(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot, before = await asked(ann, ben, price={**PRICE, "minor": 1300})
@@ -87,6 +88,7 @@ async def test_a_yes_to_what_was_taken_back_is_none_to_what_was_asked_since(lane
         await trades_of(ann).step(before.id.hex(), "accept", StepBody())
 
 
+@pytest.mark.slow
 async def test_who_was_away_pays_the_lower_price_too(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list(name="Curtains", unit="H87", amount=1, price=PRICE)

@@ -88,6 +88,7 @@ async def test_a_backup_taker_gets_what_the_first_did_not_confirm(lane: Street) 
     assert not ann.participant.desk.trade(first).faults
 
 
+@pytest.mark.slow
 async def test_who_has_had_its_share_holds_nobody_behind_it_in_the_queue_up(
     lane: Street,
 ) -> None:
@@ -109,6 +110,7 @@ async def test_who_has_had_its_share_holds_nobody_behind_it_in_the_queue_up(
     assert ann.participant.desk.trade(more).state is TradeState.PROPOSED
 
 
+@pytest.mark.slow
 async def test_the_queue_is_kept_in_its_order_and_across_a_restart(
     lane: Street, tmp_path: Path
 ) -> None:
@@ -133,6 +135,7 @@ async def test_the_queue_is_kept_in_its_order_and_across_a_restart(
     assert ann.participant.waiting_list.has(second)
 
 
+@pytest.mark.slow
 async def test_one_person_gets_no_more_than_its_share(lane: Street) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
     await ann.vouch(ben, cem)
@@ -177,6 +180,7 @@ async def test_what_soon_expires_goes_to_the_first_whom_one_follows_by_a_rule(
         assert ann.participant.desk.trade(trade).state is TradeState.PROPOSED
 
 
+@pytest.mark.slow
 async def test_strangers_starve_no_shelf_however_the_rules_are(
     lane: Street, tmp_path: Path
 ) -> None:

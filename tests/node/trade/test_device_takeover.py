@@ -20,6 +20,7 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
+@pytest.mark.slow
 async def test_what_a_lost_device_had_agreed_is_promised_again_once(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:

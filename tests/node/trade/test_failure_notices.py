@@ -122,6 +122,7 @@ async def test_no_answer_in_time_is_an_answer(lane: Street) -> None:
     assert shown(bo) == []
 
 
+@pytest.mark.slow
 async def test_what_is_taken_back_or_goes_to_somebody_else_is_told_to_who_waits(
     lane: Street,
 ) -> None:
@@ -136,6 +137,7 @@ async def test_what_is_taken_back_or_goes_to_somebody_else_is_told_to_who_waits(
     assert await at_bos.hears() == ("gone", "“Drill” has gone to somebody else.")
 
 
+@pytest.mark.slow
 async def test_what_is_only_changed_is_not_gone_and_what_comes_back_is_no_ending(
     lane: Street,
 ) -> None:
@@ -156,6 +158,7 @@ async def test_what_is_only_changed_is_not_gone_and_what_comes_back_is_no_ending
     assert await at_bos.hears() == ("gone", "“Lamp” is no longer on offer.")
 
 
+@pytest.mark.slow
 async def test_a_lister_hears_that_who_asked_no_longer_wants_it(lane: Street) -> None:
     kim, bo = await lane.settle("kim", "bo")
     at_kims, at_bos = Listener(kim), Listener(bo)
@@ -171,6 +174,7 @@ async def test_a_lister_hears_that_who_asked_no_longer_wants_it(lane: Street) ->
     assert at_bos.heard() == []
 
 
+@pytest.mark.slow
 async def test_a_yes_that_is_taken_back_is_told_and_one_that_nobody_confirms(lane: Street) -> None:
     kim, bo = await lane.settle("kim", "bo")
     lot, trade = await ask(bo, kim)
@@ -219,6 +223,7 @@ async def test_who_asks_and_steps_back_without_end_hides_no_other_ending(lane: S
     assert said in shown(kim)
 
 
+@pytest.mark.slow
 async def test_what_is_set_aside_for_oneself_is_not_gone_while_the_desk_is_busy(
     lane: Street,
 ) -> None:

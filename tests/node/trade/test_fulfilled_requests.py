@@ -52,6 +52,7 @@ async def handed_over(
     await desk_of(taker).step(proposed["id"], "receive", StepBody())
 
 
+@pytest.mark.slow
 async def test_a_request_is_taken_back_once_what_its_lot_gives_has_come(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED)
@@ -64,6 +65,7 @@ async def test_a_request_is_taken_back_once_what_its_lot_gives_has_come(lane: St
     await eventually(lambda: not asks(ben, request) and not asks(ann, request))
 
 
+@pytest.mark.slow
 async def test_a_request_stands_until_all_of_it_has_come(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED)
@@ -89,6 +91,7 @@ async def test_a_match_is_no_more_than_the_terms_of_the_offer_let_one_person_hav
     assert proposed["legs"][0]["amount"] == 100
 
 
+@pytest.mark.slow
 async def test_what_was_agreed_and_did_not_come_is_still_asked_for(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED)
@@ -162,6 +165,7 @@ async def test_a_propose_is_for_no_request_where_several_fit_or_none_is_meant(la
         await desk.propose(ProposeBody(lot.hex(), request=ladder.hex()))
 
 
+@pytest.mark.slow
 async def test_a_request_is_taken_back_although_the_node_stopped_after_the_receipt(
     lane: Street, tmp_path: Path
 ) -> None:

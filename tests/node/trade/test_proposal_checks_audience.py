@@ -11,6 +11,8 @@ from tests.node.street import MINUTE_MS, Street, street
 from passby.protocol.errors import RefusedError
 from passby.protocol.trade import TradeState
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:

@@ -336,6 +336,7 @@ async def test_no_price_is_named_or_open_for_an_offer_that_has_ended(lane: Stree
         ann.participant.quotes.quote(own, own, 473, 120, until_ms, None, to=to)
 
 
+@pytest.mark.slow
 async def test_who_had_asked_before_a_change_is_quoted_anew_or_told_yes_at_the_old_terms(
     lane: Street,
 ) -> None:

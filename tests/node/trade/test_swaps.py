@@ -60,6 +60,7 @@ async def all_see(trade: bytes, state: TradeState, *households: Household) -> No
         assert not (await household.sees(trade, state)).faults
 
 
+@pytest.mark.slow
 async def test_a_cars_seats_and_boot_go_together_by_one_code(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     seats, boot = await ann.list(**SEATS), await ann.list(**BOOT)
@@ -83,6 +84,7 @@ async def test_a_cars_seats_and_boot_go_together_by_one_code(lane: Street) -> No
     assert (stock(ann, seats), stock(ann, boot)) == ((1, 0), (200, 0))
 
 
+@pytest.mark.slow
 async def test_what_is_still_to_come_has_a_code_though_the_other_lot_has_gone_back(
     lane: Street,
 ) -> None:
@@ -106,6 +108,7 @@ async def test_what_is_still_to_come_has_a_code_though_the_other_lot_has_gone_ba
     await ben.sees(trade, TradeState.IN_CUSTODY)
 
 
+@pytest.mark.slow
 async def test_what_two_have_lent_goes_back_to_either_first(lane: Street) -> None:
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
     here, there = await ann.list(lent_s=3600), await cyd.list(lent_s=3600)
@@ -150,6 +153,7 @@ async def test_when_one_of_several_listers_declines_all_is_free_again(lane: Stre
     assert stock(cyd, there) == (200, 0)
 
 
+@pytest.mark.slow
 async def test_each_of_two_givers_has_a_code_and_either_may_come_first(
     lane: Street, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -172,6 +176,7 @@ async def test_each_of_two_givers_has_a_code_and_either_may_come_first(
     await ann.participant.desk.handover(trade, codes[0], None)
 
 
+@pytest.mark.slow
 async def test_several_lots_go_with_one_carrier(lane: Street) -> None:
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
     await ann.vouch(ben)
@@ -220,6 +225,7 @@ async def swapping(lane: Street, **price: Any) -> tuple[Household, Household, by
     return ann, ben, jam, eggs, trade
 
 
+@pytest.mark.slow
 async def test_a_swap_is_one_trade_and_costs_nothing_as_the_offer_says(lane: Street) -> None:
     ann, ben, jam, eggs, trade = await swapping(lane)
     with pytest.raises(RefusedError):
@@ -256,6 +262,7 @@ async def test_two_gifts_that_ask_for_each_other_are_swapped(lane: Street) -> No
     await all_see(trade, TradeState.CONFIRMED, ann, ben)
 
 
+@pytest.mark.slow
 async def test_who_takes_and_does_not_give_in_a_swap_is_seen_to_keep_goods(lane: Street) -> None:
     ann, ben, jam, _, trade = await swapping(lane)
     await ben.participant.desk.handover(trade, ann.code(trade), None)
@@ -267,6 +274,7 @@ async def test_who_takes_and_does_not_give_in_a_swap_is_seen_to_keep_goods(lane:
     await eventually(lambda: stock(ann, jam) == (2, 0))
 
 
+@pytest.mark.slow
 async def test_the_code_that_takes_the_eggs_in_claims_no_jam_as_given_back(lane: Street) -> None:
     ann, ben, _, _, trade = await swapping(lane)
     learnt = ann.code(trade)
@@ -290,6 +298,7 @@ async def test_a_swap_that_the_offer_does_not_ask_for_goes_by_both_prices(lane: 
     assert owed_minor(ann.participant.chains, trade, trade.legs[0]) == 300
 
 
+@pytest.mark.slow
 async def test_a_gift_that_asks_for_a_swap_is_not_had_for_nothing(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -195,6 +195,7 @@ CHANGES: Final[dict[str, dict[str, Any]]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value", CHANGES)
 async def test_who_waits_in_line_gets_what_they_asked_for_or_nothing(
     lane: Street, value: str
@@ -324,6 +325,7 @@ class Haste:
                 assert total <= now_minor * leg.amount
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 async def test_whatever_changes_nobody_owes_more_than_they_have_seen(
     lane: Street, seed: int

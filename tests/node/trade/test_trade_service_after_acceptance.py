@@ -102,6 +102,7 @@ def audited(household: Household) -> list[str]:
     return [found.text for found in report.findings if "a mark, no fault" in found.text]
 
 
+@pytest.mark.slow
 async def test_a_late_loan_is_told_to_both_and_put_right_by_bringing_it_back(
     lane: Street, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -159,6 +160,7 @@ async def test_what_is_lent_from_friday_to_monday_is_due_on_monday(lane: Street)
     assert [mark["kind"] for mark in marks(ann, trade)] == ["late"]
 
 
+@pytest.mark.slow
 async def test_what_is_lent_until_sunday_is_due_on_sunday_after_a_change_too(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     typed_ms = ann.clock() - HOUR_MS  # the page stood open for an hour
@@ -176,6 +178,7 @@ async def test_what_is_lent_until_sunday_is_due_on_sunday_after_a_change_too(lan
         assert abs(leg["back_by_ms"] - sunday_ms) < 2000
 
 
+@pytest.mark.slow
 async def test_another_day_that_the_lender_agrees_to_leaves_no_mark(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await lent(ann, ben)
@@ -199,6 +202,7 @@ async def test_another_day_that_the_lender_agrees_to_leaves_no_mark(lane: Street
     assert marks(ann, trade) == marks(ben, trade) == []
 
 
+@pytest.mark.slow
 async def test_where_nobody_came_the_goods_are_free_and_the_two_can_meet_again(
     lane: Street,
 ) -> None:
@@ -226,6 +230,7 @@ async def test_where_nobody_came_the_goods_are_free_and_the_two_can_meet_again(
     assert marks(ann, trade)[0]["put_right"]
 
 
+@pytest.mark.slow
 async def test_a_lister_is_told_how_to_offer_again_what_nobody_fetched(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list(**EGGS, until_ms=ann.clock() + 2 * DAY_MS)
@@ -251,6 +256,7 @@ async def test_a_lister_is_told_how_to_offer_again_what_nobody_fetched(lane: Str
     assert marks(ann, trade)[0]["command"] is None
 
 
+@pytest.mark.slow
 async def test_less_of_a_gift_is_marked_with_both_numbers_and_settles_without_money(
     lane: Street,
 ) -> None:
@@ -266,6 +272,7 @@ async def test_less_of_a_gift_is_marked_with_both_numbers_and_settles_without_mo
     await eventually(lambda: counted(ben, ann) == {"less_came": (1, 1)})
 
 
+@pytest.mark.slow
 async def test_a_carrier_who_works_for_nothing_judges_itself_if_less_came(lane: Street) -> None:
     delivery = await Delivery.confirmed(lane, unit="H87", amount=2, price=FREE)
     ann, ben, cyd = delivery.all
@@ -283,6 +290,7 @@ async def test_a_carrier_who_works_for_nothing_judges_itself_if_less_came(lane: 
     assert marks(ben, delivery.id)[0]["put_right"]
 
 
+@pytest.mark.slow
 async def test_a_gift_of_which_nothing_came_is_for_the_giver_to_judge(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await handed(ann, ben, **EGGS)
@@ -300,6 +308,7 @@ async def test_a_gift_of_which_nothing_came_is_for_the_giver_to_judge(lane: Stre
     assert marks(ben, trade)[0]["put_right"]
 
 
+@pytest.mark.slow
 async def test_who_was_paid_agrees_to_less_by_a_plain_yes(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await handed(ann, ben)
@@ -313,6 +322,7 @@ async def test_who_was_paid_agrees_to_less_by_a_plain_yes(lane: Street) -> None:
     assert shown_trade(node, node.desk.trade(trade))["legs"][0]["paid_minor"] == 400
 
 
+@pytest.mark.slow
 async def test_who_is_owed_money_says_with_it_that_less_came(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await handed(ann, ben)
@@ -327,6 +337,7 @@ async def test_who_is_owed_money_says_with_it_that_less_came(lane: Street) -> No
         assert marks(household, trade)[0]["put_right"]
 
 
+@pytest.mark.slow
 async def test_a_loan_that_is_back_before_anybody_confirmed_it_is_paid_and_finished(
     lane: Street,
 ) -> None:

@@ -53,6 +53,7 @@ async def handed(giver: Household, taker: Household, trade: bytes) -> None:
     await giver.participant.desk.handover(trade, taker.code(trade), None)
 
 
+@pytest.mark.slow
 async def test_a_later_day_stands_though_the_yes_to_it_comes_after_the_first(
     lane: Street, tmp_path: Path
 ) -> None:
@@ -91,6 +92,7 @@ async def test_a_later_day_stands_though_the_yes_to_it_comes_after_the_first(
         await household.sees(trade, TradeState.SETTLED)
 
 
+@pytest.mark.slow
 async def test_a_day_that_nobody_agreed_to_ends_by_itself(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     soon_ms = lane.clock() + 60 * MINUTE_MS
@@ -106,6 +108,7 @@ async def test_a_day_that_nobody_agreed_to_ends_by_itself(lane: Street) -> None:
     assert shown(ann, trade)["put_off_until_ms"] is None
 
 
+@pytest.mark.slow
 async def test_a_loan_given_in_a_swap_comes_back(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     hammer, saw = await ann.list(**ONE, name="Hammer"), await ben.list(**LENT, name="Saw")
@@ -129,6 +132,7 @@ async def test_a_loan_given_in_a_swap_comes_back(lane: Street) -> None:
     assert ben.remaining(saw) == 1
 
 
+@pytest.mark.slow
 async def test_a_swap_ends_once_its_other_half_is_promised_to_somebody(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lamp, book = await ann.list(**ONE, name="Lamp"), await ben.list(**ONE, name="Book")
@@ -145,6 +149,7 @@ async def test_a_swap_ends_once_its_other_half_is_promised_to_somebody(lane: Str
     assert ann.remaining(lamp) == 1
 
 
+@pytest.mark.slow
 async def test_a_swap_goes_on_though_its_giver_has_edited_what_is_given(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lamp, book = await ann.list(**ONE, name="Lamp"), await ben.list(**ONE, name="Book")
@@ -156,6 +161,7 @@ async def test_a_swap_goes_on_though_its_giver_has_edited_what_is_given(lane: St
         await household.sees(swap, TradeState.CONFIRMED)
 
 
+@pytest.mark.slow
 async def test_nobody_is_told_to_accept_what_is_partly_gone(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     await ann.vouch(ben)
@@ -169,6 +175,7 @@ async def test_nobody_is_told_to_accept_what_is_partly_gone(lane: Street) -> Non
     assert not [line for line in commands(ann, both) if line == f"passby accept {both.hex()[:8]}"]
 
 
+@pytest.mark.slow
 async def test_a_giver_is_not_told_that_others_goods_pay_for_its_own(lane: Street) -> None:
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
     lamp, bike = await ann.list(**ONE, name="Lamp"), await cyd.list(**ONE, name="Bike")
@@ -196,6 +203,7 @@ async def bring_back(lister: Household, taker: Household, trade: bytes) -> None:
     await lister.sees(trade, TradeState.RETURNED)
 
 
+@pytest.mark.slow
 async def test_what_comes_back_to_an_edited_offer_is_on_offer_again(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     ladder, trade = await lent_after_an_edit(ann, ben)
@@ -209,6 +217,7 @@ async def test_what_comes_back_to_an_edited_offer_is_on_offer_again(lane: Street
     await eventually(lambda: ben.remaining(newest) == 1)
 
 
+@pytest.mark.slow
 async def test_what_comes_back_after_its_offers_end_is_on_offer_anew(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     ladder = await ann.list(**LENT, name="Ladder", until_ms=lane.clock() + DAY_MS)
@@ -228,6 +237,7 @@ async def test_what_comes_back_after_its_offers_end_is_on_offer_anew(lane: Stree
         assert custody["words"].endswith("on offer again")
 
 
+@pytest.mark.slow
 async def test_a_strangers_second_wish_is_put_in_line(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     can, pump = await ann.list(**ONE, name="Can"), await ann.list(**ONE, name="Pump")
@@ -250,6 +260,7 @@ async def test_whoever_has_left_already_may_say_so_again(lane: Street) -> None:
     await ann.sees(trade, TradeState.CANCELLED)
 
 
+@pytest.mark.slow
 async def test_whoever_waits_in_line_gets_it_though_the_offer_was_edited(lane: Street) -> None:
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
     lamps = await ann.list(**ONE | {"amount": 2}, name="Lamp")
@@ -267,6 +278,7 @@ async def test_whoever_waits_in_line_gets_it_though_the_offer_was_edited(lane: S
         await household.sees(second, TradeState.CONFIRMED)
 
 
+@pytest.mark.slow
 async def test_what_is_left_can_be_handed_over_after_a_part_went_back(lane: Street) -> None:
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
     can, pump = await ann.list(**ONE, name="Can"), await cyd.list(**ONE, name="Pump")
@@ -286,6 +298,7 @@ async def test_what_is_left_can_be_handed_over_after_a_part_went_back(lane: Stre
     await cyd.participant.desk.handover(trade, ben.code(trade), None)
 
 
+@pytest.mark.slow
 async def test_each_of_two_givers_gets_its_own_back_by_its_words(lane: Street) -> None:
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
     saw, drill = await ann.list(**LENT, name="Saw"), await cyd.list(**LENT, name="Drill")
@@ -330,6 +343,7 @@ async def test_a_giver_is_asked_about_a_gift_that_came_without_a_hand_over(lane:
         await household.sees(trade, TradeState.SETTLED)
 
 
+@pytest.mark.slow
 async def test_a_clock_that_was_ahead_for_a_while_hides_no_trade(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     asked = await proposed(ben, ann, await ann.list(**ONE, name="Lamp"))

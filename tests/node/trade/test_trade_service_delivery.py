@@ -22,6 +22,7 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
+@pytest.mark.slow
 async def test_goods_go_from_hand_to_hand_and_each_is_paid(lane: Street) -> None:
     delivery = await Delivery.confirmed(lane)
     ann, ben, cyd = delivery.all
@@ -49,6 +50,7 @@ async def test_goods_go_from_hand_to_hand_and_each_is_paid(lane: Street) -> None
     await delivery.stock_is(goods=(473, 0), room=(4527, 0))
 
 
+@pytest.mark.slow
 async def test_what_came_is_not_measured_by_the_room_of_a_carrier_who_says_nothing(
     lane: Street,
 ) -> None:
@@ -63,6 +65,7 @@ async def test_what_came_is_not_measured_by_the_room_of_a_carrier_who_says_nothi
     await ben.participant.desk.receive(delivery.id, 473)
 
 
+@pytest.mark.slow
 async def test_goods_can_go_through_two_carriers(lane: Street) -> None:
     ann, ben, cyd, dan = await lane.settle("ann", "ben", "cyd", "dan")
     goods = await ann.list()
@@ -99,6 +102,7 @@ async def test_goods_can_go_through_two_carriers(lane: Street) -> None:
 # --- one leg fails, all fail ------------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_a_carrier_that_declines_frees_the_givers_goods(lane: Street) -> None:
     delivery = await Delivery.proposed(lane)
     await delivery.ann.participant.desk.accept(delivery.id)
@@ -116,6 +120,7 @@ async def test_a_carrier_that_never_answers_frees_the_givers_goods(lane: Street)
     await eventually(lambda: delivery.ann.remaining(delivery.goods) == 946)
 
 
+@pytest.mark.slow
 async def test_a_carrier_that_never_comes_is_no_ones_fault_and_all_is_free_again(
     lane: Street,
 ) -> None:
@@ -128,6 +133,7 @@ async def test_a_carrier_that_never_comes_is_no_ones_fault_and_all_is_free_again
 # --- on the way -------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_goods_that_nobody_takes_go_back_and_are_on_offer_again(lane: Street) -> None:
     delivery = await Delivery.under_way(lane)
     ann, ben, cyd = delivery.all
@@ -151,6 +157,7 @@ async def test_goods_that_nobody_takes_go_back_and_are_on_offer_again(lane: Stre
     await delivery.all_see(TradeState.RETURNED)
 
 
+@pytest.mark.slow
 async def test_each_party_is_told_whose_turn_it_is_and_where_the_goods_are(lane: Street) -> None:
     delivery = await Delivery.confirmed(lane)
     ann, ben, cyd = delivery.all

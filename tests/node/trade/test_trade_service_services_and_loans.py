@@ -200,6 +200,7 @@ async def test_a_swap_is_found_by_names_where_no_money_is_asked(lane: Street) ->
     assert (swap.own.id, swap.other.id) == (own, eggs)
 
 
+@pytest.mark.slow
 async def test_the_words_for_what_comes_in_a_swap_do_not_give_back_what_went(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     jam = await ann.list(name="Jam", category="food/jam")

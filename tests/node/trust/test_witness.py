@@ -59,6 +59,7 @@ def cover(taker: Household, trade: bytes) -> Cover:
     return found
 
 
+@pytest.mark.slow
 async def test_a_buyer_confirms_once_two_of_three_witnesses_have_cosigned(
     place: tuple[Maker, Path | None],
 ) -> None:
@@ -87,6 +88,7 @@ async def test_a_buyer_without_a_policy_waits_for_nobody(lane: Street) -> None:
     assert ben.participant.quorum.cover(ben.participant.desk.trade(trade)) is None
 
 
+@pytest.mark.slow
 async def test_a_buyer_who_is_cut_off_from_the_witnesses_waits_and_names_who_is_lacking(
     lane: Street,
 ) -> None:
@@ -136,6 +138,7 @@ async def test_a_neighbour_gives_the_checkpoint_of_a_lister_that_is_asleep(lane:
     await eventually(lambda: ben.trade(trade).confirm)
 
 
+@pytest.mark.slow
 async def test_witnesses_that_were_not_needed_once_are_asked_the_next_time(lane: Street) -> None:
     ann, ida, ben, *witnesses = await lane.settle("ann", "ida", "ben", "carl", "dora", "emil")
     ben.policy = policy(1, *witnesses)
@@ -167,6 +170,7 @@ async def test_a_policy_that_cannot_be_read_confirms_nothing(lane: Street) -> No
 # --- before paying in advance ------------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_before_paying_in_advance_old_cosignatures_do_not_count(lane: Street) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")
     ben.policy = policy(1, carl)
@@ -187,6 +191,7 @@ async def test_before_paying_in_advance_old_cosignatures_do_not_count(lane: Stre
     assert after.at_s >= before.at_s + 600
 
 
+@pytest.mark.slow
 async def test_a_lister_that_sleeps_after_its_commit_keeps_nobody_from_asking(lane: Street) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")
     ben.policy = policy(1, carl)

@@ -10,6 +10,8 @@ from tests.node.web.read_page import Page, route
 from passby.node.web.pages import PATHS
 from passby.protocol.errors import LocalError
 
+pytestmark = pytest.mark.e2e
+
 STARTED_BY = ("tests.node.web.without_features",)
 CORE = {(method, path) for method, path, screen in PATHS if ".features." not in screen.__module__}
 

@@ -32,6 +32,7 @@ def test_a_drawing_shows_the_thing_or_there_is_none(name: str, drawing: str) -> 
     assert drawing_of({"name": name, "category": "food"}) == drawing
 
 
+@pytest.mark.slow
 def test_every_drawing_that_a_thing_gets_is_there_for_pages_and_for_chats() -> None:
     for drawing in {drawing_of({"name": line.ways[0][0]}) for line in LISTED}:
         assert (FOLDER / f"static/art/{drawing}.svg").is_file()

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
 from tests.node.web.browsers import Browser, listed
 
 from passby.node.web import qr_code
+
+pytestmark = pytest.mark.e2e
 
 
 def test_the_sheet_has_what_is_on_offer_and_lets_everybody_in_without_trust(

@@ -45,6 +45,7 @@ def owner(anna: Household) -> tuple[str, str]:
     return entered(anna.post("/v1/page")["link"])
 
 
+@pytest.mark.e2e
 def test_without_a_pass_there_is_nothing_to_see(owner: tuple[str, str]) -> None:
     origin, cookie = owner
     name = cookie.partition("=")[0]
@@ -54,6 +55,7 @@ def test_without_a_pass_there_is_nothing_to_see(owner: tuple[str, str]) -> None:
     assert ask(origin, "/node/again", {}).status == 401
 
 
+@pytest.mark.e2e
 def test_a_link_works_once_and_not_for_who_only_looks(anna: Household) -> None:
     link = anna.post("/v1/page")["link"]
     origin, _, key = link.partition("/enter/")
@@ -73,6 +75,7 @@ def test_a_link_works_once_and_not_for_who_only_looks(anna: Household) -> None:
     assert ask(origin, again, Cookie=cookie).cookie == cookie
 
 
+@pytest.mark.e2e
 @pytest.mark.parametrize(
     "said",
     [
@@ -102,6 +105,7 @@ ONLY_ROOT = pytest.mark.skipif(os.getuid() != 0, reason="only root can be somebo
 BY_A_HOST = forwarded("https", "elm-street.test")
 
 
+@pytest.mark.e2e
 @ONLY_ROOT
 def test_another_user_of_the_machine_has_nothing_of_a_pass(
     anna: Household, owner: tuple[str, str]
@@ -114,6 +118,7 @@ def test_another_user_of_the_machine_has_nothing_of_a_pass(
     assert asked_by(0, f"{origin}/", f"Cookie: {cookie}") == asked_by(0, proof) == 200
 
 
+@pytest.mark.e2e
 @ONLY_ROOT
 def test_a_guest_is_let_in_whichever_user_runs_the_host_by_now(anna: Household) -> None:
     origin, _, key = anna.post("/v1/page")["link"].partition("/enter/")
@@ -149,6 +154,7 @@ def test_a_full_disk_keeps_nobody_out(tmp_path: Path) -> None:
     assert passes.open_page(held, 1).id == held.id
 
 
+@pytest.mark.e2e
 def test_a_browser_that_comes_is_given_its_pass_anew(anna: Household) -> None:
     origin, cookie = entered(anna.post("/v1/page")["link"])
     assert ask(origin, "/", Cookie=cookie).cookie == cookie
@@ -180,12 +186,14 @@ def test_a_pass_ends_after_a_year_in_which_its_browser_did_not_come(tmp_path: Pa
     assert passes.all() == ()
 
 
+@pytest.mark.e2e
 def test_another_host_is_refused(owner: tuple[str, str]) -> None:
     origin, cookie = owner
     for host in ("else.test", "else.test:80", "127.0.0.1:1", ""):
         assert ask(origin, "/", Cookie=cookie, Host=host).status in {400, 403}
 
 
+@pytest.mark.e2e
 def test_a_form_from_another_page_is_refused(owner: tuple[str, str]) -> None:
     origin, cookie = owner
     for other in ("http://else.test", "null", "https://" + origin.removeprefix("http://")):
@@ -196,6 +204,7 @@ def test_a_form_from_another_page_is_refused(owner: tuple[str, str]) -> None:
         assert ask(origin, "/", None, Sec_Fetch_Mode="no-cors", **fetched).status == 403
 
 
+@pytest.mark.e2e
 def test_a_phone_does_what_it_is_for(anna: Household) -> None:
     link = anna.post("/v1/page", {"scope": "door", "name": "Phone"})["link"]
     origin, cookie = entered(link)
@@ -248,6 +257,7 @@ def test_a_server_with_a_certificate_may_lead_here() -> None:
     assert not is_called("a.b.home.test", frozenset({"*.home.test"}))
 
 
+@pytest.mark.e2e
 def test_people_and_settings_are_changed_by_forms(anna: Household, owner: tuple[str, str]) -> None:
     origin, cookie = owner
     wrong = ask(origin, "/node", {"pay_to": "DE00 1234"}, Cookie=cookie)
@@ -261,6 +271,7 @@ def test_people_and_settings_are_changed_by_forms(anna: Household, owner: tuple[
         assert ask(origin, path, Cookie=cookie).status == 200
 
 
+@pytest.mark.e2e
 def test_a_street_is_served_by_a_button(anna: Household, owner: tuple[str, str]) -> None:
     origin, cookie = owner
     assert "Serve my street" in ask(origin, "/street", Cookie=cookie).page
@@ -273,6 +284,7 @@ def test_a_street_is_served_by_a_button(anna: Household, owner: tuple[str, str])
     assert not anna.get("/v1/street")["on"]
 
 
+@pytest.mark.e2e
 def test_a_link_clicked_twice_leads_home(anna: Household) -> None:
     link = anna.post("/v1/page")["link"]
     origin, cookie = entered(link)
@@ -280,6 +292,7 @@ def test_a_link_clicked_twice_leads_home(anna: Household) -> None:
     assert (again.status, again.goes_to) == (303, "/")
 
 
+@pytest.mark.slow
 def test_phones_are_sent_to_an_address_of_the_home_network_only() -> None:
     assert (
         address_at_home(["127.0.0.1", "172.217.20.3", "10.0.0.4", "192.168.1.7"]) == "192.168.1.7"

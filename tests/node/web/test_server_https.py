@@ -112,6 +112,7 @@ def _now_ms() -> int:
     return time.time_ns() // 1_000_000
 
 
+@pytest.mark.e2e
 def test_a_phone_may_do_everything_by_https_and_its_cookie_goes_no_other_way(
     anna: Household, files: tuple[Path, Path]
 ) -> None:
@@ -134,6 +135,7 @@ def test_a_phone_may_do_everything_by_https_and_its_cookie_goes_no_other_way(
     assert phone.ask("/node", Cookie=held)[0] == 200
 
 
+@pytest.mark.e2e
 def test_a_phone_is_told_until_its_pass_is_taken_back(
     anna: Household, files: tuple[Path, Path], service: PushService
 ) -> None:
@@ -162,6 +164,7 @@ def test_a_phone_is_told_until_its_pass_is_taken_back(
     assert anna.post("/v1/notify/test")["told"] == []
 
 
+@pytest.mark.e2e
 def test_guests_are_answered_by_https(anna: Household, files: tuple[Path, Path]) -> None:
     guests = Guests(anna.home.path)
     wait_for("the host", guests.launcher)
@@ -181,6 +184,7 @@ LADDER = {
 }
 
 
+@pytest.mark.e2e
 def test_a_guest_shows_an_offer_to_the_street_and_who_has_a_pass_asks_at_once(
     anna: Household, files: tuple[Path, Path]
 ) -> None:
@@ -234,6 +238,7 @@ def test_a_guest_shows_an_offer_to_the_street_and_who_has_a_pass_asks_at_once(
     assert [phone.ask(named + more)[0] for more in ("", "/ask", ".jpg")] == [404] * 3
 
 
+@pytest.mark.e2e
 def test_an_offer_is_shared_by_a_command(anna: Household, files: tuple[Path, Path]) -> None:
     anna.post("/v1/lots", {"lots": [LADDER]})
 
@@ -250,6 +255,7 @@ def test_an_offer_is_shared_by_a_command(anna: Household, files: tuple[Path, Pat
     assert anna.get("/v1/shared")["offers"] == []
 
 
+@pytest.mark.e2e
 def test_a_renewed_certificate_counts_at_once_and_half_a_one_never(
     anna: Household, files: tuple[Path, Path], tmp_path: Path
 ) -> None:
@@ -287,6 +293,7 @@ def test_a_certificate_that_nobody_renews_is_told_of(
     assert f"{now + timedelta(days=days):%Y-%m-%d}" in detail
 
 
+@pytest.mark.slow
 def test_a_certificate_that_is_missing_is_named(tmp_path: Path) -> None:
     certificate = PageCertificate(tmp_path / "none", tmp_path / "none")
     assert "cannot be read" in check_certificate(certificate, datetime.now(UTC))[1]

@@ -21,6 +21,8 @@ from passby.node.clock import machine_clock
 from passby.node.home.config import with_value
 from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 
+pytestmark = pytest.mark.e2e
+
 NAME = "home.test"
 SETUPS = {
     "as it comes": "",

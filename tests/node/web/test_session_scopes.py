@@ -68,6 +68,7 @@ def addresses(path: str, ids: dict[str, list[str]]) -> list[str]:
     return [re.sub(r"\{\w+\}", one, path) for one in found]
 
 
+@pytest.mark.e2e
 @pytest.mark.parametrize("scope", ["look", "door", "whole"])
 def test_every_page_shows_each_browser_what_the_table_says(
     both: tuple[Browser, Browser], ids: dict[str, list[str]], scope: Scope
@@ -92,6 +93,7 @@ def test_every_page_shows_each_browser_what_the_table_says(
     }
 
 
+@pytest.mark.e2e
 def test_a_phone_hears_only_of_what_it_sees(both: tuple[Browser, Browser]) -> None:
     heard = {scope: ask_missed(Browser(both[0].home, scope)) for scope in ("look", "door", "whole")}
     assert heard["look"] == {"neighbours", "offers"}
@@ -104,6 +106,7 @@ def ask_missed(browser: Browser) -> set[str]:
     return set(re.findall(r'"(\w+)"', browser.get("/missed").page)) - {"seen", "kinds"}
 
 
+@pytest.mark.e2e
 def test_an_open_page_hears_nothing_once_its_pass_is_taken_back(
     both: tuple[Browser, Browser],
 ) -> None:
@@ -121,6 +124,7 @@ def test_an_open_page_hears_nothing_once_its_pass_is_taken_back(
     called.close()
 
 
+@pytest.mark.slow
 def test_the_table_names_only_what_there_is() -> None:
     paths = {path for _, path, _ in PATHS}
     beside = {"/live", "/missed", "/pictures/{id}.jpg", "/houses/{key}.svg", "/streets/{keys}.svg"}

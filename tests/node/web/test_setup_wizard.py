@@ -18,6 +18,8 @@ from tests.shell import run_passby
 from passby.node.home.data_directory import Home
 from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 
+pytestmark = pytest.mark.e2e
+
 _HERE = ("--page", "127.0.0.1:0", "--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns")
 
 

@@ -8,6 +8,8 @@ import pytest
 from tests.node.web.crawl import Visitor, full_homes, new_home
 from tests.node.web.read_page import ROUTES
 
+pytestmark = pytest.mark.e2e
+
 NEW_HOME: Final = {
     ("GET", "/node/words"),
     ("POST", "/node/words"),

@@ -103,11 +103,13 @@ def calls() -> list[Rendered]:
     return list(rendered())
 
 
+@pytest.mark.slow
 def test_each_call_gives_a_template_all_that_it_reads(calls: list[Rendered]) -> None:
     lacking = {(one.where, one.template): read_by(one.template) - one.given for one in calls}
     assert {call: names for call, names in lacking.items() if names} == {}
 
 
+@pytest.mark.slow
 def test_every_template_is_looked_at(calls: list[Rendered]) -> None:
     seen = {call.template for call in calls}
     for name in NAMES:

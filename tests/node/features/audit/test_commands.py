@@ -101,6 +101,7 @@ def test_the_json_of_an_audit_keeps_its_keys(town: Town, capsys: Capture) -> Non
     assert (told["handovers"], told["secrets"]) == (1, 1)
 
 
+@pytest.mark.slow
 def test_a_large_ledger_is_audited_by_several_processes_with_the_same_result(
     town: Town, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -262,6 +263,7 @@ def test_a_page_is_written_beside_what_is_said(town: Town, tmp_path: Path, capsy
     assert town.run("audit", "--html", str(tmp_path / "no" / "where")) == 74
 
 
+@pytest.mark.slow
 def test_a_damaged_ledger_has_its_page_wherever_it_can_be_audited(
     town: Town, tmp_path: Path, capsys: Capture
 ) -> None:

@@ -244,6 +244,7 @@ def test_a_bundle_is_drawn_with_what_it_leaves_out() -> None:
 # --- bounds --------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_long_chain_is_drawn_by_its_newest_and_what_findings_name() -> None:
     store = MemoryStore()
     author = Author("long")

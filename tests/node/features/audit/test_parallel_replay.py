@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from contextlib import closing
 from pathlib import Path
 
+import pytest
 from tests.ledger.authors import NOW_MS, Author
 
 from passby.ledger.audit import audit
@@ -16,6 +17,8 @@ from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
 from passby.node.features.audit.parallel_replay import audit_processes
 from passby.protocol.entry import Record
+
+pytestmark = pytest.mark.slow
 
 
 def hold(store: SqliteStore, records: Sequence[Record]) -> None:

@@ -263,6 +263,7 @@ def test_every_flipped_bit_of_a_file_is_refused(name: str) -> None:
                 check_bundle(bytes(changed), T0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", list(SAMPLES))
 def test_every_flipped_bit_is_refused_even_where_the_hash_is_made_again(name: str) -> None:
     data = SAMPLES[name][:-HASH_BYTES]

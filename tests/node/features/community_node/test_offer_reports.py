@@ -28,6 +28,7 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
+@pytest.mark.slow
 async def test_guests_do_not_see_what_their_host_has_taken_down_and_others_do(
     lane: Street, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

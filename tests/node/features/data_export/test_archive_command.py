@@ -11,6 +11,8 @@ from zipfile import ZipFile
 import pytest
 from tests.node.cli.neighbours import Capture, Pair, until
 
+pytestmark = pytest.mark.e2e
+
 EVIL = "=HYPERLINK(1) <b>Jam"
 
 

@@ -126,6 +126,7 @@ def test_a_certificate_of_another_device_is_refused(
     )
 
 
+@pytest.mark.e2e
 def test_a_lost_device_is_listed_and_sealed(phone: Device, tmp_path: Path, capsys: Capture) -> None:
     """From a backup, without the old device: what a person does whose phone is gone."""
     phone.up()
@@ -154,6 +155,7 @@ def test_a_lost_device_is_listed_and_sealed(phone: Device, tmp_path: Path, capsy
         laptop.says("down")
 
 
+@pytest.mark.e2e
 def test_a_trip_device_does_not_show_whose_it_is(tmp_path: Path, capsys: Capture) -> None:
     trip = Device(tmp_path / "trip", capsys)
     trip.init("--trip")
@@ -187,6 +189,7 @@ def test_a_trip_device_keeps_to_itself_unless_told(tmp_path: Path) -> None:
     assert (usual.mdns, usual.tell) == (True, True)
 
 
+@pytest.mark.e2e
 def test_a_lost_trip_device_is_sealed_with_the_words_and_nothing_else_of_it(
     phone: Device, tmp_path: Path, capsys: Capture
 ) -> None:
@@ -252,6 +255,7 @@ def fork_at(holder: Device, of: Device) -> None:
     store.close()
 
 
+@pytest.mark.e2e
 def test_an_innocent_fork_is_healed_in_public_and_the_device_goes_on(
     phone: Device, tmp_path: Path, capsys: Capture
 ) -> None:

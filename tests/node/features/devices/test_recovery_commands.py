@@ -16,6 +16,8 @@ from tests.shell import run_passby
 from passby.node.api.client import Client
 from passby.node.home.data_directory import Home
 
+pytestmark = pytest.mark.e2e
+
 
 class Again(Neighbour):
     """A home that a command has made."""

@@ -6,11 +6,14 @@ import os
 import shutil
 from pathlib import Path
 
+import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, until
 from tests.node.features.devices.test_recovery_commands import Again, begun, end
 
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.node.home.rollback_guard import NAME, RollbackGuard
+
+pytestmark = pytest.mark.e2e
 
 SAW = ("offer", "Saw", "--category", "tools", "--price", "5EUR")
 

@@ -100,6 +100,7 @@ def test_nearness_is_by_the_xor_of_points() -> None:
     assert nearest(peers, key, 40) == sorted(peers, key=lambda peer: table_distance(peer, key))
 
 
+@pytest.mark.slow
 async def test_five_nodes_in_a_row_find_those_of_their_cell() -> None:
     nodes = [make("0"), make("1", AWAY), make("2", AWAY), make("3", AWAY), make("4")]
     async with chain(*nodes):
@@ -116,6 +117,7 @@ async def test_five_nodes_in_a_row_find_those_of_their_cell() -> None:
         await eventually(lambda: len(first.network.peers()) == 1)
 
 
+@pytest.mark.slow
 async def test_a_record_is_kept_by_several_and_found_when_one_of_them_has_gone() -> None:
     nodes = [make(str(n), AWAY) for n in range(4)]
     seeker, provider = make("seeker"), make("provider")
@@ -131,6 +133,7 @@ async def test_a_record_is_kept_by_several_and_found_when_one_of_them_has_gone()
         assert found.asked <= TABLE_ASKED_MAX
 
 
+@pytest.mark.slow
 async def test_a_lost_neighbour_is_found_by_its_id_and_nobody_else_in_its_place() -> None:
     nodes = [make(str(n), AWAY) for n in range(3)]
     seeker, lost, liar = make("seeker"), make("lost", AWAY), make("liar", AWAY)

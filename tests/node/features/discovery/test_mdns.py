@@ -87,6 +87,7 @@ def test_whatever_a_stranger_sends_is_read_or_refused(
     assert found is None or found.addresses
 
 
+@pytest.mark.slow
 async def test_two_nodes_on_one_network_find_each_other() -> None:
     loopback = ["127.0.0.1"]
 
@@ -162,6 +163,7 @@ trio.run(main)
 """
 
 
+@pytest.mark.e2e
 @pytest.mark.skipif(not can_have_namespaces(), reason="no network namespaces for this user")
 def test_a_network_that_is_joined_later_is_searched_too(tmp_path: Path) -> None:
     script = tmp_path / "later.py"

@@ -126,6 +126,7 @@ async def test_saved_is_what_was_first_asked_less_what_was_paid(lane: Street) ->
     assert await sums(ben) == {"spent": {"EUR": 300}, "saved": {"EUR": 100}}
 
 
+@pytest.mark.slow
 async def test_who_pays_less_than_agreed_for_all_of_it_has_not_saved_that(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await agreed(ann, ben, await ann.list())
@@ -135,6 +136,7 @@ async def test_who_pays_less_than_agreed_for_all_of_it_has_not_saved_that(lane: 
     assert await sums(ann) == {"earned": {"EUR": 150}}
 
 
+@pytest.mark.slow
 async def test_a_gift_and_a_loan_with_a_fee_count_as_what_they_are(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     gift = await agreed(ann, ben, await ann.list(**JAM), 2)
@@ -154,6 +156,7 @@ async def test_a_gift_and_a_loan_with_a_fee_count_as_what_they_are(lane: Street)
     assert await sums(ann) == {"gave": 1, "lent": 1, "earned": {"EUR": 500}}
 
 
+@pytest.mark.slow
 async def test_a_swap_counts_once_on_each_side_and_is_no_gift(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     eggs = {"category": "food/eggs", "unit": "H87", "amount": 6}
@@ -172,6 +175,7 @@ async def test_a_swap_counts_once_on_each_side_and_is_no_gift(lane: Street) -> N
         assert await sums(one) == {"swapped": 1}
 
 
+@pytest.mark.slow
 async def test_what_was_called_off_or_is_disputed_counts_nothing(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
@@ -187,6 +191,7 @@ async def test_what_was_called_off_or_is_disputed_counts_nothing(lane: Street) -
     assert await sums(ann) == await sums(ben) == {}
 
 
+@pytest.mark.slow
 async def test_the_trades_of_all_devices_count_and_each_currency_stays_apart(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     phone = await lane.open("ann's phone", of=ann)

@@ -36,6 +36,7 @@ def test_where_no_process_can_start_the_others_go_on_and_it_is_tried_again_later
     assert len(tries) == 1
 
 
+@pytest.mark.slow
 def test_a_child_that_is_told_to_end_before_it_listens_ends(tmp_path: Path) -> None:
     """Else whoever types `passby down` right after `passby up` waits until it is killed."""
     launching = get_context("spawn").Process(target=launch_and_end, args=(tmp_path,))

@@ -20,6 +20,8 @@ from passby.node.clock import machine_clock
 from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 from passby.protocol.errors import LocalError
 
+pytestmark = pytest.mark.e2e
+
 
 @pytest.fixture(autouse=True)
 def _leave(ada: Operator) -> Iterator[None]:

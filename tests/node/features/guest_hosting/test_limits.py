@@ -47,6 +47,7 @@ def other(ada: Operator) -> MovedIn:
     return ada.take("Lea")
 
 
+@pytest.mark.e2e
 def test_no_node_leaves_its_keys_in_a_core_dump(ada: Operator, other: MovedIn) -> None:
     assert other
     for pid in (ada.pid, ada.guests.launcher(), ada.guests.home("Lea").daemon_pid()):
@@ -54,6 +55,7 @@ def test_no_node_leaves_its_keys_in_a_core_dump(ada: Operator, other: MovedIn) -
         assert max(resource.prlimit(pid, resource.RLIMIT_CORE)) <= 1
 
 
+@pytest.mark.e2e
 def test_a_node_that_has_used_up_its_share_of_the_processor_rests_and_others_answer(
     ada: Operator, greedy: MovedIn, other: MovedIn
 ) -> None:
@@ -109,6 +111,7 @@ class SlowForm:
         return status
 
 
+@pytest.mark.e2e
 def test_of_one_guest_one_form_with_photos_is_under_way_at_a_time(
     ada: Operator, greedy: MovedIn, other: MovedIn
 ) -> None:
@@ -128,6 +131,7 @@ def test_of_one_guest_one_form_with_photos_is_under_way_at_a_time(
         assert {*sending.map(SlowForm.finish, forms)} == {303}
 
 
+@pytest.mark.e2e
 def test_of_the_photos_in_refused_forms_few_are_kept_and_none_of_other_forms(
     ada: Operator, greedy: MovedIn
 ) -> None:
@@ -166,6 +170,7 @@ def test_whoever_is_full_sends_no_form_with_photos() -> None:
     assert all(_TAKES_ROOM.fullmatch(path) for path in with_photos)
 
 
+@pytest.mark.e2e
 def test_made_up_links_shut_nobody_out_who_has_a_good_one(ada: Operator, other: MovedIn) -> None:
     link = ada.command("add", "Zoe", "--anyway")["link"]
     back = ada.command("add", "Lea")["link"].removeprefix(other.origin)
@@ -180,6 +185,7 @@ def test_made_up_links_shut_nobody_out_who_has_a_good_one(ada: Operator, other: 
     assert "passby open" not in again.page
 
 
+@pytest.mark.e2e
 def test_an_import_lists_no_more_than_a_guest_may_have(
     ada: Operator, other: MovedIn, tmp_path: Path
 ) -> None:
@@ -196,6 +202,7 @@ def test_an_import_lists_no_more_than_a_guest_may_have(
     assert "Lamp 1" not in str(ada.node("Lea").call("GET", "/v1/book", query={"own": 1}))
 
 
+@pytest.mark.e2e
 def test_a_form_waits_for_a_node_that_starts_again(ada: Operator, other: MovedIn) -> None:
     lea = ada.wait_for_guest("Lea")
     os.kill(lea, signal.SIGKILL)

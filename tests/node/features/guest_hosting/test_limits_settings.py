@@ -115,6 +115,7 @@ def test_few_come_at_a_time_whom_nobody_has_invited(
         let_come(guests, "Eva", COMING_FOR_MS * 3)
 
 
+@pytest.mark.e2e
 def test_a_guest_is_found_however_a_keyboard_writes_the_name(tmp_path: Path) -> None:
     own = Config(name="Ada", cell="881969c9b7fffff")
     home, _ = create_home(tmp_path / "ada", own, now_ms=1)

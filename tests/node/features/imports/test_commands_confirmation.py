@@ -25,6 +25,8 @@ from passby.node.features.imports.upload import BATCH
 from passby.node.features.sensors.registry import SensorSaid
 from passby.protocol.keys import SigningKey
 
+pytestmark = pytest.mark.e2e
+
 BANK = "Datum;Naam;Rekening;Af Bij;Bedrag (EUR)\n20261201;Employer;NL00BANK0123456789;Bij;2500,00\n"
 OFFERS = (
     ("Drill", "--lend", "2 days", "--price", "3EUR", "--at", "52.0912,5.1214", "--cell-res", "6"),

@@ -16,6 +16,8 @@ from tests.node.cli.neighbours import Capture, Neighbour, until
 from passby.ledger.store_sqlite import SqliteReader
 from passby.node.home.data_directory import Home
 
+pytestmark = pytest.mark.e2e
+
 ROWS = 1200
 
 

@@ -10,6 +10,8 @@ from tests.node.cli.neighbours import Capture, Neighbour, at_terminal
 
 from passby.node.cli import run
 
+pytestmark = pytest.mark.e2e
+
 HEAD = "name,amount,price\n"
 
 

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from tests.node.cli.neighbours import Capture, Pair
 from tests.node.features.imports.programs import KEY, homebox, program
+
+pytestmark = pytest.mark.e2e
 
 
 def test_tables_that_belong_together_are_looked_at_before_they_are_kept(

@@ -200,6 +200,7 @@ async def test_a_watched_folder_follows_its_file(shop: Shop, tmp_path: Path) -> 
     assert shop.on_offer() == {}
 
 
+@pytest.mark.slow
 async def test_a_watched_folder_follows_its_photos(shop: Shop, tmp_path: Path) -> None:
     shop.config = msgspec.structs.replace(shop.config, stock_folder=str(tmp_path))
 

@@ -50,6 +50,7 @@ def opened(ada: Operator, link: str, form: dict[str, str] | None = None) -> Answ
     return ask(door(ada), link.removeprefix(ORIGIN), form, **LED)
 
 
+@pytest.mark.e2e
 def test_the_page_shows_offers_and_hands_out_the_package_that_the_message_names(
     ada: Operator,
 ) -> None:
@@ -75,6 +76,7 @@ def test_the_page_shows_offers_and_hands_out_the_package_that_the_message_names(
     assert opened(ada, f"{made['page']}/{NAME}").status == 404
 
 
+@pytest.mark.e2e
 def test_a_link_that_was_never_given_shows_nothing_and_gives_no_place(ada: Operator) -> None:
     page = ada.get("/v1/invitation")["page"]
     wrong = page[:-1] + ("A" if page[-1] != "A" else "B")
@@ -83,6 +85,7 @@ def test_a_link_that_was_never_given_shows_nothing_and_gives_no_place(ada: Opera
     assert opened(ada, f"{wrong}/begin", {}).status == 403
 
 
+@pytest.mark.e2e
 def test_an_invitation_gives_one_place_whatever_its_guest_is_called(ada: Operator) -> None:
     page = ada.get("/v1/invitation")["page"]
     first, second = (opened(ada, f"{page}/begin", {"thing": "x"}).goes_to for _ in range(2))
@@ -105,6 +108,7 @@ def test_an_invitation_gives_one_place_whatever_its_guest_is_called(ada: Operato
     assert opened(ada, f"{hers}/begin", {"thing": "ab" * 32}).goes_to == f"/come?thing={'ab' * 32}"
 
 
+@pytest.mark.e2e
 def test_a_neighbour_who_takes_guests_is_named_by_an_address_with_https(ada: Operator) -> None:
     owner = Browser(ada)
     assert owner.post("/invite/street", street="http://oak.example").status == 422
@@ -131,6 +135,7 @@ async def test_all_that_a_release_builds_is_found_and_handed_out(
     assert shown == ["macos, x86_64", "ubuntu24.04, arm64"]
 
 
+@pytest.mark.slow
 def test_a_package_that_is_not_what_its_checksum_says_is_not_handed_out(tmp_path: Path) -> None:
     packages, found = Packages(tmp_path / "packages"), tmp_path / NAME
     found.write_bytes(b"half of it")

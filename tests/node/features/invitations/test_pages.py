@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
 from tests.node.web.asking import ask
 from tests.node.web.browsers import Browser, listed, words
+
+pytestmark = pytest.mark.e2e
 
 
 def test_it_opens_in_the_home_network_and_leads_to_the_streets_host(

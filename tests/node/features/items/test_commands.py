@@ -12,6 +12,8 @@ from tests.node.cli.neighbours import Capture, Neighbour, Pair, join, refused, t
 
 from passby.node.home.data_directory import Home
 
+pytestmark = pytest.mark.e2e
+
 
 def history(one: Neighbour, capsys: Capture, name: str) -> list[str]:
     return [event["kind"] for event in one.says(capsys, "thing", "show", name)["events"]]

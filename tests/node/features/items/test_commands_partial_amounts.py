@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 from tests.node.cli.neighbours import Capture, Pair, refused, told
 
+pytestmark = pytest.mark.e2e
+
 
 @pytest.mark.parametrize(
     ("line", "amount"),

@@ -6,9 +6,12 @@ import csv
 import json
 from pathlib import Path
 
+import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, Pair, finds, told, until
 
 from passby.node.cli import run
+
+pytestmark = pytest.mark.e2e
 
 
 def minted(maker: Neighbour, capsys: Capture, folder: Path, line: str) -> list[dict[str, str]]:

@@ -5,7 +5,10 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import pytest
 from tests.node.cli.neighbours import Capture, Pair
+
+pytestmark = pytest.mark.e2e
 
 
 def test_a_thing_goes_from_home_to_home_in_a_file(

@@ -66,6 +66,7 @@ async def looked_at_again(*homes: Household) -> None:
             await hands._settle(trade)
 
 
+@pytest.mark.slow
 async def test_a_thing_goes_from_home_to_home_with_its_history(lane: Street) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
@@ -115,6 +116,7 @@ async def test_another_device_of_the_person_goes_on_with_what_the_first_was_hand
     ]
 
 
+@pytest.mark.slow
 async def test_what_is_returned_is_here_again(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
@@ -143,6 +145,7 @@ async def test_what_was_erased_does_not_come_again(lane: Street) -> None:
     assert list(ben.things.every()) == []
 
 
+@pytest.mark.slow
 async def test_of_what_was_mixed_only_what_came_goes_back(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
@@ -179,6 +182,7 @@ async def test_a_false_history_is_told_from_one_that_nobody_has(lane: Street) ->
     assert await ben.participant.histories.get(entry, ben.author) is None
 
 
+@pytest.mark.slow
 async def test_nobody_sells_a_thing_twice_by_listing_it_again(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
@@ -223,6 +227,7 @@ async def test_somebody_else_s_thing_is_not_offered(lane: Street) -> None:
         await ann.list(thing=record.entry.body.refs[0].hex(), unit="H87", amount=1)
 
 
+@pytest.mark.slow
 async def test_questions_for_histories_are_passed_on_at_a_bearable_rate(lane: Street) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
     asked: list[bytes] = []

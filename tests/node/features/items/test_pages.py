@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+import pytest
 from tests.node.pictures.test_barcode_reader import ean, photo
 from tests.node.web.asking import asked_again_at
 from tests.node.web.browsers import Browser, listed, seen, words
@@ -20,6 +21,7 @@ def added(browser: Browser, what: str, **more: str) -> str:
     return answer.goes_to.partition("?")[0]
 
 
+@pytest.mark.e2e
 def test_a_name_is_enough_and_a_sentence_says_more(both: tuple[Browser, Browser]) -> None:
     anna, bo = both
     typed = {"what": "half a litre of paint, 12 euro", "place": "cellar, shelf 2"}
@@ -42,6 +44,7 @@ def test_a_name_is_enough_and_a_sentence_says_more(both: tuple[Browser, Browser]
     assert Browser(anna.home, "look").get(umbrella).status == 403
 
 
+@pytest.mark.e2e
 def test_a_bar_code_names_what_is_here_already(both: tuple[Browser, Browser]) -> None:
     anna, _ = both
     code = "(01)04006381333931(10)L7"
@@ -54,6 +57,7 @@ def test_a_bar_code_names_what_is_here_already(both: tuple[Browser, Browser]) ->
     assert (wrong.status, 'id="code-wrong"' in wrong.page) == (422, True)
 
 
+@pytest.mark.e2e
 def test_a_photo_of_a_bar_code_fills_in_its_field(both: tuple[Browser, Browser]) -> None:
     anna, _ = both
     sent = {"what": "Glue", "read": "yes"}
@@ -66,6 +70,7 @@ def test_a_photo_of_a_bar_code_fills_in_its_field(both: tuple[Browser, Browser])
     assert "Glue" not in anna.read("/things")
 
 
+@pytest.mark.e2e
 def test_home_names_what_is_good_for_some_days_only(both: tuple[Browser, Browser]) -> None:
     anna, _ = both
     added(anna, "yeast", good="2 days")
@@ -76,6 +81,7 @@ def test_home_names_what_is_good_for_some_days_only(both: tuple[Browser, Browser
     assert "Yeast good until" in anna.read("/things")
 
 
+@pytest.mark.e2e
 def test_things_are_found_by_name_place_and_tag(both: tuple[Browser, Browser]) -> None:
     anna, _ = both
     tent = added(anna, "tent", place="attic")
@@ -89,6 +95,7 @@ def test_things_are_found_by_name_place_and_tag(both: tuple[Browser, Browser]) -
     assert "Nothing here is called that." in anna.read("/things", q="zebra")
 
 
+@pytest.mark.e2e
 def test_what_happened_is_one_tap_and_taken_back_by_another(both: tuple[Browser, Browser]) -> None:
     anna, _ = both
     bike = added(anna, "bicycle")
@@ -108,6 +115,7 @@ def test_what_happened_is_one_tap_and_taken_back_by_another(both: tuple[Browser,
     assert anna.get(bike).status == 409
 
 
+@pytest.mark.e2e
 def test_what_went_without_an_offer_is_noted_and_its_offer_taken_back(
     both: tuple[Browser, Browser],
 ) -> None:
@@ -130,12 +138,14 @@ def test_what_went_without_an_offer_is_noted_and_its_offer_taken_back(
     assert "still on offer" not in anna.read(one)
 
 
+@pytest.mark.e2e
 def test_three_pieces_have_no_half(both: tuple[Browser, Browser]) -> None:
     anna, _ = both
     shown = anna.read(added(anna, "3 garden chairs"))
     assert ("All: 3" in shown, "Half" in shown) == (True, False)
 
 
+@pytest.mark.e2e
 def test_a_bottle_is_used_up_by_its_level_and_put_into_another(
     both: tuple[Browser, Browser],
 ) -> None:
@@ -158,6 +168,7 @@ def test_a_bottle_is_used_up_by_its_level_and_put_into_another(
     assert "550 ml of 1 l" in anna.read(oil)
 
 
+@pytest.mark.e2e
 def test_half_a_bottle_goes_to_a_neighbour_with_its_history(both: tuple[Browser, Browser]) -> None:
     anna, bo = both
     oil = added(anna, "1 litre of chain oil", place="Secret drawer")
@@ -187,6 +198,7 @@ def test_half_a_bottle_goes_to_a_neighbour_with_its_history(both: tuple[Browser,
     wait_for("the rest", lambda: "500 ml of 1 l" in anna.read(oil))
 
 
+@pytest.mark.e2e
 def test_what_came_without_a_history_is_kept_by_one_tap(both: tuple[Browser, Browser]) -> None:
     anna, bo = both
     path = seen(bo, listed(anna, name="Garden gnome"))
@@ -208,6 +220,7 @@ def test_what_came_without_a_history_is_kept_by_one_tap(both: tuple[Browser, Bro
     assert "It is among your things." in bo.read(trade)
 
 
+@pytest.mark.e2e
 def test_texts_about_things_are_text(both: tuple[Browser, Browser]) -> None:
     anna, _ = both
     markup = "<img src=x onerror=alert(1)>"
@@ -235,6 +248,7 @@ def _with(page: str, text: str) -> str:
     return page if text in page else ""
 
 
+@pytest.mark.e2e
 def test_a_recall_is_somebodys_turn_until_it_is_answered(both: tuple[Browser, Browser]) -> None:
     anna, bo = both
     product = {"name": "Kettle", "gtin": "4012345678901", "batch": "K1"}
@@ -261,6 +275,7 @@ def test_a_recall_is_somebodys_turn_until_it_is_answered(both: tuple[Browser, Br
     assert "It leaks." in bo.read(kettle)
 
 
+@pytest.mark.e2e
 def test_a_code_without_a_product_number_is_read_as_well(both: tuple[Browser, Browser]) -> None:
     anna, bo = both
     mint = anna.home.post("/v1/mints", {"product": {"name": "Honey"}, "first": "1", "last": "9"})
@@ -270,6 +285,7 @@ def test_a_code_without_a_product_number_is_read_as_well(both: tuple[Browser, Br
     assert "Serial number 1" in jar
 
 
+@pytest.mark.e2e
 def test_what_only_the_owner_knows_is_no_part_of_the_name(both: tuple[Browser, Browser]) -> None:
     anna, _ = both
     path = added(anna, "old toys, top shelf, from my sister")
@@ -279,6 +295,7 @@ def test_what_only_the_owner_knows_is_no_part_of_the_name(both: tuple[Browser, B
     assert thing["notes"]["text"] == "from my sister"
 
 
+@pytest.mark.e2e
 def test_a_year_is_a_picture_whose_figures_open(both: tuple[Browser, Browser]) -> None:
     anna, _ = both
     added(anna, "trombone")

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from tests.node.web.browsers import Browser, seen
 
 from passby.node.lab.demo.local_cluster import wait_for
 from passby.node.parsing.periods import parse_period
 from passby.node.parsing.times import local_zone
+
+pytestmark = pytest.mark.e2e
 
 GTIN = "4012345678901"
 

@@ -13,6 +13,8 @@ from passby.node.features.items.pages import SCANS_AT_ONCE
 from passby.node.lab.demo.local_cluster import Household
 from passby.node.web import qr_code
 
+pytestmark = pytest.mark.e2e
+
 GTIN = "04006381333931"
 
 

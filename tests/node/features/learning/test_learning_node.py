@@ -23,6 +23,7 @@ def lot(side: str, name: str, minor: int) -> dict[str, object]:
     return {"side": side, "name": name, "unit": "H87", "amount": 1, "price": price}
 
 
+@pytest.mark.e2e
 def test_a_node_says_what_is_wanted_and_what_it_costs(tmp_path: Path) -> None:
     place = cell_text(cell_at(52.37, 4.88))
     anna, bo = (

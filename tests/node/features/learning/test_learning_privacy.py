@@ -21,6 +21,8 @@ from passby.node.home.config import Config
 from passby.node.home.initialize import create_home
 from passby.node.notifications.notice_store import NoticeStore
 
+pytestmark = pytest.mark.slow
+
 SEARCHED, OWNED = "xylophone", "Nappies"
 PIECE = {"unit": "H87", "amount": 1, "price": {"minor": 500, "per_amount": 1, "currency": "EUR"}}
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
 from tests.node.features.learning.market import NOW_MS, OldMarket
 
 from passby.ledger.verdicts import Head
@@ -23,6 +24,7 @@ def lively() -> OldMarket:
     return market
 
 
+@pytest.mark.slow
 def test_one_neighbour_alone_moves_neither_the_usual_price_nor_what_is_wanted() -> None:
     market = lively()
     before = market.learnt()

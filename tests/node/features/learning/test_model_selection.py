@@ -44,6 +44,7 @@ def test_a_street_with_habits_is_foretold_better_than_by_any_simple_guess() -> N
     assert 0.85 < spread_scored(expected_demand, street()).held < 0.95
 
 
+@pytest.mark.slow
 def test_where_nothing_can_be_learnt_no_model_is_used() -> None:
     assert all(
         judged("model", expected_demand, GUESSES, noise(seed)).used != "model" for seed in range(5)
@@ -54,6 +55,7 @@ def test_too_few_days_say_nothing() -> None:
     assert judged("model", expected_demand, GUESSES, street()[: DAYS_MIN - 1]).used is None
 
 
+@pytest.mark.slow
 def test_who_looks_ahead_is_caught() -> None:
     def leaks(counts: Counts) -> Counts:
         expected = expected_demand(counts)

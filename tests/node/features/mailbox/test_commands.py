@@ -11,6 +11,8 @@ from tests.node.cli.neighbours import Capture, Neighbour, until
 
 from passby.node.home.data_directory import Home
 
+pytestmark = pytest.mark.e2e
+
 
 @pytest.fixture(scope="module")
 def three(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Neighbour]]:

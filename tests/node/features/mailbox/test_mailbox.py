@@ -67,6 +67,7 @@ async def lent(here: Street) -> tuple[Household, Household, Household, bytes]:
     return ann, ben, hal, trade
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("maker", MAKERS)
 async def test_words_to_a_sleeper_lie_in_its_mailbox_and_reach_it_when_the_sender_sleeps(
     maker: type[Maker],

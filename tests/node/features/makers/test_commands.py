@@ -5,7 +5,10 @@ from __future__ import annotations
 import csv
 from pathlib import Path
 
+import pytest
 from tests.node.cli.neighbours import Capture, Pair, until
+
+pytestmark = pytest.mark.e2e
 
 FLUID = ["--gtin", "4012345678901", "--batch", "L7"]
 

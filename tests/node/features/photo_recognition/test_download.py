@@ -118,6 +118,7 @@ def test_one_wrong_byte_and_all_is_fetched_anew(hub: Hub, file: Path) -> None:
     assert is_whole(file)
 
 
+@pytest.mark.slow
 def test_a_page_in_the_place_of_the_model_is_not_kept(hub: Hub, file: Path) -> None:
     hub.status = 200
     assert failure(file) is Failed.REFUSED
@@ -137,6 +138,7 @@ def test_a_disk_that_takes_no_more_gets_its_room_back(file: Path) -> None:
     assert list(file.parent.iterdir()) == []
 
 
+@pytest.mark.slow
 def test_of_two_at_once_each_has_its_own_try_and_it_comes_once(hub: Hub, file: Path) -> None:
     hub.data = WHOLE[:-1] + b"\1"
     with ThreadPoolExecutor() as pool:

@@ -72,6 +72,7 @@ def offered(browser: Browser, **form: str) -> dict[str, Any]:
     return dict(browser.home.get(f"/v1/lots/{lot}"))
 
 
+@pytest.mark.e2e
 def test_a_photo_is_named_with_its_category_and_what_neighbours_ask(
     anna: Browser, bo: Browser
 ) -> None:
@@ -84,14 +85,17 @@ def test_a_photo_is_named_with_its_category_and_what_neighbours_ask(
     assert re.search(r'value="(Pfanne|Bratpfanne)" data-price="4\s€" data-sure', german.page)
 
 
+@pytest.mark.e2e
 def test_where_nothing_is_known_nothing_is_said(anna: Browser) -> None:
     assert words(anna.post_file("/photo/names", "photo", photo(BLUE))) == ""
 
 
+@pytest.mark.e2e
 def test_a_file_that_is_no_photo_is_told_at_once(anna: Browser) -> None:
     assert "cannot be read" in words(anna.post_file("/photo/names", "photo", b"a note"))
 
 
+@pytest.mark.e2e
 def test_a_known_bar_code_wins_and_its_name_stays_a_name(anna: Browser) -> None:
     keep(anna, '7" Up for 2 euro', gtin="4012345111118")
     code = photo_of_code("4012345111118", zxingcpp.BarcodeFormat.EAN13, 0)
@@ -104,6 +108,7 @@ def test_a_known_bar_code_wins_and_its_name_stays_a_name(anna: Browser) -> None:
     assert said == ("7\N{DOUBLE PRIME} Up for 2 euro", 0, "4012345111118")
 
 
+@pytest.mark.e2e
 def test_the_category_follows_the_name_until_one_is_chosen(anna: Browser) -> None:
     assert '<option value="">Tools (suggested)<' in anna.get("/offer", what="Hammer").page
     assert 'value="toys" selected' in anna.get("/offer", what="Hammer", category="toys").page
@@ -111,6 +116,7 @@ def test_the_category_follows_the_name_until_one_is_chosen(anna: Browser) -> Non
     assert offered(anna, what="Hammer", category="toys")["category"] == "toys"
 
 
+@pytest.mark.e2e
 def test_the_usual_price_gives_way_to_any_other(anna: Browser) -> None:
     def minor(**typed: str) -> int:
         form = {"what": "Pot", "price": "€ 4", "usual": "€ 4", **typed}
@@ -120,6 +126,7 @@ def test_the_usual_price_gives_way_to_any_other(anna: Browser) -> None:
     assert (minor(what="Pot, free"), minor(way="lend")) == (0, 0)
 
 
+@pytest.mark.e2e
 def test_a_photo_finds_offers_and_own_things_and_nothing_of_it_leaves(
     anna: Browser, bo: Browser
 ) -> None:
@@ -147,6 +154,7 @@ def test_a_photo_finds_offers_and_own_things_and_nothing_of_it_leaves(
     assert named in folder.with_suffix(".sent").read_bytes()
 
 
+@pytest.mark.e2e
 def test_all_own_photos_are_compared_once_and_meanwhile_that_is_said(anna: Browser) -> None:
     for number in range(5):
         keep(anna, f"Heirloom {number}", handed_in(anna, photo((number * 5, 240, 0))))
@@ -164,6 +172,7 @@ def test_all_own_photos_are_compared_once_and_meanwhile_that_is_said(anna: Brows
     assert [one.stat().st_mtime_ns for one in whole] == written
 
 
+@pytest.mark.e2e
 def test_several_things_become_several_offers_once_or_none_does(anna: Browser, bo: Browser) -> None:
     def up() -> list[tuple[str, int]]:
         lots = anna.home.get("/v1/book", own=1)["lots"]
@@ -186,6 +195,7 @@ def test_several_things_become_several_offers_once_or_none_does(anna: Browser, b
     assert up() == [("Frying pan", 400), ("Lemons", 0)]
 
 
+@pytest.mark.e2e
 def test_without_the_model_a_yes_is_asked_for_and_a_failure_is_told(bo: Browser) -> None:
     asked = bo.post_file("/photo/names", "photo", photo(RED))
     assert "Yes, download it (372 MB)" in words(asked)
@@ -197,6 +207,7 @@ def test_without_the_model_a_yes_is_asked_for_and_a_failure_is_told(bo: Browser)
     assert bo.post_file("/offer", "photo", photo(RED), what="Pot").status == 303
 
 
+@pytest.mark.e2e
 def test_a_damaged_model_is_deleted_and_a_whole_one_when_that_is_asked(bo: Browser) -> None:
     file = bo.home.home.path / FILE
     put_model(bo.home.home.path)
@@ -215,6 +226,7 @@ def test_a_damaged_model_is_deleted_and_a_whole_one_when_that_is_asked(bo: Brows
     assert list(file.parent.iterdir()) == []
 
 
+@pytest.mark.e2e
 def test_a_guest_has_the_model_of_the_host_and_cannot_delete_it(anna: Browser) -> None:
     model = PhotoModel(anna.home.home.path / "guests/cem")
     with pytest.raises(RefusedError, match="Only your host"):
@@ -226,6 +238,7 @@ def test_the_things_that_photos_show_are_still_listed() -> None:
     assert [thing for thing in ThingVectors().things if thing and not called(thing, "en")] == []
 
 
+@pytest.mark.slow
 def test_the_bench_counts_what_is_right_and_what_is_sure_and_wrong(tmp_path: Path) -> None:
     put_model(tmp_path)
     for name, colour in (("red", RED), ("green", GREEN), ("blue", BLUE)):

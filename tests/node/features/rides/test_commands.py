@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 from tests.node.cli.neighbours import Neighbour, until
 
+pytestmark = pytest.mark.e2e
+
 WAY = ("ride", "--from", "home", "--to", "52.31,4.60")
 
 

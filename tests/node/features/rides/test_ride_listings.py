@@ -66,6 +66,7 @@ async def publish(who: Household, ride: Ride, wish: Listing | None, *rooms: List
     return msgspec.structs.replace(ride, listed=tuple(await wayside(who).publish(said)))
 
 
+@pytest.mark.slow
 async def test_a_published_wish_is_a_request_that_neighbours_match_until_it_is_taken_back(
     lane: Street,
 ) -> None:
@@ -133,6 +134,7 @@ async def test_seats_and_boot_are_two_lots_on_the_way_with_its_hours(lane: Stree
     assert {lot.id for lot, _ in found} == {seats, boot}
 
 
+@pytest.mark.slow
 async def test_a_seat_that_is_agreed_on_outlives_the_ride_that_offered_it(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     ride = await publish(ben, ride_from(ben), None, SEATS, BOOT)
@@ -149,6 +151,7 @@ async def test_a_seat_that_is_agreed_on_outlives_the_ride_that_offered_it(lane: 
     assert stock.remaining == 0
 
 
+@pytest.mark.slow
 async def test_seats_and_boot_are_taken_together_or_not_at_all(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     await ben.vouch(ann)  # a stranger may have one lot set aside at a time

@@ -172,6 +172,7 @@ async def test_a_ride_without_a_way_or_in_the_past_is_refused() -> None:
         rides.add(eastward(depart_ms=1))
 
 
+@pytest.mark.slow
 async def test_there_are_only_so_many_rides() -> None:
     rides = Passer().rides
     for _ in range(RIDES_MAX):

@@ -106,6 +106,7 @@ def price(minor: int) -> dict[str, Any]:
     return {"price": {"minor": minor, "per_amount": 1, "currency": "EUR"}}
 
 
+@pytest.mark.slow
 async def test_a_wish_proposes_by_itself_and_a_rule_accepts_it(
     lane: Street, tmp_path: Path
 ) -> None:
@@ -129,6 +130,7 @@ async def test_a_wish_proposes_by_itself_and_a_rule_accepts_it(
     assert len(wisher.taken) == 1
 
 
+@pytest.mark.slow
 async def test_a_wish_never_buys_by_category_what_is_called_something_else(
     lane: Street, tmp_path: Path
 ) -> None:
@@ -304,6 +306,7 @@ def standing(ann: Household, lot: bytes) -> dict[bytes, int]:
     return {bid.who: bid.worth for bid in held}
 
 
+@pytest.mark.slow
 async def test_the_place_goes_to_who_would_pay_more_for_a_step_above_the_other(
     lane: Street, tmp_path: Path
 ) -> None:
@@ -325,6 +328,7 @@ async def test_the_place_goes_to_who_would_pay_more_for_a_step_above_the_other(
     assert ann.participant.desk.trade(trade.id).state is TradeState.CONFIRMED
 
 
+@pytest.mark.slow
 async def test_who_wins_and_is_silent_makes_way_for_the_next(lane: Street, tmp_path: Path) -> None:
     ann, (next_, gone), lot = await bidding(lane, tmp_path, 150, 400)
     # Above all that the other will bid, or that one might still win the place.
@@ -457,6 +461,7 @@ def test_rules_that_would_act_without_a_bound_are_refused(text: str) -> None:
         parse_rules(text, "rules.toml")
 
 
+@pytest.mark.slow
 async def test_a_wish_passes_over_what_is_recalled(lane: Street, tmp_path: Path) -> None:
     ann, ben = await lane.settle("ann", "ben")
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=3), ann)

@@ -102,6 +102,7 @@ class Assistant:
         }
 
 
+@pytest.mark.e2e
 async def test_things_appear_in_home_assistant_until_nobody_wants_that(
     lane: Street, tmp_path: Path
 ) -> None:
@@ -147,6 +148,7 @@ async def test_things_appear_in_home_assistant_until_nobody_wants_that(
         sources.add("file:/tmp/readings.json", shows_things=True)
 
 
+@pytest.mark.e2e
 async def test_what_went_while_the_node_was_off_is_taken_back_once_it_runs(
     lane: Street, tmp_path: Path
 ) -> None:
@@ -178,6 +180,7 @@ def test_what_others_write_in_the_name_of_this_node_names_no_topic_of_theirs() -
     assert len(announced_ids(json.dumps({"components": many}).encode())) == 200
 
 
+@pytest.mark.e2e
 async def test_a_sensor_that_has_died_is_unknown_in_home_assistant(
     lane: Street, tmp_path: Path
 ) -> None:

@@ -32,6 +32,7 @@ def say(broker: Mosquitto, *messages: str, retain: bool = False) -> None:
     )
 
 
+@pytest.mark.e2e
 async def test_no_message_is_lost_over_restarts_of_broker_and_node(tmp_path: Path) -> None:
     stored: list[BrokerMessage] = []
     refusing = True
@@ -83,6 +84,7 @@ async def says(broker: Mosquitto, topic: str) -> None:
     await trio.to_thread.run_sync(send)
 
 
+@pytest.mark.e2e
 async def test_a_broker_keeps_nothing_for_whoever_hears_it_no_longer(tmp_path: Path) -> None:
     sources, heard = listening()
     with mosquitto(tmp_path / "broker") as broker:
@@ -100,6 +102,7 @@ async def test_a_broker_keeps_nothing_for_whoever_hears_it_no_longer(tmp_path: P
     assert heard() == {"first", "third"}
 
 
+@pytest.mark.e2e
 async def test_two_parts_of_one_broker_are_heard_side_by_side(tmp_path: Path) -> None:
     sources, heard = listening()
     with mosquitto(tmp_path / "broker") as broker:
@@ -140,6 +143,7 @@ def test_topics_of_a_broker_are_heard(topic: str) -> None:
     assert source.topic == (topic or "#")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "packet",
     [b"\x30\x01\x00", b"\x32\x03\x00\x01a", b"\x90\x01\x00", b"\x30\x03\x00\x01\xff", b"\xff" * 9],

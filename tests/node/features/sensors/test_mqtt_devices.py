@@ -68,6 +68,7 @@ async def announce(broker: Mosquitto, sensors: Sensors, *devices: tuple[str, Any
     await eventually(lambda: mark in {one.sensor for one in sensors.found()})
 
 
+@pytest.mark.e2e
 async def test_a_device_is_the_same_under_another_name_and_another_under_its_name_is_not(
     tmp_path: Path,
 ) -> None:
@@ -94,6 +95,7 @@ async def test_a_device_is_the_same_under_another_name_and_another_under_its_nam
                 assert sensors.now(JAR).value == 30
 
 
+@pytest.mark.e2e
 async def test_a_door_is_open_when_its_contact_says_what_it_has_announced_for_that(
     tmp_path: Path,
 ) -> None:
@@ -110,6 +112,7 @@ async def test_a_door_is_open_when_its_contact_says_what_it_has_announced_for_th
             await eventually(lambda: sensors.now(door).value == 1)
 
 
+@pytest.mark.e2e
 async def test_a_broker_that_refuses_a_topic_is_named(tmp_path: Path) -> None:
     plugin = next(Path("/usr").glob("lib*/**/mosquitto_dynamic_security.so"), None)  # noqa: ASYNC240  # a look into a folder
     if plugin is None:
@@ -135,6 +138,7 @@ async def test_a_broker_that_refuses_a_topic_is_named(tmp_path: Path) -> None:
             assert not faults(sources)
 
 
+@pytest.mark.e2e
 async def test_a_wrong_password_is_named_and_tried_again_when_the_person_says_so(
     tmp_path: Path,
 ) -> None:

@@ -147,6 +147,7 @@ async def test_a_car_that_is_off_is_left_alone_and_the_person_told_why() -> None
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 async def test_a_folder_of_drives_goes_on_where_the_last_one_ended(tmp_path: Path) -> None:
     clock, folder = (lambda: START_MS + 3_600_000), tmp_path / "torqueLogs"
     (folder / "first").mkdir(parents=True)

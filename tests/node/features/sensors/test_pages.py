@@ -7,10 +7,13 @@ import re
 import time
 from pathlib import Path
 
+import pytest
 from tests.node.features.items.test_pages import added
 from tests.node.web.browsers import Browser, words
 
 from passby.node.lab.demo.local_cluster import wait_for
+
+pytestmark = pytest.mark.e2e
 
 
 def says(file: Path, *readings: tuple[str, str, float, float]) -> None:

@@ -284,6 +284,7 @@ async def test_a_rule_for_everything_asks_of_some_things_first(lane: Street) -> 
     assert len(list(drafts.every())) == 21
 
 
+@pytest.mark.slow
 async def test_a_reading_has_only_its_thing_and_those_alike_looked_at(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import random
 
+import pytest
 from tests.node.features.rides.test_ride_planner import HOUR_MS, Passer
 
 from passby.node.features.items.inventory import OwnThings
@@ -19,6 +20,8 @@ from passby.node.features.sensors.value_parsing import SensorReading
 from passby.node.market.inventory_rules import WhenRule
 from passby.protocol.product_description import Product
 from passby.protocol.units import Unit
+
+pytestmark = pytest.mark.slow
 
 RUNS = 100
 STEPS = 4 * 7 * 24

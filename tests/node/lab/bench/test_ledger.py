@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import MemoryStore
 from passby.ledger.verdicts import Append
@@ -30,6 +32,7 @@ def test_the_same_seed_gives_the_same_work() -> None:
     assert workload(50, 5) == workload(50, 5)
 
 
+@pytest.mark.slow
 def test_two_processes_take_all_entries_into_one_ledger() -> None:
     found = parallel_ingest.figures(workload(320, 1), group=64, pairs=1)
     assert set(found) == {

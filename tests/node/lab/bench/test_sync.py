@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from passby.node.lab.bench.sync import CHANGED
 from passby.node.lab.bench.sync import compared as run
+
+pytestmark = pytest.mark.slow
 
 
 def test_who_comes_back_hears_of_a_hundred_changes_in_one_round_trip_and_8_kib() -> None:

@@ -14,6 +14,8 @@ import pytest
 from passby.node.home.data_directory import Home
 from passby.protocol.errors import LocalError
 
+pytestmark = pytest.mark.e2e
+
 WITHIN_S = 60.0
 
 

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from passby.node.lab.bench.web_latency import Browser
 from passby.node.lab.demo import Newcomer
 from passby.node.lab.demo.local_cluster import wait_for
+
+pytestmark = pytest.mark.e2e
 
 
 def test_the_first_page_asks_and_a_yes_settles_the_trade(tmp_path: Path) -> None:

@@ -17,6 +17,8 @@ from tests.node.web.browsers import CELL
 from passby.node.lab.demo.inventory_scenes import fill_shelf, mosquitto_program
 from passby.node.lab.demo.local_cluster import Household, free_ports
 
+pytestmark = pytest.mark.e2e
+
 LISTENS = """
 import sys, time
 from pathlib import Path

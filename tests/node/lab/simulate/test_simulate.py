@@ -69,6 +69,7 @@ def test_every_shipped_scenario_is_in_the_documentation() -> None:
     assert [name for name in (*SHIPPED, *KEYS) if f"\n| `{name}` " not in text] == []
 
 
+@pytest.mark.slow
 def test_the_same_seed_gives_the_same_run_and_another_seed_another() -> None:
     rough = msgspec.structs.replace(
         SMALL, loss=0.2, stream_break=0.01, crashes_per_min=20, forkers=1, spammers=1
@@ -87,6 +88,7 @@ def test_a_fault_is_drawn_up_to_what_the_scenario_says_and_only_where_it_says_so
     assert drawn(SMALL, random.Random(1)) is SMALL
 
 
+@pytest.mark.slow
 def test_above_the_gossip_budget_strangers_news_wait_for_no_list_of_heads() -> None:
     busy = msgspec.structs.replace(SMALL, nodes=8, duration_s=3, rate_per_s=40)
     strangers = run(busy, 1).figures.p99_ms
@@ -186,6 +188,7 @@ def test_the_command_ends_with_one_where_a_promise_does_not_hold(
     assert "agreed never" in shown
 
 
+@pytest.mark.slow
 def test_the_command_runs_several_seeds_and_prints_one_line_of_json_for_each(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -280,6 +283,7 @@ def test_a_line_goes_through_points_that_lie_on_one_and_between_others() -> None
     assert power([(1, 3), (4, 6), (9, 9)]) == pytest.approx((3, 0.5))
 
 
+@pytest.mark.slow
 def test_a_sweep_draws_what_it_found_and_says_it_in_json(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -7,10 +7,13 @@ import re
 import time
 from typing import Final
 
+import pytest
 from tests.node.web.asking import asked_again_at
 from tests.node.web.browsers import Browser, listed, seen, words
 
 from passby.node.lab.demo.local_cluster import wait_for
+
+pytestmark = pytest.mark.e2e
 
 MARKUP: Final = '<img src=x onerror=alert(1)> "quoted" {{ 7 * 7 }}'
 HOUR_MS: Final = 3_600_000

@@ -5,12 +5,15 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable
 
+import pytest
 from tests.node.web.browsers import Browser, listed, seen
 
 from passby.ledger.store_types import id8
 from passby.node.lab.demo.local_cluster import wait_for
 from passby.protocol.entry import entry_id
 from passby.protocol.keys import SIGNATURE_BYTES
+
+pytestmark = pytest.mark.e2e
 
 
 def _doctor(browser: Browser, change: Callable[[sqlite3.Connection], None]) -> Browser:

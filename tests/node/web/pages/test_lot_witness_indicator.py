@@ -6,6 +6,7 @@ import os
 import time
 from pathlib import Path
 
+import pytest
 from tests.node.web.browsers import CELL, Browser, listed, seen
 
 from passby.geo.cells import cell_at, topic_cell
@@ -16,6 +17,8 @@ from passby.node.clock import machine_clock
 from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 from passby.protocol.entry_types import EntryType
 from passby.protocol.limits import AT_MS_MAX
+
+pytestmark = pytest.mark.e2e
 
 
 def _fork(holder: Household, of: Household) -> None:

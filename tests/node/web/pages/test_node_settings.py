@@ -17,6 +17,8 @@ from tests.shell import run_passby
 from passby.node.home.backup import Backup
 from passby.node.lab.demo.local_cluster import Household, wait_for
 
+pytestmark = pytest.mark.e2e
+
 
 @pytest.fixture(scope="module")
 def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Household]:

@@ -22,6 +22,8 @@ from passby.node.cli import run
 from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 from passby.protocol.errors import LocalError
 
+pytestmark = pytest.mark.e2e
+
 CAMERA, GPS, WHEN = b"Spycam 3000", "N", b"2026:12:21 10:00:00"
 LADDER: dict[str, Any] = {
     "side": "offer",

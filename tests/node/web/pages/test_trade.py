@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import re
 
+import pytest
 from tests.node.web.browsers import Browser, listed, seen
 
 from passby.node.lab.demo.local_cluster import wait_for
+
+pytestmark = pytest.mark.e2e
 
 
 def _asked(anna: Browser, bo: Browser, lot: str, **form: str) -> str:

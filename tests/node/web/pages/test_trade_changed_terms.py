@@ -22,6 +22,8 @@ from passby.node.cli import run
 from passby.node.lab.demo.local_cluster import Household, wait_for
 from passby.protocol.errors import ChangedError, Exit
 
+pytestmark = pytest.mark.e2e
+
 HOUR_MS: Final = 3_600_000
 ELSEWHERE: Final = cell_text(cell_at(52.36, 4.91))
 EURO: Final = {"minor": 1200, "per_amount": 1, "currency": "EUR"}

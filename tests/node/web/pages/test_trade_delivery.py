@@ -6,9 +6,12 @@ import re
 import time
 from pathlib import Path
 
+import pytest
 from tests.node.web.browsers import CELL, Browser, listed, seen
 
 from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+
+pytestmark = pytest.mark.e2e
 
 
 def _picture(browser: Browser, trade: str) -> str:

@@ -115,6 +115,7 @@ def test_a_table_without_a_header_is_refused(content: str, tmp_path: Path) -> No
         read_file(table(tmp_path, content), READING, FREE)
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(200), suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(
     st.binary(max_size=120)

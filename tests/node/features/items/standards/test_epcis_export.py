@@ -201,6 +201,7 @@ def test_what_is_no_document_is_refused(document: Any) -> None:
         read_epcis(document)
 
 
+@pytest.mark.slow
 def test_more_things_than_a_home_holds_are_not_read() -> None:
     event = WORKSHOP["epcisBody"]["eventList"][1] | {
         "epcList": [f"urn:x:{number}" for number in range(EPCIS_THINGS_MAX + 1)]

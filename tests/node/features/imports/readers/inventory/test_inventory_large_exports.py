@@ -10,11 +10,15 @@ from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import pytest
+
 from passby.node.features.imports.readers.inventory import ThingsRead, read_things
 from passby.node.features.imports.readers.lot_draft import Reading
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.protocol.item_events import Happened
 from passby.protocol.units import Unit
+
+pytestmark = pytest.mark.slow
 
 COUNT = 5_000
 READING = Reading(now_ms=1_798_000_000_000, tz=UTC, currency="EUR")
