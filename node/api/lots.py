@@ -177,8 +177,8 @@ class LotsApi(ApiComponent):
 
         drafts = [draft for draft, _, _ in pending]
         records = await self._node.say(drafts, note) if drafts else []
-        for record, (__, shown, lowest) in zip(records, pending, strict=True):
-            shown.update(id=record.entry.id.hex(), seq=record.entry.seq)
+        for record, (__, lot_result, lowest) in zip(records, pending, strict=True):
+            lot_result.update(id=record.entry.id.hex(), seq=record.entry.seq)
             if lowest is not None:
                 self._node.lowest_prices.keep(record.entry.id, lowest.minor, lowest.per_amount)
         return {"results": results}

@@ -286,8 +286,8 @@ def _ambiguity_json(error: TwoReadings | AmbiguousMeasure, words: str) -> Json:
         ]
     else:
         readings = [
-            {"says": one, "words": error.answered(words, one), "measure": None}
-            for one in error.readings
+            {"says": reading, "words": error.answered(words, reading), "measure": None}
+            for reading in error.readings
         ]
     return {"question": error.message, "readings": readings}
 

@@ -267,8 +267,8 @@ class NeighboursApi(ApiComponent):
             return []
         return [block for block in blocks if (block.kind, block.value) == target]
 
-    def _resolve_target(self, who: str, *, device: bool) -> tuple[BlockKind, str]:
-        text, node = who.strip(), self._node
+    def _resolve_target(self, target: str, *, device: bool) -> tuple[BlockKind, str]:
+        text, node = target.strip(), self._node
         subnet, address = read_subnet(text), read_ip(text)
         if address is not None:
             subnet = read_subnet(f"{address}/{address.max_prefixlen}")

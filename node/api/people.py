@@ -266,11 +266,13 @@ class PeopleApi(ApiComponent):
             ],
             "given": [
                 {
-                    "category": given.kind,
-                    "trades": given.trades,
-                    "stars": None if given.stars_milli is None else given.stars_milli / 1000,
+                    "category": category_stats.kind,
+                    "trades": category_stats.trades,
+                    "stars": None
+                    if category_stats.stars_milli is None
+                    else category_stats.stars_milli / 1000,
                 }
-                for given in node.reputations.given_by(
+                for category_stats in node.reputations.given_by(
                     reputation.author, node.market.meanings.category_of
                 )
             ],

@@ -319,10 +319,14 @@ def _describe_by_detail(candidate: Candidate) -> str:
 
 def _join_phrases(phrases: Sequence[str], conjunction: str) -> str:
     """Join up to `WHICH_SHOWN` phrases into a list, ending in "N more" if any are left over."""
-    shown = list(phrases[:WHICH_SHOWN])
-    if len(phrases) > len(shown):
-        shown.append(_("{number} more", number=len(phrases) - len(shown)))
-    return shown[0] if len(shown) == 1 else f"{', '.join(shown[:-1])}, {conjunction} {shown[-1]}"
+    visible = list(phrases[:WHICH_SHOWN])
+    if len(phrases) > len(visible):
+        visible.append(_("{number} more", number=len(phrases) - len(visible)))
+    return (
+        visible[0]
+        if len(visible) == 1
+        else f"{', '.join(visible[:-1])}, {conjunction} {visible[-1]}"
+    )
 
 
 def _one_line(text: str) -> str:

@@ -80,11 +80,11 @@ def make_way(path: Path, *, is_folder: bool = False) -> None:
         _set_aside_and_log(path, "it is something else")
 
 
-def _set_aside_and_log(path: Path, why: str) -> None:
+def _set_aside_and_log(path: Path, reason: str) -> None:
     import logging
 
     log = logging.getLogger(__name__)
-    log.warning("%s is set aside as %s: %s", path, set_aside(path).name, why)
+    log.warning("%s is set aside as %s: %s", path, set_aside(path).name, reason)
 
 
 def set_aside(path: Path) -> Path:

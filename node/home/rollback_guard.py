@@ -345,16 +345,16 @@ _UNLOCK_HINT: Final = (
 )
 
 
-def _copied_error(why: str) -> CopiedError:
+def _copied_error(reason: str) -> CopiedError:
     return CopiedError(
-        _ROLLBACK_MESSAGE.format(why),
+        _ROLLBACK_MESSAGE.format(reason),
         f"Two copies that write would end this device for good. {_UNLOCK_HINT}",
     )
 
 
-def _restored_error(why: str) -> RestoredError:
+def _restored_error(reason: str) -> RestoredError:
     return RestoredError(
-        _ROLLBACK_MESSAGE.format(why),
+        _ROLLBACK_MESSAGE.format(reason),
         "Going on could sign a second entry with a number already used, which freezes the chain"
         " for good. Let the node ask its neighbours for its own newest entry, or begin a new"
         " device with `passby init` in another home.",
