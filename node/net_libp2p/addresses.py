@@ -1,4 +1,4 @@
-"""Addresses as people and neighbours write them, for TCP."""
+"""Multiaddr parsing, patches to libp2p's TCP transport, and dialling from the listening port."""
 
 from __future__ import annotations
 
@@ -22,13 +22,17 @@ from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 PEER_ID_MIN: Final = 32
-"""Characters of the shortest peer id that is read: below all that libp2p makes."""
+"""Minimum length of a peer id in characters. Every id that libp2p generates is longer."""
 
 _HOST_NAMES: Final = ("ip4", "ip6", "dns", "dns4", "dns6")
 
 
 def listen_address(text: str) -> Multiaddr:
-    """Read an address to listen on."""
+    """Parse a multiaddr to listen on.
+
+    Raises:
+        UsageError: `text` is not an IPv4 or IPv6 address with a TCP port.
+    """
     try:
         address = Multiaddr(text)
         names = [protocol.name for protocol in address.protocols()]
@@ -45,7 +49,11 @@ def listen_address(text: str) -> Multiaddr:
 
 
 def peer_address(text: str) -> tuple[ID, Multiaddr]:
-    """Return whom an address leads to, and where over TCP."""
+    """Parse a peer's multiaddr into its peer id and its TCP address without the `/p2p/` suffix.
+
+    Raises:
+        UsageError: `text` is not an IP address or host name followed by a TCP port and a peer id.
+    """
     try:
         address = Multiaddr(text)
         peer = ID.from_base58(str(address.value_for_protocol("p2p")))
@@ -74,10 +82,12 @@ def _host_and_port(address: Multiaddr) -> tuple[socket.AddressFamily, str, int]:
 
 
 def check_free(address: Multiaddr) -> None:
-    """Bind as libp2p will, since it swallows the reason when it cannot.
+    """Check that the node can listen on `address`, by briefly binding it as libp2p will.
+
+    libp2p does not report why a bind has failed.
 
     Raises:
-        LocalError: the port is taken, not allowed, or the address is not ours.
+        LocalError: the port is in use or not permitted, or the address is not a local one.
     """
     family, host, port = _host_and_port(address)
     with socket.socket(family, socket.SOCK_STREAM) as sock:
@@ -107,7 +117,10 @@ def check_free(address: Multiaddr) -> None:
 
 
 def without_missing_ipv6(listen: list[Multiaddr]) -> list[Multiaddr]:
-    """Return where to listen on this machine: without `::` if it has no IPv6, but other places."""
+    """Return the listen addresses, without the IPv6 wildcard if this machine has no IPv6.
+
+    The wildcard is never removed if there is no other address.
+    """
     others = [address for address in listen if not str(address).startswith("/ip6/::/")]
     if not others or len(others) == len(listen):
         return listen
@@ -120,13 +133,17 @@ def without_missing_ipv6(listen: list[Multiaddr]) -> list[Multiaddr]:
 
 
 def taken(address: Multiaddr) -> LocalError:
-    """Return the error for a listen address whose port is in use, naming its owner if known."""
+    """Return the error for a listen address whose port is in use, naming the process if known."""
     _, host, port = _host_and_port(address)
     return PortTakenError(*explain_listen_port_in_use(host, port))
 
 
 def reachable(listening: str) -> list[str]:
-    """Expand a wildcard address to this machine's own, loopback last."""
+    """Expand a wildcard listen multiaddr into one multiaddr per local IP address.
+
+    Link-local and short-lived IPv6 addresses are omitted, and IPv4 loopback comes last. An address
+    that is not a wildcard is returned as the only element.
+    """
     import ifaddr
 
     for wildcard, kind, is_v4 in (("/ip4/0.0.0.0/", "ip4", True), ("/ip6/::/", "ip6", False)):
@@ -141,14 +158,18 @@ def reachable(listening: str) -> list[str]:
                 if not text.startswith(("169.254.", "fe80")) and text not in passing
             ]
             usable.sort(key=lambda text: text.startswith("127."))
-            if not is_v4:  # whoever is on this machine has 127.0.0.1
+            if not is_v4:  # local peers can use 127.0.0.1
                 usable = [text for text in usable if text != "::1"] or usable
             return [f"/{kind}/{text}/{rest}" for text in usable]
     return [listening]
 
 
 def read_peer(text: str) -> str:
-    """Return a peer id that is one."""
+    """Validate a base58 peer id and return it in canonical form.
+
+    Raises:
+        UsageError: `text` is not a peer id.
+    """
     try:
         if not PEER_ID_MIN <= len(text) <= limits.PEER_ID_MAX:
             raise ValueError(len(text))
@@ -160,36 +181,41 @@ def read_peer(text: str) -> str:
 
 
 def relay_address(text: str) -> str:
-    """Return a relay's address that is one."""
+    """Validate the multiaddr of a relay and return it unchanged.
+
+    Raises:
+        UsageError: `text` is not a direct TCP address of a peer.
+    """
     peer_address(text)
     return text
 
 
-# py-libp2p's TCP, so mended that it knows IPv6 as it knows IPv4.
+# Patches to py-libp2p's TCP transport, mainly for IPv6.
 #
-# It cannot bind one port for both, and does not see from where somebody comes by IPv6: neither
-# blocks nor limits would hold for them. It rests on `patches.VERSION`.
+# The original cannot bind the same port for IPv4 and IPv6. It also does not report the remote
+# address of IPv6 connections, which would therefore escape blocks and rate limits. These patches
+# depend on the libp2p version in `patches.VERSION`.
 
 
 class SeenTcpStream(TrioTCPStream):  # type: ignore[misc]  # libp2p's classes are untyped here
-    """A connection that knows its other end."""
+    """A libp2p TCP stream that reports its remote address for both IPv4 and IPv6."""
 
     _seen_at: tuple[str, int] | None = None
 
     def get_remote_address(self) -> tuple[str, int] | None:
-        """Return the IP address and port of the other end; None if it left before anybody asked."""
+        """Return the remote (IP address, port), or None if the peer left before the first call."""
         if self._seen_at is None:
             try:
                 host, port = self.stream.socket.getpeername()[:2]
             except OSError:
                 return None
-            # fe80::1%eth0: the interface is no part of an address.
+            # Strip the interface name from addresses such as fe80::1%eth0.
             self._seen_at = (host.partition("%")[0], port)
         return self._seen_at
 
 
 def new_tcp() -> Any:
-    """Return libp2p's TCP, as mended here."""
+    """Return a new libp2p TCP transport, with this module's patches applied."""
     return tcp.TCP()
 
 
@@ -203,9 +229,9 @@ def _set_flags(sock: Any) -> None:
 
 
 async def _resolve(address: Multiaddr, **_: object) -> list[Multiaddr]:
-    """Return where a host's name leads, as the system tells it.
+    """Resolve the host name in a multiaddr with the system resolver.
 
-    libp2p asks name servers alone, which know neither /etc/hosts nor names like pi.local.
+    libp2p queries only DNS servers, so it misses /etc/hosts and mDNS names such as pi.local.
     """
     _root, kind, host, _tcp, port = str(address).split("/")[:5]
     family = {"dns4": socket.AF_INET, "dns6": socket.AF_INET6}.get(kind, socket.AF_UNSPEC)
@@ -218,30 +244,30 @@ async def _resolve(address: Multiaddr, **_: object) -> list[Multiaddr]:
 
 tcp.DNSResolver = lambda: None
 tcp.resolve_multiaddr_with_retry = _resolve
-# Its own loads psutil, of which nothing is used.
+# The original imports psutil, which passby does not otherwise need.
 tcp.extract_ip_from_multiaddr = lambda address: _host_and_port(address)[1]
 tcp._set_reuse_flags = _set_flags
 tcp.TrioTCPStream = SeenTcpStream
 
 
-# Dialling from the port on which this node listens.
+# Dialling from the listening port, for hole punching.
 #
-# A router gives each port of a machine one of its own, most of them the same to whomever it speaks.
-# So only a port that listens can be the one through which others come in.
+# A NAT router maps each local port to an external port, and most routers use the same mapping for
+# every destination. Only the mapping of the listening port can let other peers in.
 
 
 class ListenPort:
-    """The ports that a node listens on, one for each IP version."""
+    """Makes outbound connections from the node's listening ports, one port per IP version."""
 
     def __init__(self) -> None:
         self._sources: dict[int, tuple[str, int]] = {}
-        """IP version -> address and port."""
+        """Maps IP version (4 or 6) to the local (address, port) to dial from."""
 
     def share(self, sockets: list[Any]) -> None:
-        """Let dials go out from the ports of these sockets, which listen already.
+        """Allow outbound connections to use the ports of these already listening sockets.
 
-        SO_REUSEPORT is set only now: set before, it would let a second node listen on the same
-        port without a word, and the kernel deals each of them half of the connections.
+        SO_REUSEPORT is set only now. If it were set before binding, a second node could silently
+        listen on the same port, and the kernel would give each node half of the connections.
         """
         for one in sockets:
             if hasattr(socket, "SO_REUSEPORT"):
@@ -254,20 +280,21 @@ class ListenPort:
         return bool(self._sources)
 
     def number(self, version: int) -> int | None:
-        """Return the port for an IP version; None where this node does not listen."""
+        """Return the listening port for IP version 4 or 6, or None if there is none to dial from."""
         source = self._sources.get(version)
         return None if source is None else source[1]
 
     async def dial(self, target: SeenAddress, *, speaks_first: bool) -> RawConnection:
-        """Connect from the port that listens.
+        """Open a TCP connection to `target` from the listening port.
 
         Args:
-            target: where to.
-            speaks_first: whether this end is to begin the handshake. When both ends dial each
-                other at one moment, TCP makes one connection of it, in which nobody was called.
+            target: the remote IP address and port.
+            speaks_first: whether this end initiates the handshake. In a TCP simultaneous open both
+                ends dial, so the roles must be agreed in advance.
 
         Raises:
-            OSError: nobody answers, the port cannot be used, or it is connected there already.
+            OSError: the connection failed, the port cannot be used, or the port is already
+                connected to `target`.
         """
         source = self._sources.get(target.ip.version)
         if source is None:

@@ -1,4 +1,4 @@
-"""What a relay's circuit is made of: its messages, and a stream that serves as a connection."""
+"""Building blocks of relay circuits: message framing, and a stream that acts as a connection."""
 
 from __future__ import annotations
 
@@ -18,21 +18,25 @@ from passby.protocol.codec import encode_uvarint, read_uvarint
 from passby.protocol.errors import Code, RemoteError
 
 RELAY_MESSAGE_MAX: Final = 4096
-"""One message to or from a relay: an id, a limit, some addresses."""
+"""Maximum size in bytes of a relay message, which has only a peer id, a limit and addresses."""
 
 CIRCUIT: Final = "/p2p-circuit/p2p/"
 M = TypeVar("M", bound=Message)
 
 
 class RelayStream:
-    """A stream that is read message by message first, and then as it comes."""
+    """A stream that carries length-prefixed protobuf messages first, and raw bytes afterwards."""
 
     def __init__(self, stream: Stream) -> None:
         self.stream = stream
         self._left = b""
 
     async def message(self, kind: type[M]) -> M:
-        """Return the next message of those that have their length before them."""
+        """Read the next length-prefixed message and parse it as the protobuf class `kind`.
+
+        Raises:
+            RemoteError: the message is malformed or too long, or the stream has ended.
+        """
         while not self._left or (len(self._left) < 3 and min(self._left) & 0x80):
             self._left += await self._more()
         size, start = read_uvarint(self._left[:4], 0, RELAY_MESSAGE_MAX)
@@ -51,12 +55,12 @@ class RelayStream:
         return data
 
     async def send(self, message: Message) -> None:
-        """Send a message with its length before it."""
+        """Send a protobuf message with a varint length prefix."""
         packed = message.SerializeToString()
         await self.stream.send_all(encode_uvarint(len(packed)) + packed)
 
     async def read(self, most: int) -> bytes:
-        """Return what comes, at most so many bytes; b"" at the end."""
+        """Read up to `most` raw bytes, buffered bytes first. Returns b"" at the end of the stream."""
         if self._left:
             found, self._left = self._left[:most], self._left[most:]
             return found
@@ -64,18 +68,18 @@ class RelayStream:
 
 
 class Circuit:
-    """A relayed stream with the methods that libp2p wants of a raw connection.
+    """Adapts a relayed stream to the interface that libp2p expects of a raw connection.
 
     Args:
-        line: the stream.
-        most: bytes, both ways, after which it is nearly used up.
+        line: the stream through the relay.
+        most: the number of bytes, summed over both directions, after which `used_up` is set.
     """
 
     def __init__(self, line: RelayStream, most: float) -> None:
         self._stream = line
         self._left = most
         self.used_up = trio.Event()
-        """Set once `most` bytes have gone over it."""
+        """Set when the circuit has carried `most` bytes and is close to the relay's data limit."""
 
     def _count(self, size: int) -> None:
         self._left -= size
@@ -83,7 +87,7 @@ class Circuit:
             self.used_up.set()
 
     async def read(self, n: int | None = None) -> bytes:
-        """Return what comes, at most `n` bytes; b"" at the end."""
+        """Read up to `n` bytes from the circuit. Returns b"" at the end of the stream."""
         try:
             data = await self._stream.read(min(n or STREAM_READ_MAX, STREAM_READ_MAX))
         except RemoteError as error:
@@ -99,19 +103,23 @@ class Circuit:
             raise IOException(str(error)) from error
 
     async def close(self) -> None:
-        """Break both directions: half a connection is of no use to anybody."""
+        """Reset the stream in both directions, because a half-closed connection is useless."""
         await self._stream.stream.reset()
 
     def get_remote_address(self) -> tuple[str, int] | None:
-        """Return None: where the other end is only the relay knows."""
+        """Return None, because only the relay knows the remote peer's IP address."""
         return None
 
 
 def as_connection(
     circuit: Circuit, relay: PeerId, target: ID | None
 ) -> tuple[RawConnection, ID | None, Multiaddr]:
-    """Return a circuit as what libp2p makes a connection of: (raw, the peer dialled, where)."""
-    # Without the relay's IP address: its subnet is not to pay for what the peer does.
+    """Wrap a circuit as a libp2p raw connection, ready for the Noise and yamux handshakes.
+
+    `target` is the dialled peer, or None for an inbound circuit. Returns the raw connection,
+    `target` and the multiaddr to record for the connection.
+    """
+    # Omit the relay's IP address, so that its subnet is not penalised for the peer's violations.
     where = Multiaddr(f"/p2p/{relay}/p2p-circuit")
     raw = RawConnection(
         circuit,
@@ -123,12 +131,12 @@ def as_connection(
 
 
 def relay_in(end: str) -> PeerId | None:
-    """Return through which relay a connection goes, of which `end` is the remote end."""
+    """Return the relay's peer id from a connection's remote multiaddr, or None if it is direct."""
     before, found, _ = end.partition("/p2p-circuit")
     return before.rpartition("/p2p/")[2] if found else None
 
 
 def split_circuit(address: str) -> tuple[str, str] | None:
-    """Return a relay's address and the peer behind it; None for an address without a relay."""
+    """Split a relayed multiaddr into (relay address, target peer id), or return None if direct."""
     relay, found, peer = address.partition(CIRCUIT)
     return (relay, peer) if found and "/p2p/" in relay else None

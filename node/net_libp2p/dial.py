@@ -1,4 +1,4 @@
-"""Dialling peers: directly, or through a relay, and what a person is told when it fails."""
+"""Dial peers directly or through a relay, and turn failures into errors for the user."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ _log = logging.getLogger("passby.net")
 
 
 class Dialler:
-    """Makes connections to addresses.
+    """Opens outbound connections to peers, directly or through a relay.
 
     Args:
-        swarm: libp2p's connections.
-        relay: knows how to reach a peer through another.
-        ask_gate: raises LocalError where a peer, or whoever is at an address, is kept out.
+        swarm: libp2p's connection manager.
+        relay: opens circuits through relays.
+        ask_gate: raises `LocalError` if a peer or IP address is banned or blocked.
     """
 
     def __init__(
@@ -37,17 +37,22 @@ class Dialler:
         self._relay = relay
         self._ask_gate = ask_gate
         self.under_way: dict[PeerId, str] = {}
-        """Peer -> the address at which it is being dialled."""
+        """Maps each peer that is currently being dialled to the address in use."""
 
     async def dial(self, address: str) -> None:
-        """Connect with the peer at an address."""
+        """Connect to the peer at a direct or relayed multiaddr.
+
+        Raises:
+            DialError: the connection failed, or a different peer responded.
+            LocalError: the address is invalid, or the peer is banned or blocked.
+        """
         circuit = split_circuit(address)
         if circuit is not None:
             await self._dial_through(*circuit)
             return
         peer, target = peer_address(address)
         self._ask_gate(str(peer), ip_in(address))
-        # A failed dial blocks the peer for 60 s, even for one who comes to us.
+        # After a failed dial libp2p blocks the peer for 60 s, even for inbound connections.
         self._swarm.unblock_peer(peer)
         self.under_way[str(peer)] = address
         try:
@@ -86,7 +91,11 @@ class Dialler:
             self.under_way.pop(peer, None)
 
     async def probe(self, address: str) -> None:
-        """Have the peer at an address prove its id, and hang up."""
+        """Check that the peer is reachable at `address`, with a Noise handshake and no more.
+
+        Raises:
+            LocalError: the peer did not respond in time, or did not prove its peer id.
+        """
         peer, target = peer_address(address)
         with trio.move_on_after(limits.DIAL_S):
             try:
@@ -103,7 +112,7 @@ class Dialler:
 
 
 def causes(error: BaseException) -> str:
-    """Return what an error of libp2p's says, and those that led to it."""
+    """Return the messages of an exception and of its chain of causes, joined into one line."""
     found: list[str] = []
     cause: BaseException | None = error
     while cause is not None and len(found) < 8:

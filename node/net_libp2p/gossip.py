@@ -1,7 +1,8 @@
-"""GossipSub with the settings passby needs, and so guarded that no message ends the process.
+"""GossipSub, configured for passby and hardened so that no message can end the process.
 
-The wire is standard GossipSub v1.1 and v1.2. What differs is what we do with what arrives: one
-synchronous judge decides once a message, IGNORE exists, control messages are bounded.
+The wire protocol is standard GossipSub v1.1 and v1.2. Only the handling of incoming data differs
+from py-libp2p. One synchronous validator checks each message once, the validator can ignore a
+message without penalising the sender, and control messages are bounded.
 """
 
 from __future__ import annotations
@@ -37,55 +38,66 @@ from passby.node.network.rpc import Buckets
 from passby.protocol.limits import GOSSIP_PEER_BURST, GOSSIP_PEER_RATE_PER_S, GOSSIP_PUBLISH_PER_S
 
 GOSSIP_RPC_BURST: Final = 800
-"""As when it forwards what has gathered, or leaves some hundred topics at once."""
+"""Burst size of the per-peer rate limits on gossip RPCs and messages.
+
+Allows a peer to forward a backlog, or to unsubscribe from several hundred topics at once.
+"""
 GOSSIP_FORWARD_RATE_PER_S: Final = GOSSIP_PEER_RATE_PER_S - GOSSIP_PUBLISH_PER_S
-"""Messages of others passed on each second: with the own ones no more than a neighbour takes. One
-that passed on all that comes from many could be made to flood its neighbours, who would ban it."""
+"""Maximum number of other nodes' gossip messages that this node forwards per second.
+
+Together with the node's own messages, this stays within a peer's rate limit. Without it, many
+senders could make this node flood its peers, which would then ban it.
+"""
 GOSSIP_FORWARD_BURST: Final = GOSSIP_PEER_BURST
-"""At once, as much as a neighbour takes at once."""
+"""Burst size of the forwarding rate limit, equal to the burst that a peer accepts."""
 
 GOSSIP_RPC_RATE_PER_S: Final = 40
-"""RPCs a peer may send each second: its messages, twice over for control. And as many messages,
-however few RPCs they come in."""
+"""Maximum number of gossip RPCs accepted from one peer per second.
+
+This is twice the allowed message rate, to leave room for control messages. The same limit applies
+separately to the number of messages, however few RPCs carry them.
+"""
 GOSSIP_SUBSCRIPTIONS_MAX: Final = 2000
-"""Topics of one peer; a wide search subscribes to some hundred cells."""
+"""Maximum number of topics per peer. A wide search subscribes to several hundred cells."""
 GOSSIP_TOPIC_MAX: Final = 128
-"""Bytes of a topic's name."""
+"""Maximum length of a gossip topic name. Subscriptions to longer names are ignored."""
 GOSSIP_CONTROL_MAX: Final = 128
-"""Control messages, and message ids in them, that one RPC may carry."""
+"""Maximum number of control messages of each type in one RPC, and of ids in each of them."""
 GOSSIP_CONTROL_RATE_PER_S: Final = 400
-"""Control messages, and ids in them, of a peer each second: a heartbeat's IHAVE names some
-hundred messages."""
+"""Maximum number of control messages plus message ids accepted from one peer per second.
+
+One heartbeat's IHAVE can list several hundred messages.
+"""
 GOSSIP_CONTROL_BURST: Final = 8_000
-"""At once: twenty seconds' worth, as GOSSIP_RPC_BURST is of RPCs."""
+"""Burst size of the rate limit on control messages: 20 seconds' worth, like GOSSIP_RPC_BURST."""
 
 _log = logging.getLogger("passby.net")
 
 Admit = Callable[[str, bytes, str], GossipVerdict]
-"""(topic, data, sender) -> verdict; the host's wrapper around the judge, which never raises."""
+"""Validates a gossip message: (topic, data, sender) -> verdict. Must never raise."""
 Blame = Callable[[str, float], None]
 IsMuted = Callable[[str], bool]
 
 
 class GuardedGossip(GossipSub):  # type: ignore[misc]  # libp2p's classes are untyped here
-    """The router: to whom each message is sent."""
+    """The GossipSub router, which chooses the peers that receive each message."""
 
     async def heartbeat(self) -> None:
-        """Run the heartbeats; one that fails is logged, and the next one comes."""
+        """Run the heartbeat loop forever. If a heartbeat fails, log the error and continue."""
         while True:
             try:
                 await super().heartbeat()
-            except Exception as error:  # noqa: BLE001  # state that a peer's messages shaped
+            except Exception as error:  # noqa: BLE001 - peers' messages shape the router's state
                 _log.warning("a gossip heartbeat failed: %r", error)
             await trio.sleep(self.heartbeat_interval)
 
     async def publish(self, msg_forwarder: ID, pubsub_msg: rpc_pb2.Message) -> None:
-        """Forward a message that was judged, or send our own.
+        """Forward a validated message, or send one of this node's own.
 
-        Leaner than libp2p's own: no signed record (four signature checks at each receiver), no
-        IDONTWANT (another RPC for each small message), no list of times that only grows. Our
-        own go to every subscriber up to the mesh's upper bound, so that a mesh which is still
-        empty loses nothing.
+        Compared with libp2p's method, this omits the signed peer record (four signature checks per
+        receiver), IDONTWANT (an extra RPC per small message) and an ever-growing list of
+        timestamps. The node's own messages also go to subscribers outside the mesh, up to the
+        maximum mesh size, so that none is lost while the mesh is still empty.
         """
         self.mcache.put(pubsub_msg)
         assert self.pubsub is not None
@@ -110,9 +122,9 @@ class GuardedGossip(GossipSub):  # type: ignore[misc]  # libp2p's classes are un
             self.time_since_last_publish[topic] = int(time.time())
 
     def _perform_opportunistic_grafting(self, topic: str, peers_to_graft: Any) -> int:
-        """Do nothing: who misbehaves is cut off, so that nobody in the mesh is to be outvoted.
+        """Do nothing. Misbehaving peers are disconnected, so the mesh needs no better-scored peers.
 
-        libp2p scores all peers for it at every heartbeat, which is most of what an idle node does.
+        libp2p's method scores all peers at every heartbeat, which is most of an idle node's work.
         """
         del topic, peers_to_graft
         return 0
@@ -123,13 +135,13 @@ class GuardedGossip(GossipSub):  # type: ignore[misc]  # libp2p's classes are un
         super()._handle_dropped_rpc(peer_id, rpc, reason)
 
     async def handle_rpc(self, rpc: rpc_pb2.RPC, sender_peer_id: ID) -> None:
-        """Follow control messages, as far as they concern us and are not too many."""
+        """Handle an RPC's control messages, after dropping irrelevant and excess ones."""
         _trim(rpc.control, set(self.mesh))
         await super().handle_rpc(rpc, sender_peer_id)
 
 
 def _count(control: rpc_pb2.ControlMessage) -> int:
-    """Return how many control messages, and ids in them, an RPC carries."""
+    """Return the number of control messages in an RPC plus the number of message ids in them."""
     ids = sum(len(one.messageIDs) for one in control.ihave)
     ids += sum(len(one.messageIDs) for one in control.iwant)
     ids += sum(len(one.messageIDs) for one in control.idontwant)
@@ -138,10 +150,11 @@ def _count(control: rpc_pb2.ControlMessage) -> int:
 
 
 def _trim(control: rpc_pb2.ControlMessage, joined: set[str]) -> None:
-    """Drop what costs memory or traffic and serves nobody.
+    """Remove duplicate, excess and irrelevant control data from an RPC, in place.
 
-    300,000 PRUNEs for made-up topics cost 120 MB of back-off times, and an IWANT that repeats
-    one id is answered with one copy for each. Peers named in a PRUNE would be dialled unseen.
+    300,000 PRUNEs for made-up topics would cost 120 MB of backoff timers. An IWANT that repeats one
+    id would be answered with one copy per repetition. Peers suggested in a PRUNE would be dialled
+    without any check.
     """
     most = GOSSIP_CONTROL_MAX
     for wants in control.iwant[:most]:
@@ -163,7 +176,7 @@ def _trim(control: rpc_pb2.ControlMessage, joined: set[str]) -> None:
 
 
 class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyped here
-    """Reads peers' RPCs, has new messages judged, and hands the accepted ones to the router."""
+    """Reads gossip RPCs from peers, validates new messages and forwards the accepted ones."""
 
     def __init__(
         self,
@@ -180,9 +193,9 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
             GOSSIP_RPC_RATE_PER_S, GOSSIP_RPC_BURST, GOSSIP_PEERS_METERED_MAX
         )
         self._heard_on: dict[ID, Any] = {}
-        """The newest stream of each peer."""
+        """The newest inbound gossip stream of each peer."""
         self._greeting: set[ID] = set()
-        """To whom a stream is being opened."""
+        """Peers to which an outbound gossip stream is currently being opened."""
         self._messages: Buckets[str] = Buckets(
             GOSSIP_RPC_RATE_PER_S, GOSSIP_RPC_BURST, GOSSIP_PEERS_METERED_MAX
         )
@@ -202,17 +215,17 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
             max_subscriptions_per_rpc=GOSSIP_SUBSCRIPTIONS_MAX,
         )
         # "No two messages on a pubsub topic from the same peer should have the same seqno value"
-        # (libp2p/specs, pubsub/README.md, "The Message"). libp2p counts on from the seconds of the
-        # clock, so that after a burst and a quick restart the first messages would count as seen.
+        # (libp2p/specs, pubsub/README.md, "The Message"). libp2p starts its counter at the time in
+        # seconds, so after a burst and a quick restart peers would drop new messages as duplicates.
         self.counter = time.time_ns()
 
     async def continuously_read_stream(self, stream: Any) -> None:
-        """Read a peer's RPCs and act on them, one after the other, until the stream ends.
+        """Read and handle a peer's RPCs one at a time, with rate limits, until the stream ends.
 
-        libp2p starts a task for each message, however many there are.
+        libp2p's method would start an unbounded number of tasks, one per message.
 
         Raises:
-            Exception: libp2p's or protobuf's, of many kinds: what came is no RPC, or half of one.
+            Exception: an RPC is malformed or truncated. libp2p and protobuf raise many types.
         """
         peer = stream.muxed_conn.peer_id
         while self.manager.is_running:
@@ -237,7 +250,7 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
             return
         for subscription in rpc.subscriptions:
             self.handle_subscription(peer, subscription)
-        # The signature of each is checked, and one RPC has room for hundreds.
+        # Limit messages too: one RPC can hold hundreds, and each costs a signature check.
         if rpc.publish and self._is_flood(peer, self._messages, len(rpc.publish)):
             return
         for msg in rpc.publish:
@@ -255,7 +268,7 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
         return True
 
     async def stream_handler(self, stream: Any) -> None:
-        """Read a peer's RPCs until one of them is none."""
+        """Handle a peer's inbound gossip stream. A malformed RPC ends it and incurs a penalty."""
         peer = stream.muxed_conn.peer_id
         self._heard_on[peer] = stream
         try:
@@ -263,7 +276,7 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
         except (StreamError, ParseError, IncompleteReadError) as error:
             _log.debug("gossip from %s ends: %r", peer, error)
             await self._lose(peer, stream)
-        except Exception as error:  # noqa: BLE001  # DecodeError, or the nursery closed under us
+        except Exception as error:  # noqa: BLE001 - DecodeError, or the nursery was closed
             if not self.manager.is_running:
                 return
             _log.warning("broken gossip RPC from %s: %r", peer, error)
@@ -275,12 +288,12 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
 
     async def _lose(self, peer: ID, stream: Any) -> None:
         await reset_quietly(stream)
-        # What it listens to was said on its newest stream, and stands when an older one ends.
+        # The peer's subscriptions came over its newest stream, so keep them if an older one ends.
         if self._heard_on.get(peer) is stream:
             self._handle_dead_peer(peer)
 
     async def _handle_new_peer(self, peer_id: ID) -> None:
-        # Once at a time, or of two connections made at once each would get a stream.
+        # Without this guard, two simultaneous connections would each get a gossip stream.
         if peer_id in self._greeting:
             return
         self._greeting.add(peer_id)
@@ -290,7 +303,7 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
             self._greeting.discard(peer_id)
 
     async def move(self, peer: ID) -> None:
-        """Speak with a peer over its best connection from now on, before the old one ends."""
+        """Move the outbound gossip stream to the peer's best connection, before the old one closes."""
         spoken_on = self.peers.pop(peer, None)
         if spoken_on is None:
             return
@@ -301,14 +314,14 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
     def _handle_dead_peer(self, peer_id: ID) -> None:
         try:
             super()._handle_dead_peer(peer_id)
-        except Exception as error:  # noqa: BLE001  # it runs in a task that must not end
+        except Exception as error:  # noqa: BLE001 - the calling task must not end
             _log.warning("gossip with %s could not be ended: %r", peer_id, error)
 
     async def push_msg(self, msg_forwarder: ID, msg: rpc_pb2.Message) -> None:
-        """Judge a message once and forward it if accepted; never raise."""
+        """Validate a message once and forward it if it is accepted. Never raises."""
         try:
             await self._push(msg_forwarder, msg)
-        except Exception as error:  # noqa: BLE001  # a key that is no key, and its like
+        except Exception as error:  # noqa: BLE001 - for example, a malformed public key
             _log.warning("broken gossip message from %s: %r", msg_forwarder, error)
             self._blame(str(msg_forwarder), SCORE_REJECT)
 
@@ -319,7 +332,7 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
             return
         sender = str(forwarder)
         if self._is_muted(sender):
-            # Its gossip is ignored already: if it goes on, it is disconnected.
+            # The peer is already muted. Further penalties disconnect it if it continues.
             self._blame(sender, SCORE_FLOOD)
             return
         if self._is_msg_seen(msg):
@@ -327,31 +340,32 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
         if len(msg.topicIDs) != 1 or not signature_validator(msg):
             self._blame(sender, SCORE_REJECT)
             return
-        # Only after the signature: or a stranger could mark others' messages as seen. And
-        # before the judge: an ignored message is not judged again for each copy.
+        # Mark after the signature check, or a forged message could suppress the real one. Mark
+        # before validation, so that copies of an ignored message are not validated again.
         self._mark_msg_seen(msg)
         if ID(msg.from_id) == self.my_id:
             return
-        # What others send us must not make us flood our neighbours, who would ban us.
+        # Rate-limit forwarding, or others could make us flood our peers, which would ban us.
         accepted = self._admit(msg.topicIDs[0], msg.data, sender) is GossipVerdict.ACCEPT
         if accepted and self._forwards.take(None, trio.current_time()):
             await self.router.publish(forwarder, msg)
 
     def handle_subscription(self, origin_id: ID, sub_message: rpc_pb2.RPC.SubOpts) -> None:
-        """Remember who listens to what; names that are too long are nobody's topic."""
+        """Record that a peer has joined or left a topic. Overlong topic names are ignored."""
         if len(sub_message.topicid) <= GOSSIP_TOPIC_MAX:
             super().handle_subscription(origin_id, sub_message)
 
     def notify_subscriptions(self, publish_message: rpc_pb2.Message) -> None:
-        """Do nothing: the judge has the message, and nobody reads the queue of 32."""
+        """Do nothing. The validator delivers messages, so libp2p's subscription queues are unused."""
 
 
 def new_pubsub(
     host: GuardedHost, admit: Admit, blame: Blame, is_muted: IsMuted
 ) -> tuple[GuardedPubsub, GuardedGossip]:
-    """Build router and pubsub; both must run, or connecting blocks for ever.
+    """Build the pubsub service and its router. Both must be run, or connecting blocks forever.
 
-    The message id stays libp2p's: with one of our own, dedup and IHAVE would not agree.
+    The default message id is kept, because with a custom one libp2p's deduplication and IHAVE would
+    disagree.
     """
     router = GuardedGossip(
         protocols=[PROTOCOL_ID_V12, PROTOCOL_ID_V11],

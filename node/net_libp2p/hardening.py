@@ -1,8 +1,9 @@
-"""py-libp2p's parts, so guarded that no peer's bytes end the process.
+"""Subclasses of py-libp2p's components, hardened so that no peer input can end the process.
 
-In py-libp2p an exception in one stream handler, one malformed RPC or one message during
-shutdown reaches the swarm's nursery and takes every connection and the process with it.
-Each class here overrides where that starts. They rest on `library.VERSION`.
+In py-libp2p, an exception in one stream handler, a malformed RPC or a message during shutdown
+propagates to the swarm's nursery, which ends every connection and the process. The classes here
+override the methods in which such failures start. They depend on the libp2p version in
+`patches.VERSION`.
 """
 
 from __future__ import annotations
@@ -44,35 +45,44 @@ from passby.node.network.limits import SCORE_FLOOD, STREAMS_PER_PEER_MAX
 from passby.node.network.subnets import owner_of
 
 PING_EVERY_S: Final = 5
-"""Between an answer and the next ping."""
+"""Seconds between receiving a yamux ping response and sending the next ping."""
 PING_WITHIN_S: Final = 10
-"""A frozen peer is noticed after PING_EVERY_S + PING_WITHIN_S; a busy one answers within six."""
+"""Seconds to wait for a ping response before disconnecting. A busy peer responds within six.
+
+An unresponsive peer is detected after about PING_EVERY_S + PING_WITHIN_S.
+"""
 STREAM_UNREAD_MAX: Final = 16 * 1024 * 1024
-"""Unread bytes of all streams of one connection; yamux does not hold a peer to its window."""
+"""Maximum number of unread bytes across all streams of one connection.
+
+libp2p's yamux does not enforce the receive window, so a peer could otherwise exhaust memory.
+"""
 
 HANDSHAKES_MAX: Final = 128
-"""Handshakes under way; beyond, the oldest of whoever has most makes room."""
+"""Maximum number of concurrent inbound handshakes.
+
+At the limit, a new handshake cancels the oldest one from the source that has the most.
+"""
 HANDSHAKE_S: Final = 10
-"""A handshake is three messages; two busy cores need at most seconds."""
+"""Timeout in seconds for a handshake. Its three messages take seconds at most on a busy machine."""
 
 _log = logging.getLogger("passby.net")
 _HEADER: Final = struct.Struct(yamux.YAMUX_HEADER_FORMAT)
 
 
 class GuardedManager(TrioManager):  # type: ignore[misc]  # libp2p's classes are untyped here
-    """A service in which a task that fails is logged, and the other tasks go on."""
+    """A libp2p service manager that logs a failed task and lets the other tasks continue."""
 
     def run_task(self, async_fn: Any, *args: Any, **options: Any) -> None:
-        """Run a task that cannot end the service."""
+        """Start a task whose exceptions are logged instead of stopping the service."""
 
         async def guarded() -> None:
             try:
                 await async_fn(*args)
-            except Exception as error:  # noqa: BLE001  # whatever a peer's bytes cause
+            except Exception as error:  # noqa: BLE001 - peer input can cause any exception
                 _log.warning("%s failed in libp2p: %r", async_fn.__qualname__, error)
                 muxer = getattr(async_fn, "__self__", None)
                 if isinstance(muxer, GuardedYamux):
-                    # Without its reader a connection only looks alive.
+                    # Without its reader task, the connection would be dead but still look open.
                     await muxer.secured_conn.close()
 
         options["name"] = options.get("name") or async_fn.__qualname__
@@ -81,7 +91,7 @@ class GuardedManager(TrioManager):  # type: ignore[misc]  # libp2p's classes are
 
 @asynccontextmanager
 async def run_service(service: Service) -> AsyncIterator[None]:
-    """Run one of libp2p's services, guarded, while the block lasts."""
+    """Run a libp2p service under a `GuardedManager` for the duration of the block."""
     async with trio.open_nursery() as nursery:
         manager = GuardedManager(service)
         service._manager = manager
@@ -94,7 +104,7 @@ async def run_service(service: Service) -> AsyncIterator[None]:
 
 
 class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are untyped here
-    """A muxer that survives cancelled writes, notices a frozen peer and bounds unread bytes."""
+    """A yamux multiplexer that survives cancelled writes, detects dead peers and bounds buffers."""
 
     _ping_id: int
     _nursery: trio.Nursery
@@ -105,23 +115,23 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
 
     async def _write_frame(self, data: bytes) -> None:
         await self._write_at_once(data)
-        # As libp2p does: whoever reads an answer has its turn before a reset may follow.
+        # Yield as libp2p does, so that a task can read a response before a reset follows.
         await trio.lowlevel.checkpoint()
 
     async def _write_at_once(self, data: bytes) -> None:
         async with self._write_lock:
             rest = self._line.write_now(data)
             if rest:
-                # A frame that was cut off by a cancellation is a frame the peer cannot parse: noise
-                # loses its place, and the connection with all of its streams is lost.
+                # The peer cannot parse a partial frame. Cancelling here would desynchronise Noise
+                # and break the connection with all its streams.
                 with trio.CancelScope(shield=True):
                     await self._line.finish(rest)
         await trio.lowlevel.checkpoint_if_cancelled()
 
     async def write_data(self, stream: Any, data: bytes) -> None:
-        """Write one frame of a stream that is open and has window for it.
+        """Write one data frame for a stream, bypassing three libp2p layers and their locks.
 
-        As the stream itself would, past three layers with a lock each.
+        The caller must ensure that the stream is open and that its send window has room for `data`.
         """
         stream.send_window -= len(data)
         header = struct.pack(
@@ -132,18 +142,18 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
     async def _read_data_body(self, length: int) -> bytes:
         unread = sum(map(len, self.stream_buffers.values()))
         if unread + length > STREAM_UNREAD_MAX:
-            # libp2p only warns when a peer writes past the window it was given.
+            # libp2p would only log a warning when a peer exceeds its receive window.
             await self.secured_conn.close()
             raise trio.BrokenResourceError("the peer sends more than anybody reads")
-        # Without libp2p's timer for each: a peer that holds back the rest of a frame answers no
-        # ping either, since its answer would lie behind it.
+        # No per-frame timeout as in libp2p: a peer that withholds the rest of a frame cannot answer
+        # pings either, so the ping timeout disconnects it.
         return await self._line.take(length)
 
     async def _take_plain_data(self) -> None:
-        """Give data to the streams it is for, up to a frame that libp2p has to look at.
+        """Deliver plain data frames to their streams until a frame needs libp2p's handling.
 
-        Nearly all frames are plain data for a stream that is there, and libp2p would put together a
-        dozen log lines for each.
+        Nearly all frames are plain data for an open stream, and libp2p would format a dozen log
+        messages for each.
         """
         line, has_given = self._line, False
         while True:
@@ -152,14 +162,15 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
             is_plain = kind == yamux.TYPE_DATA and not flags and length <= yamux.MAX_WINDOW_SIZE
             if not is_plain or stream_id not in self.streams:
                 if has_given:
-                    # It may be a reset, which voids what is unread. Whoever waited for that runs in
-                    # the same round as this task, before or after it.
+                    # The next frame may be a reset, which discards unread data. Let waiting readers
+                    # run first. This takes two rounds, because they may run before or after this
+                    # task.
                     await trio.lowlevel.checkpoint()
                     await trio.lowlevel.checkpoint()
                 return
             del line.unread[: yamux.HEADER_SIZE]
             data = await self._read_data_body(length)
-            # It may have been reset meanwhile.
+            # The stream may have been reset while its data was being read.
             if (stream := self.streams.get(stream_id)) is not None:
                 self.stream_buffers[stream_id] += data
                 stream.recv_window = max(0, stream.recv_window - length)
@@ -167,7 +178,7 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
                 has_given = True
 
     async def _measure_rtt_loop(self) -> None:
-        """Ping, and hang up on a peer that does not answer: TCP would wait for hours."""
+        """Ping the peer regularly and disconnect if it does not respond. TCP would wait for hours."""
         while not self.event_shutting_down.is_set():
             self._ping_id = (self._ping_id + 1) % 2**32
             self._ping_event = trio.Event()
@@ -175,18 +186,18 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
             ping = struct.pack(
                 yamux.YAMUX_HEADER_FORMAT, 0, yamux.TYPE_PING, yamux.FLAG_SYN, 0, self._ping_id
             )
-            # A task of its own, since a write to a frozen peer may block for ever.
+            # Use a separate task, because a write to an unresponsive peer may block forever.
             self._nursery.start_soon(self._try_write, ping)
             with trio.move_on_after(PING_WITHIN_S):
                 await self._ping_event.wait()
             if not self._ping_event.is_set():
-                # If it was us who stood still, the answer lies unread in the socket.
+                # If this process was stalled, the response may be waiting unread in the socket.
                 with trio.move_on_after(1):
                     await self._ping_event.wait()
             if not self._ping_event.is_set():
                 _log.info("disconnecting %s: it does not answer", self.peer_id)
-                # Only the socket. The reader sees it and cleans up; doing that here would
-                # be cancelled halfway by the reader's own end.
+                # Close only the socket, and let the reader task clean up. Cleanup started here
+                # would be cancelled halfway when the reader ends.
                 await self.secured_conn.close()
                 return
             await trio.sleep(PING_EVERY_S)
@@ -194,11 +205,11 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
     async def _try_write(self, frame: bytes) -> None:
         try:
             await self._write_frame(frame)
-        except Exception as error:  # noqa: BLE001  # the reader sees the same and cleans up
+        except Exception as error:  # noqa: BLE001 - the reader also fails, and cleans up
             _log.debug("ping to %s: %r", self.peer_id, error)
 
     async def close(self, error_code: int = yamux.GO_AWAY_NORMAL) -> None:
-        """Say goodbye if the peer listens, then close; libp2p would wait for a stuck writer."""
+        """Send GO_AWAY with a short timeout, then close. libp2p would wait for a blocked writer."""
         if not self.event_shutting_down.is_set():
             goodbye = struct.pack(
                 yamux.YAMUX_HEADER_FORMAT, 0, yamux.TYPE_GO_AWAY, 0, 0, error_code
@@ -207,48 +218,51 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
                 async with self._write_lock:
                     try:
                         await self.secured_conn.write(goodbye)
-                    except Exception as error:  # noqa: BLE001  # it is gone: no goodbye needed
+                    except Exception as error:  # noqa: BLE001 - the peer is already gone
                         _log.debug("goodbye to %s: %r", self.peer_id, error)
             try:
                 await self.secured_conn.close()
-            except Exception as error:  # noqa: BLE001  # closed is closed
+            except Exception as error:  # noqa: BLE001 - the socket is closed either way
                 _log.debug("closing %s: %r", self.peer_id, error)
         await super().close(error_code)
 
 
 def is_relayed(connection: Any) -> bool:
-    """Tell whether a connection goes through a relay."""
+    """Return whether a libp2p connection goes through a relay."""
     return bool(connection.get_connection_type() == ConnectionType.RELAYED)
 
 
 class GuardedSwarm(Swarm):  # type: ignore[misc]  # libp2p's classes are untyped here
-    """Connections, with inbound ones bounded before their handshake and let go when closed."""
+    """A libp2p swarm that bounds inbound handshakes and frees the slots of closed connections."""
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
         self._shaking: dict[str, dict[trio.CancelScope, None]] = {}
-        """Handshakes under way by where they come from, the oldest first."""
+        """Cancel scopes of the handshakes in progress, by source address or subnet, oldest first.
+        """
         self.is_refused: Callable[[str], bool] = lambda _address: False
-        """Whether an IP address is kept out."""
+        """Callback that returns whether to refuse an inbound connection from an IP address."""
         self.called_back: dict[tuple[str, int], ID] = {}
-        """From where a peer calls while we call it, to punch a hole: this end then speaks first,
-        whichever of the two calls comes through."""
+        """Maps each (IP address, port) that is being dialled for hole punching to its peer.
+
+        This node initiates the handshake with such a peer even if the connection arrives inbound.
+        """
 
     async def run(self) -> None:
-        """Run, without the dialler of its own choice of peers."""
+        """Run the swarm without libp2p's automatic dialler, because passby chooses its own peers."""
         self.auto_connector.start = _do_nothing
         await super().run()
 
     async def upgrade_circuit(self, raw: Any, peer: ID | None, where: Any) -> Any:
-        """Make a connection of a stream through a relay.
+        """Run the Noise and yamux handshakes over a relay circuit, and return the connection.
 
         Args:
-            raw: the stream.
-            peer: who must be at its other end, where this node dialled; None to accept anybody.
-            where: the address to note for it.
+            raw: the circuit, wrapped as a raw connection.
+            peer: the expected peer if this node dialled, or None to accept any peer.
+            where: the remote multiaddr to record for an inbound connection.
 
         Raises:
-            Exception: libp2p's, of many kinds: the other end is not who it should be, or silent.
+            Exception: the handshake failed or timed out. libp2p raises many types.
         """
         with trio.fail_after(2 * HANDSHAKE_S):
             if peer is not None:
@@ -256,13 +270,13 @@ class GuardedSwarm(Swarm):  # type: ignore[misc]  # libp2p's classes are untyped
             return await self.upgrade_inbound_raw_conn(raw, where)
 
     def listening_sockets(self) -> list[Any]:
-        """Return the sockets on which others are let in."""
+        """Return the sockets on which the swarm accepts connections."""
         return [one.socket for listener in self.listeners.values() for one in listener.listeners]
 
     def best_of(self, connections: list[Any]) -> Any:
-        """Return the connection for new streams: a direct one, or else the newest circuit.
+        """Return the connection to use for new streams: a direct one, or else the newest circuit.
 
-        Of circuits libp2p would go on with the one that has most streams, which ends first.
+        libp2p would prefer the circuit with the most streams, which is the first to expire.
         """
         direct = [one for one in connections if not is_relayed(one)]
         return super()._best_connection(direct) if direct else connections[-1]
@@ -271,14 +285,15 @@ class GuardedSwarm(Swarm):  # type: ignore[misc]  # libp2p's classes are untyped
         return self.best_of(connections)
 
     async def _handle_inbound_connection(self, read_write_closer: Any, maddr: Any) -> None:
-        # libp2p counts handshakes and connections together: idle ones would take all the places.
+        # Skip libp2p's limit, which counts handshakes and connections together, so that idle
+        # connections could take every slot.
         await self._do_handle_inbound_connection(read_write_closer, maddr, None)
 
     async def greet(self, address: Any, peer: ID) -> None:
-        """Dial, let the peer prove its id, and hang up.
+        """Dial `address`, verify the peer's id with a Noise handshake, and close the connection.
 
         Raises:
-            Exception: libp2p's, of many kinds: it does not answer, or somebody else does.
+            Exception: the dial failed, or a different peer responded. libp2p raises many types.
         """
         transport = self.transport_manager.transport_for_dialing(address)
         raw = await transport.dial(address)
@@ -291,8 +306,8 @@ class GuardedSwarm(Swarm):  # type: ignore[misc]  # libp2p's classes are untyped
     async def _do_handle_inbound_connection(
         self, read_write_closer: Any, maddr: Any, failure_event: Any
     ) -> None:
-        # libp2p keeps this task, and the connection's place among the inbound ones, until the
-        # swarm ends: after some hundred redials nobody could connect any more.
+        # libp2p's method holds this task and its inbound slot until the swarm stops, so after a few
+        # hundred reconnects no peer could connect any more.
         del failure_event
         remote = read_write_closer.get_remote_address()
         address = remote[0] if remote else ""
@@ -308,7 +323,7 @@ class GuardedSwarm(Swarm):  # type: ignore[misc]  # libp2p's classes are untyped
                     connection = await self.upgrade_outbound_raw_conn(raw, called)
                 else:
                     connection = await self.upgrade_inbound_raw_conn(raw, maddr)
-            except Exception as error:  # noqa: BLE001  # anything a stranger sends before noise
+            except Exception as error:  # noqa: BLE001 - unauthenticated input can cause anything
                 _log.debug("handshake with %s: %r", address, error)
         if connection is None:
             with trio.CancelScope(shield=True), trio.move_on_after(1):
@@ -318,10 +333,11 @@ class GuardedSwarm(Swarm):  # type: ignore[misc]  # libp2p's classes are untyped
 
     @contextmanager
     def _shake(self, owner: str) -> Iterator[None]:
-        """Count a handshake; the oldest of whoever has most under way makes room for it.
+        """Track an inbound handshake from `owner`, cancelling an older one if a limit is reached.
 
-        Who is turned away is never the newcomer: an honest handshake is over in a moment, and
-        whoever only sits there would otherwise sit in its place.
+        The cancelled handshake is the oldest from the same source, or from the busiest source if
+        the global limit is reached. The new handshake is never refused: honest handshakes finish
+        quickly, and idle connections could otherwise lock them out.
         """
         crowd = self._shaking.get(owner, {})
         if len(crowd) < limits.HANDSHAKES_PER_ADDRESS_MAX:
@@ -342,20 +358,22 @@ class GuardedSwarm(Swarm):  # type: ignore[misc]  # libp2p's classes are untyped
 
 
 class GuardedMuxers(MuxerMultistream):  # type: ignore[misc]  # libp2p's classes are untyped here
-    """Negotiates yamux; libp2p builds its own class, whichever was registered."""
+    """Negotiates yamux and creates a `GuardedYamux`. libp2p ignores the registered class."""
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
         self.is_kept_out: Callable[[str, str | None], bool] = lambda _peer, _address: False
-        """Whether a peer may not connect, now that it has shown who it is; and from which IP
-        address it has come, if it has."""
+        """Callback that returns whether to refuse an authenticated peer.
+
+        Its arguments are the peer id and, for a direct inbound connection, the IP address.
+        """
         self._made: dict[ID, WeakSet[GuardedYamux]] = {}
 
     async def new_conn(self, conn: Any, peer_id: ID) -> GuardedYamux:
-        """Agree on yamux and put the guarded one on the connection.
+        """Negotiate yamux on a secured connection and return its multiplexer.
 
         Raises:
-            BrokenResourceError: the peer is kept out.
+            BrokenResourceError: the peer is banned or blocked.
         """
         remote = None if conn.is_initiator else conn.get_remote_address()
         if self.is_kept_out(str(peer_id), remote and remote[0]):
@@ -368,10 +386,11 @@ class GuardedMuxers(MuxerMultistream):  # type: ignore[misc]  # libp2p's classes
         return made
 
     async def cut(self, peer_id: ID) -> None:
-        """Close the peer's sockets.
+        """Close the sockets of all connections to a peer.
 
-        libp2p counts a connection as closed from when it begins to close it, and does not close
-        it twice: one whose close is held up, or that came meanwhile, lived on uncounted.
+        libp2p treats a connection as closed as soon as it starts closing, and never closes it
+        twice. A connection whose close stalls, or that arrives meanwhile, would stay open
+        untracked.
         """
         for made in list(self._made.pop(peer_id, ())):
             with trio.CancelScope(shield=True), trio.move_on_after(1):
@@ -383,26 +402,26 @@ async def _do_nothing() -> None:
 
 
 class GuardedHost(BasicHost):  # type: ignore[misc]  # libp2p's classes are untyped here
-    """Negotiates streams; a handler that fails costs its stream and nothing else."""
+    """A libp2p host that limits streams per peer and resets a stream whose handler fails."""
 
     def __init__(self, swarm: GuardedSwarm) -> None:
         self._streams_open: Counter[ID] = Counter()
         self.blame: Callable[[str, float], None] = lambda _peer, _amount: None
-        """Lowers a peer's score."""
+        """Callback that lowers a peer's score: (peer id, penalty)."""
         super().__init__(
             network=swarm,
             negotiate_timeout=limits.STREAM_NEGOTIATE_S,
             default_protocols=OrderedDict(),
             disable_identify_address_discovery=True,
         )
-        # Others may ask who we are. Pushed identities, and pings, are not on offer: nobody
-        # here reads the first, and the muxer answers the second.
+        # Serve only identify. Identify push is omitted because nothing reads its data, and the ping
+        # protocol because yamux has its own pings.
         self.multiselect.handlers.clear()
         self.set_stream_handler(IDENTIFY, identify_handler_for(self, use_varint_format=True))
 
     def _schedule_identify(self, peer_id: ID, *, reason: str) -> None:
-        # Its answer would fill the peerstore with a stranger's addresses; what a neighbour
-        # speaks is asked when a stream is opened.
+        # Identify responses would fill the peer store with unverified addresses. A peer's protocols
+        # are negotiated when a stream is opened.
         del peer_id, reason
 
     async def _swarm_stream_handler(self, net_stream: Any) -> None:
@@ -414,7 +433,7 @@ class GuardedHost(BasicHost):  # type: ignore[misc]  # libp2p's classes are unty
         self._streams_open[peer] += 1
         try:
             await super()._swarm_stream_handler(net_stream)
-        except Exception as error:  # noqa: BLE001  # whatever a peer's bytes cause
+        except Exception as error:  # noqa: BLE001 - peer input can cause any exception
             _log.warning("a stream from %s failed: %r", peer, error)
             await reset_quietly(net_stream)
         finally:
@@ -424,19 +443,19 @@ class GuardedHost(BasicHost):  # type: ignore[misc]  # libp2p's classes are unty
 
 
 async def reset_quietly(net_stream: Any) -> None:
-    """Reset one of libp2p's streams, whatever state it is in."""
+    """Reset a libp2p stream in any state, ignoring errors. Shielded from cancellation."""
     try:
         with trio.CancelScope(shield=True), trio.move_on_after(1):
             await net_stream.reset()
-    except Exception as error:  # noqa: BLE001  # it is gone, and that is what was wanted
+    except Exception as error:  # noqa: BLE001 - the stream is gone either way
         _log.debug("reset: %r", error)
 
 
 def new_host(keys: KeyPair) -> GuardedHost:
-    """Build a host that speaks TCP, noise and yamux and nothing else.
+    """Build a libp2p host that supports only TCP, Noise and yamux.
 
-    Noise alone, because with libp2p's defaults a stranger can choose plaintext and connect
-    under any peer's id without its key.
+    With libp2p's default security protocols, an attacker could choose plaintext and connect under
+    any peer id without having its key.
     """
     peer_id = ID.from_pubkey(keys.public_key)
     peerstore = PeerStore()

@@ -1,16 +1,20 @@
-"""A direct connection between two homes that nobody can call: both dial at once, as the relay saw.
+"""Hole punching: turn a relayed connection between two nodes behind NAT into a direct one.
 
-    called  --CONNECT, own address-->  caller     libp2p's DCUtR, on a stream of the circuit
-    called  <--CONNECT, own address--  caller
-    called  --SYNC-->                  caller     dials at once, the called one half a round trip on
+The nodes coordinate with libp2p's DCUtR protocol, on a stream over the relay circuit. The source is
+the node that opened the circuit, and the target is the node that accepted it:
 
-Each router takes the other's first packet for an answer to its own side's. Where TCP makes one
-connection of both dials, the caller of the circuit begins the handshake.
+    target  --CONNECT, own address-->  source
+    target  <--CONNECT, own address--  source
+    target  --SYNC------------------>  source
 
-A peer chooses no address that we dial. What it names counts only with the IP address from which the
-relay says that it is connected, and a home address only for who is seen in the same home: or
-anybody could have many nodes knock at somebody else's door. A port there it may choose, since the
-router is its own.
+The source dials as soon as it receives SYNC, and the target dials half a round trip after sending
+it. Each router then treats the other side's first packet as a reply to its own side's. If TCP
+merges both dials into one connection (simultaneous open), the source initiates the handshake.
+
+A peer cannot choose which host this node dials, or it could direct many nodes at a third party. An
+address that the peer gives is used only if the relay observes the peer at the same IP address, and
+a private address only if this node is observed in the same subnet. The peer may choose the port,
+because the router at that address is its own.
 """
 
 from __future__ import annotations
@@ -42,40 +46,49 @@ from passby.protocol.discovery_messages import SEEN_ADDRESS_MAX, SeenAddress, pa
 from passby.protocol.errors import Code, LocalError, RemoteError
 
 PUNCH_TRIES: Final = 3
-"""As libp2p's specification has it."""
+"""Number of hole punching attempts per connection, as in the DCUtR specification."""
 PUNCH_S: Final = 3
-"""One try: a router that is silent has TCP say its first word again after one second."""
-PUNCH_PAUSE_S: Final = 0.1
-"""Between two dials of one try: a router that refuses at once may let the next one in."""
-PUNCH_ADDRESSES_MAX: Final = 8
-"""Addresses read of those that a peer gives; an honest one has one or two."""
-PUNCHES_PER_HOUR: Final = 30
-"""Tries for one peer that asks for them, each a few dials to where it is itself."""
-PUNCHES_BURST: Final = 6
-"""At once: two connections with PUNCH_TRIES each."""
-SEEN_PEERS_MAX: Final = 1024
-"""Peers that may be told where others are seen; the oldest goes first."""
+"""Duration in seconds of one hole punching attempt.
 
-# Where a relay sees this node, and where it sees the peer behind it.
+If a router drops the first SYN, TCP retransmits it after one second.
+"""
+PUNCH_PAUSE_S: Final = 0.1
+"""Seconds between dials within one attempt. A router that refuses one dial may accept the next."""
+PUNCH_ADDRESSES_MAX: Final = 8
+"""Maximum number of addresses read from a CONNECT message. An honest peer sends one or two."""
+PUNCHES_PER_HOUR: Final = 30
+"""Maximum number of hole punching attempts per hour that one peer may request.
+
+Each attempt causes a few dials to the peer's own IP address.
+"""
+PUNCHES_BURST: Final = 6
+"""Burst size of the hole punching rate limit: two connections with PUNCH_TRIES attempts each."""
+SEEN_PEERS_MAX: Final = 1024
+"""Maximum number of peers whose observed address a relay stores. The oldest is evicted first.
+
+Also bounds the number of peers in the hole punching rate limiter.
+"""
+
+# Observed addresses: the IP address and port from which a peer is connected to a relay.
 #
-#     asker     peer id text, its own or another's
-#     answerer  the IP address and port from which that peer is connected; nothing if it may not say
+#     request   a peer id as text, either the client's own or another peer's
+#     response  that peer's observed address, or nothing if it is unknown or withheld
 #
-# Whoever asks about itself may from then on be told of, to peers with whom it has a circuit there:
-# they dial each other, and nobody else's word for an address is taken. Who does not want that, such
-# as a node that listens nowhere, does not ask, and stays hidden behind its relay.
+# By querying its own address, a node allows the relay to disclose that address to peers that have a
+# circuit with it. Hole punching trusts no other source for a peer's address. A node that wants to
+# stay hidden behind its relay, such as one that does not listen, never queries its own address.
 
 SEEN_PROTOCOL: Final = "/passby/seen/1"
 
 
 class WhereSeen:
-    """Tells others where it sees them, and asks relays the same.
+    """Client and server of the protocol in which a relay reports the addresses that it observes.
 
     Args:
-        host: libp2p's.
-        port: dials from where this node listens.
-        relay: knows the relays, and whose circuits run through here.
-        open_stream: as `Network.open_stream`.
+        host: the libp2p host.
+        port: dials from this node's listening port.
+        relay: knows this node's relays, and the circuits that this node carries.
+        open_stream: opens a stream to a peer, like `Network.open_stream`.
     """
 
     def __init__(
@@ -91,14 +104,19 @@ class WhereSeen:
         self._relay = relay
         self._open_stream = open_stream
         self._willing: dict[PeerId, SeenAddress] = {}
-        """Who has asked about itself, and from where."""
+        """Observed address of each peer that has queried its own, and so agreed to its disclosure.
+        """
         self._from_port: dict[PeerId, Any] = {}
-        """Relay -> the connection with it that goes out from the port that listens."""
+        """Maps each relay to the connection that was dialled to it from the listening port."""
 
-    # --- answering ---------------------------------------------------------------------
+    # --- server ------------------------------------------------------------------------
 
     async def serve(self, stream: Stream) -> None:
-        """Tell a peer where it is seen, or a peer with which it has a circuit here."""
+        """Respond to a query with the observed address of the client or of its circuit partner.
+
+        The response is empty for any other peer, and for a partner that has not agreed to
+        disclosure.
+        """
         with trio.move_on_after(ASK_WITHIN_S):
             asked = await read_framed(stream, limits.PEER_ID_MAX)
             seen: SeenAddress | None = None
@@ -116,21 +134,22 @@ class WhereSeen:
             answer = b"" if seen is None else seen.packed
             await stream.send_all(encode_uvarint(len(answer)) + answer)
 
-    # --- asking ------------------------------------------------------------------------
+    # --- client ------------------------------------------------------------------------
 
     def has_called(self, relay: PeerId) -> bool:
-        """Tell whether a connection with a relay goes out from the port that listens."""
+        """Return whether a connection from the listening port to `relay` is open."""
         found = self._from_port.get(relay)
         return found is not None and not found.is_closed
 
     async def of(self, peer: PeerId, relay: PeerId) -> SeenAddress | None:
-        """Return where a relay sees a peer behind it; None where it does not say."""
+        """Ask `relay` for the observed address of `peer`. Returns None if it is not disclosed."""
         return await _ask(await self._open_stream(relay, SEEN_PROTOCOL), peer)
 
     async def own(self, relay: PeerId) -> SeenAddress | None:
-        """Return where the port that this node listens on is seen; None where it has none.
+        """Ask `relay` for the external address of this node's listening port.
 
-        The connection that it takes stays: while it stands, the router keeps the port open for it.
+        Returns None if the node does not listen or the relay reports no address. The connection
+        used for the query stays open, which keeps the router's port mapping alive.
         """
         if not self._port.is_open:
             return None
@@ -145,11 +164,12 @@ class WhereSeen:
             return await _ask(await self._open_on(connection), own_id)
         seen = await _ask(await self._open_stream(relay, SEEN_PROTOCOL), own_id)
         port = None if seen is None else self._port.number(seen.ip.version)
-        # Of another port's connection. Most routers keep a port's number where they can.
+        # That was another port's connection. Assume that the router preserves port numbers, as most
+        # do.
         return None if seen is None or port is None else SeenAddress(seen.ip, port)
 
     async def _dial(self, relay: PeerId) -> Any:
-        """Return a new connection with a relay, from the port that listens; None without one."""
+        """Connect to a relay from the listening port. Returns None on failure."""
         address, peer = self._relay.address_of(relay), ID.from_base58(relay)
         ends = [
             str(end)
@@ -164,13 +184,14 @@ class WhereSeen:
             with trio.fail_after(limits.DIAL_S):
                 raw = await self._port.dial(target, speaks_first=True)
                 return await self._swarm.upgrade_outbound_raw_conn(raw, peer)
-        except Exception as error:  # noqa: BLE001  # libp2p's, of many kinds
-            # As for a minute after a connection between the same two ports has ended.
+        except Exception as error:  # noqa: BLE001 - libp2p raises many types
+            # This happens, for example, for a minute after a connection between the same ports has
+            # closed.
             log.debug("cannot dial %s from the port that listens: %r", target, error)
             return None
 
     async def _open_on(self, connection: Any) -> Libp2pStream:
-        """Open a stream on this connection, and not on whichever libp2p thinks best."""
+        """Open an address query stream on this connection, instead of the one that libp2p prefers."""
         protocol = TProtocol(SEEN_PROTOCOL)
         try:
             opened = await connection.new_stream()
@@ -184,7 +205,7 @@ class WhereSeen:
 
 
 def _end_of(stream: Stream) -> SeenAddress | None:
-    """Return from where the connection of a stream comes; None where only a relay knows."""
+    """Return the remote address of a stream's connection, or None if it is relayed."""
     ends = stream.remote_ends() if isinstance(stream, Libp2pStream) else []
     for end in ends:
         try:
@@ -211,14 +232,14 @@ log = logging.getLogger("passby.net")
 
 
 class Puncher:
-    """Makes direct connections with peers that are connected through a relay.
+    """Upgrades relayed connections to direct ones by hole punching (DCUtR).
 
     Args:
-        host: libp2p's.
-        relay: knows the relays, and whose circuits run through here.
-        open_stream: as `Network.open_stream`.
-        is_direct: whether there is a connection with a peer that needs no relay.
-        ask_gate: raises LocalError where a peer, or whoever is at an address, is kept out.
+        host: the libp2p host.
+        relay: knows this node's relays, and the circuits that this node carries.
+        open_stream: opens a stream to a peer, like `Network.open_stream`.
+        is_direct: returns whether there is a direct connection to a peer.
+        ask_gate: raises `LocalError` if a peer or IP address is banned or blocked.
     """
 
     def __init__(
@@ -231,9 +252,9 @@ class Puncher:
     ) -> None:
         self._swarm: GuardedSwarm = host.get_network()
         self.port = ListenPort()
-        """From where this node dials for it."""
+        """The listening ports, from which hole punching dials are made."""
         self.seen = WhereSeen(host, self.port, relay, open_stream)
-        """Asks relays where both ends are, and answers others."""
+        """Queries relays for the observed addresses of both ends, and answers such queries."""
         self.handlers: dict[str, StreamHandler] = {
             DCUTR: self.serve,
             SEEN_PROTOCOL: self.seen.serve,
@@ -243,13 +264,16 @@ class Puncher:
         self._ask_gate = ask_gate
         self._asked = Buckets[PeerId](PUNCHES_PER_HOUR / 3600, PUNCHES_BURST, SEEN_PEERS_MAX)
         self.punched: set[PeerId] = set()
-        """Connected peers that are let in by their router because they dialled us: others, and we
-        another time, find no door at their address."""
+        """Peers that are connected, or being dialled, by hole punching.
 
-    # --- the one who was called ----------------------------------------------------------
+        Their router admits only this connection, so their address cannot be shared or dialled
+        later.
+        """
+
+    # --- the target of the circuit -------------------------------------------------------
 
     async def begin(self, peer: PeerId) -> None:
-        """Try to get a direct connection with a peer that came through a relay; never raises."""
+        """Try to connect directly to a peer that has connected through a relay. Never raises."""
         if not self.port.is_open:
             return
         try:
@@ -266,7 +290,7 @@ class Puncher:
                     await stream.reset()
         except (RemoteError, LocalError) as error:
             log.debug("no direct connection with %s: %s", peer, error)
-        except Exception:  # ours, or a library's; the relay carries on
+        except Exception:  # a bug here or in a library; the relayed connection still works
             log.exception("a bug in punching a hole to %s", peer)
         log.info("%s stays connected through a relay", peer)
 
@@ -281,10 +305,14 @@ class Puncher:
         await self._dial(target, peer, speaks_first=False)
         return self._is_direct(peer)
 
-    # --- the one who called ----------------------------------------------------------------
+    # --- the source of the circuit ---------------------------------------------------------
 
     async def serve(self, stream: Stream) -> None:
-        """Dial a peer that this node has called through a relay, when it says so."""
+        """Handle a DCUtR stream from a peer that this node dialled through a relay.
+
+        Takes part in the peer's attempts until there is a direct connection or the rate limit is
+        hit.
+        """
         peer, relay = stream.peer, _relay_of(stream)
         own = await self.seen.own(relay)
         line = RelayStream(stream)
@@ -297,25 +325,25 @@ class Puncher:
             await _next(line, HolePunch.SYNC)
             await self._dial(target, peer, speaks_first=True)
 
-    # --- both ------------------------------------------------------------------------------
+    # --- both sides ------------------------------------------------------------------------
 
     async def _target(
         self, said: HolePunch, own: SeenAddress, peer: PeerId, relay: PeerId
     ) -> SeenAddress:
-        """Return where a peer is to be dialled."""
+        """Return the first address in a peer's CONNECT message that is safe to dial."""
         seen = await self.seen.of(peer, relay)
         for packed in said.ObsAddrs[:PUNCH_ADDRESSES_MAX]:
             try:
                 named = parse_seen_address(packed)
             except RemoteError:
-                continue  # of another transport, as others have them
+                continue  # another transport, from a different libp2p implementation
             if seen is not None and named.ip == seen.ip and may_hear(own.ip, str(named)):
                 self._ask_gate(peer, named.ip)
                 return named
         raise RemoteError(Code.GONE, "it names no address where the relay sees it", penalty=0)
 
     async def _dial(self, target: SeenAddress, peer: PeerId, *, speaks_first: bool) -> None:
-        """Dial again and again for PUNCH_S, until there is a direct connection."""
+        """Dial `target` repeatedly for up to PUNCH_S, until there is a direct connection."""
         self.punched.add(peer)
         expected = (str(target.ip), target.port)
         if speaks_first:
@@ -334,7 +362,7 @@ class Puncher:
                     await self._swarm.upgrade_outbound_raw_conn(raw, ID.from_base58(peer))
                 else:
                     await self._swarm.upgrade_inbound_raw_conn(raw, Multiaddr(str(target)))
-        except Exception as error:  # noqa: BLE001  # libp2p's, of many kinds: another try follows
+        except Exception as error:  # noqa: BLE001 - libp2p raises many types; a retry follows
             log.debug("no handshake through a hole to %s: %r", target, error)
         finally:
             self._swarm.called_back.pop(expected, None)
@@ -343,7 +371,7 @@ class Puncher:
 
 
 def _relay_of(stream: Stream) -> PeerId:
-    """Return by which relay a stream goes."""
+    """Return the relay that carries a stream. Raises `RemoteError` if the stream is direct."""
     for end in stream.remote_ends() if isinstance(stream, Libp2pStream) else ():
         relay = relay_in(str(end))
         if relay is not None:
@@ -352,7 +380,7 @@ def _relay_of(stream: Stream) -> PeerId:
 
 
 async def _next(line: RelayStream, kind: HolePunch.Type.ValueType) -> HolePunch:
-    """Return the next message, which must be of a kind."""
+    """Read the next DCUtR message. Raises `RemoteError` on timeout or if its type is not `kind`."""
     with trio.move_on_after(ASK_WITHIN_S):
         message = await line.message(HolePunch)
         if message.type != kind:

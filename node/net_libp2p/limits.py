@@ -1,6 +1,6 @@
-"""How much of connections, streams and gossip a peer may use, each with its reason.
+"""Resource limits for libp2p connections, streams, gossip and relaying.
 
-Sizes are bytes, times carry their unit in the name.
+Sizes are in bytes, and durations have their unit in the name.
 """
 
 from __future__ import annotations
@@ -9,22 +9,31 @@ from typing import Final
 
 # --- connections -------------------------------------------------------------------------
 CONNECTIONS_MAX: Final = 128
-"""Each costs about 100 kB and a share of the gossip; a neighbourhood needs a few dozen."""
+"""Maximum number of libp2p connections.
+
+Each costs about 100 kB and some gossip traffic, and a neighbourhood needs only a few dozen.
+"""
 HANDSHAKES_PER_ADDRESS_MAX: Final = 16
-"""Of those, with one address, of IPv6 with its whole subnet; the oldest makes room."""
+"""Maximum number of concurrent inbound handshakes from one IPv4 address or IPv6 subnet.
+
+At the limit, a new handshake cancels the oldest.
+"""
 DIAL_S: Final = 10
-"""One dial with its handshake: whoever waits for it wants to know soon that nobody answers."""
+"""Timeout in seconds for a dial and its handshake. Short, so that failures are reported soon."""
 PEER_ID_MAX: Final = 63
-"""Characters of the longest: 46 of an RSA key's, 52 of an Ed25519 key's."""
+"""Maximum length of a peer id in characters. RSA ids have 46, and Ed25519 ids have 52."""
 
 # --- streams -----------------------------------------------------------------------------
 STREAM_NEGOTIATE_S: Final = 10
-"""Agreeing on a stream's protocol is one round trip."""
+"""Timeout in seconds for negotiating a stream's protocol, which takes one round trip."""
 
 # --- gossip ------------------------------------------------------------------------------
 GOSSIP_RPC_MAX: Final = 64 * 1024
-"""One pubsub RPC from a peer; py-libp2p starts a task for each message in it."""
+"""Maximum size in bytes of one pubsub RPC from a peer, which bounds the messages in it."""
 
 # --- relaying ----------------------------------------------------------------------------
 RELAY_CIRCUITS_PER_SOURCE_MAX: Final = 8
-"""Of those, from one peer: a share of a sixteenth, so that one cannot use up the relay."""
+"""Maximum number of circuits that one peer may open through this relay.
+
+This is a sixteenth of the total, so that no single peer can exhaust the relay.
+"""

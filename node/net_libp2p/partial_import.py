@@ -14,7 +14,7 @@ from typing import Final
 from passby.node.net_libp2p.lazy_imports import open_package, stand_ins
 
 _PACKAGES: Final = ("", ".transport", ".security", ".relay", ".relay.circuit_v2")
-"""Packages whose `__init__` imports every implementation that they contain."""
+"""Subpackages of libp2p whose `__init__` is deferred, because it imports every implementation."""
 _DEFERRED: Final = (
     # Needed only for peers with key types that passby nodes do not use.
     "libp2p.crypto.rsa",

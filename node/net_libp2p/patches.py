@@ -1,7 +1,7 @@
-"""What is changed inside py-libp2p itself, each change with its reason.
+"""Monkey patches to py-libp2p, applied on import, for behaviour that no subclass can override.
 
-Only what no subclass can reach. The changes rest on how one version is written, so another
-version is refused until somebody has looked (`VERSION`).
+The patches depend on the internals of one release, so importing this module fails with any version
+other than `VERSION`. docs/design/libp2p-patches.md lists them and explains how to upgrade.
 """
 
 from __future__ import annotations
@@ -34,21 +34,21 @@ from passby.protocol.errors import ConfigError
 from passby.protocol.i18n import gettext as _
 
 STREAM_WINDOW_MAX: Final = 4 * 1024 * 1024
-"""Unread bytes of one stream that a peer may be given credit for; yamux would grow to 16 MiB."""
+"""Maximum yamux receive window of one stream, in bytes. libp2p's default limit is 16 MiB."""
 GOSSIP_QUEUE_MAX: Final = 128
-"""RPCs under way to one peer; py-libp2p's 32 overflow without a word in a burst."""
+"""Maximum number of gossip RPCs queued for one peer. libp2p's 32 overflow silently in a burst."""
 
-# Locks and reads of py-libp2p, without a round of the scheduler for each.
+# Faster locks and socket reads, which avoid a scheduler round per operation.
 #
-# trio's locks let every other task run before they are taken, free or not. libp2p takes some
-# twenty for one frame; in a process that is busy each of them waits for all that the process has
-# to do. And it reads two bytes of length, then the message, from a socket that has both.
+# Acquiring a trio lock lets every other task run first, even if the lock is free. libp2p takes
+# about twenty locks per frame, so in a busy process each frame waits twenty times for all other
+# work. libp2p also reads a two-byte length prefix and its message with separate system calls.
 
 
 class QuickLock:
-    """A lock for tasks in the order in which they ask; one that is free is taken without a pause.
+    """A fair (FIFO) lock that is acquired without yielding to the scheduler when it is free.
 
-    Unlike trio's it does not know whose it is: a third of what taking it cost.
+    Unlike `trio.Lock`, it does not track its owner, which was a third of the cost of acquiring.
     """
 
     def __init__(self) -> None:
@@ -56,20 +56,20 @@ class QuickLock:
         self._waiting = trio.lowlevel.ParkingLot()
 
     async def acquire(self) -> None:
-        """Take it, waiting while another task has it."""
+        """Acquire the lock, waiting only if another task holds it."""
         if self._is_taken:
-            # Whoever releases it leaves it taken, for us.
+            # `release` leaves the lock taken and hands it directly to the first waiter.
             await self._waiting.park()
         self._is_taken = True
 
     def acquire_nowait(self) -> None:
-        """Take it if it is free, or raise trio.WouldBlock."""
+        """Acquire the lock if it is free, or raise `trio.WouldBlock`."""
         if self._is_taken:
             raise trio.WouldBlock
         self._is_taken = True
 
     def release(self) -> None:
-        """Let the next task have it."""
+        """Release the lock, handing it to the first waiting task if there is one."""
         assert self._is_taken, "a lock that nobody has is released"
         if not self._waiting.unpark():
             self._is_taken = False
@@ -90,13 +90,16 @@ class QuickLock:
 
 
 class QuickSemaphore:
-    """A semaphore as trio's, with the same exception; only what libp2p asks of it."""
+    """A `trio.Semaphore` wrapper that does not yield when it can be acquired immediately.
+
+    It has only the methods that libp2p uses.
+    """
 
     def __init__(self, initial_value: int) -> None:
         self._semaphore = trio.Semaphore(initial_value)
 
     async def acquire(self) -> None:
-        """Take one, waiting while there is none."""
+        """Decrement the semaphore, waiting only if its value is zero."""
         try:
             self._semaphore.acquire_nowait()
         except trio.WouldBlock:
@@ -107,28 +110,28 @@ class QuickSemaphore:
 
 
 class QuickTrio(ModuleType):
-    """Given to modules of libp2p in the place of `trio`."""
+    """A proxy for the `trio` module that gives libp2p a `QuickLock` in place of `trio.Lock`."""
 
     Lock = QuickLock
 
     def __getattr__(self, name: str) -> Any:
-        """Return trio's own, where there is nothing quicker."""
+        """Forward all other attributes to the real `trio` module."""
         return getattr(trio, name)
 
 
 class QuickerTrio(QuickTrio):
-    """The same for a module that uses semaphores as locks."""
+    """A `QuickTrio` proxy that also replaces `trio.Semaphore`, for libp2p's read-write lock."""
 
     Semaphore = QuickSemaphore
 
 
 async def read_ahead(stream: Any, read: Any, n: int | None = None) -> bytes:
-    """Read from one of libp2p's TCP streams, with one system call for all that is there.
+    """Read from a libp2p TCP stream through a read-ahead buffer, to save system calls.
 
     Args:
-        stream: the TCP stream; what is read ahead stays with it, at most STREAM_READ_MAX.
-        read: its own way to read.
-        n: at most so many bytes; None for as many as there are.
+        stream: the TCP stream. The buffer, at most STREAM_READ_MAX bytes, is stored on it.
+        read: the stream's original, unbuffered `read` function.
+        n: the maximum number of bytes to return, or None for all available bytes.
     """
     if n == 0:
         return b""
@@ -158,17 +161,17 @@ if _installed != VERSION:
 
 
 def _send_logs_to_the_standard_tree() -> None:
-    """Let libp2p's warnings go where the application sends all logs, and nowhere else.
+    """Route libp2p's warnings through the root logger, and silence its noisy modules.
 
-    On import it cuts its logger off from the root and leaves it without a handler, so that
-    Python's last resort prints each warning to stderr.
+    On import, libp2p detaches its logger from the root and gives it no handler, so Python's
+    last-resort handler would print each warning to stderr.
     """
     logger = logging.getLogger("libp2p")
     logger.setLevel(logging.WARNING)
     logger.propagate = True
     logger.addHandler(logging.NullHandler())
-    # Every connection ends in an IncompleteReadError that these report as a warning, and every
-    # refused dial in an error; what matters reaches our own log as an event.
+    # These log a warning for every closed connection and an error for every refused dial. passby
+    # logs the relevant events itself.
     for noisy in (
         "libp2p.stream_muxer.yamux.yamux",
         "libp2p.network.swarm",
@@ -177,15 +180,15 @@ def _send_logs_to_the_standard_tree() -> None:
         "libp2p.protocol_muxer",
     ):
         logging.getLogger(noisy).setLevel(logging.CRITICAL)
-    # It calls logging.debug(), which gives a root logger without handlers one on stderr.
+    # That module calls logging.debug(), which adds a stderr handler to an unconfigured root logger.
     _connection.logging = logging.getLogger("libp2p.network.connection.swarm_connection")
 
 
 def _listen_alone(sock: Any) -> None:
-    """Reuse the address after a restart, but never share the port.
+    """Set SO_REUSEADDR, for quick restarts, but not SO_REUSEPORT.
 
-    libp2p sets SO_REUSEPORT for hole punching. Two daemons then listen on one port without a
-    word, and the kernel deals each of them half of the connections.
+    libp2p sets SO_REUSEPORT for hole punching. Two daemons could then silently listen on one port,
+    and the kernel would give each of them half of the connections.
     """
     sock.setsockopt(_tcp.stdlib_socket.SOL_SOCKET, _tcp.stdlib_socket.SO_REUSEADDR, 1)
 
@@ -194,9 +197,10 @@ _verify_record = _pubsub.maybe_consume_signed_record
 
 
 def verify_record_once(message: Any, host: Any, peer_id: Any) -> bool:
-    """Skip the four signature checks for a record byte-identical to the peer's last good one.
+    """Return whether the signed peer record in a gossip RPC is valid or absent.
 
-    Other nodes attach it to every RPC, and checking it was most of the cost of a message.
+    A record that is byte-identical to the peer's last valid one is not verified again. Other nodes
+    attach their record to every RPC, and its four signature checks were most of a message's cost.
     """
     if not message.HasField("senderRecord"):
         return True
@@ -219,10 +223,10 @@ async def _read(stream: Any, n: int | None = None) -> bytes:
 
 
 async def _grant_by_halves(stream: Any, *, bytes_read: int = 0) -> None:
-    """Give a peer new credit when half of it is used up.
+    """Send a yamux window update only once half of the receive window has been consumed.
 
-    libp2p sends a frame of credit for each read, and pubsub reads the length of each RPC byte by
-    byte: three frames of credit for one with a message.
+    libp2p sends an update for each read. Pubsub reads each RPC's length prefix byte by byte, so one
+    message would cause three updates.
     """
     del bytes_read
     async with stream.window_lock:
@@ -232,13 +236,13 @@ async def _grant_by_halves(stream: Any, *, bytes_read: int = 0) -> None:
             return
         stream.recv_window += used
         granted = used + stream._apply_autotune_epoch(unread)
-    # Cancelled here, a read would lose what it has taken.
+    # Cancellation here would lose the data that the calling read has already consumed.
     with trio.CancelScope(shield=True):
         await stream.send_window_update(granted, skip_lock=True)
 
 
 class _BoundedQueue(RpcQueue):  # type: ignore[misc]  # libp2p's classes are untyped here
-    """A queue that holds a burst, of RPCs that a neighbour with our own cap accepts."""
+    """An outbound RPC queue that fits a burst and keeps each RPC within passby's size limit."""
 
     def __init__(self) -> None:
         super().__init__(max_size=GOSSIP_QUEUE_MAX, max_message_size=limits.GOSSIP_RPC_MAX - 16)
@@ -254,26 +258,27 @@ for _module in (_tcp_stream, _net_stream, _yamux):
 _rw_lock.trio = QuickerTrio("trio")
 _tcp_stream.TrioTCPStream.read = _read
 _yamux.YamuxStream._auto_tune_and_send_window_update = _grant_by_halves
-# Credit for one stream: it grows to 16 MiB for a peer whose data nobody reads.
+# The window would otherwise grow to 16 MiB per stream, even if nothing reads the data.
 _yamux.MAX_WINDOW_SIZE = STREAM_WINDOW_MAX
 
 
-# What yamux writes to and reads from: noise messages, past most of py-libp2p's layers.
+# A fast path for Noise encryption under yamux, which bypasses most of py-libp2p's layers.
 #
-# libp2p takes five calls through as many layers for each part of a message. Here all that the
-# socket has is read and opened in one go, and what is written goes to the socket at once where it
-# has room.
+# libp2p passes each part of a message through five layers of calls. This code reads and decrypts
+# all available data at once, and writes directly to the socket when the socket has room.
 
 _LENGTH: Final = 2
-"""Bytes before each noise message that say how long it is."""
+"""Size in bytes of the length prefix of a Noise message."""
 
 
 class SecureLine:
-    """In the place of a `SecureSession` whose handshake is over; all else is asked of that.
+    """Replaces a libp2p `SecureSession` after the handshake, with faster reads and writes.
+
+    Other attributes are forwarded to the session.
 
     Args:
-        session: whose keys and connection these are.
-        take_plain: called before a header is read; takes out the frames that libp2p need not see.
+        session: the Noise session that provides the keys and the connection.
+        take_plain: called before libp2p reads a frame header, to consume plain data frames.
     """
 
     def __init__(self, session: SecureSession, take_plain: Callable[[], Awaitable[None]]) -> None:
@@ -282,23 +287,26 @@ class SecureLine:
         self._raw: Any = self._noise.read_writer.read_write_closer
         self._take_plain = take_plain
         self._sealed = bytearray()
-        """What has come of the next message."""
+        """Received ciphertext that does not yet form a complete Noise message."""
         self.unread = bytearray(session._drain(None))
-        """What was opened; whoever reads it takes it out."""
+        """Decrypted bytes that have not been consumed. Readers delete the bytes that they use."""
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._session, name)
 
     async def read(self, size: int) -> bytes:
-        """Return the header of a frame, the only thing that libp2p's muxer reads here by itself."""
+        """Return the next yamux frame header for libp2p, after `take_plain` has run.
+
+        Headers are the only data that libp2p's multiplexer reads through this method.
+        """
         await self._take_plain()
         return await self.take(size)
 
     async def take(self, size: int) -> bytes:
-        """Return the next `size` bytes.
+        """Consume and return exactly `size` decrypted bytes.
 
         Raises:
-            Exception: libp2p's, of many kinds: the peer has gone, or sent what is not sealed.
+            Exception: the connection closed, or decryption failed. libp2p raises many types.
         """
         await self.have(size)
         data = bytes(self.unread[:size])
@@ -306,7 +314,7 @@ class SecureLine:
         return data
 
     async def have(self, size: int) -> None:
-        """Return once `size` bytes are in `unread`."""
+        """Read from the connection until `unread` contains at least `size` decrypted bytes."""
         while len(self.unread) < size:
             came = await self._raw.read(STREAM_READ_MAX)
             if not came:
@@ -315,7 +323,7 @@ class SecureLine:
             self._open()
 
     def _open(self) -> None:
-        """Open all messages that are whole."""
+        """Decrypt all complete Noise messages and append the plaintext to `unread`."""
         sealed, start = self._sealed, 0
         while len(sealed) >= start + _LENGTH:
             end = start + _LENGTH + int.from_bytes(sealed[start : start + _LENGTH], "big")
@@ -326,13 +334,13 @@ class SecureLine:
         del sealed[:start]
 
     async def write(self, data: bytes) -> None:
-        """Write `data`, as in `write_now` and `finish`."""
+        """Encrypt and send `data`, waiting until all of it is written."""
         await self.finish(self.write_now(data))
 
     def write_now(self, data: bytes) -> bytes:
-        """Seal `data` and write what the socket takes; return the rest, for `finish`.
+        """Encrypt `data`, write as much as possible without blocking, and return the remainder.
 
-        Nothing else may be written before that.
+        The caller must pass the remaining ciphertext to `finish` before writing anything else.
         """
         sealed = b"".join(
             [
@@ -341,29 +349,32 @@ class SecureLine:
                 for piece in (self._noise.encrypt(data[start : start + MAX_PLAINTEXT_LENGTH]),)
             ]
         )
-        # A circuit through a relay has no socket of its own.
+        # A relay circuit has no socket of its own.
         tcp = getattr(self._raw.stream, "stream", None)
         if tcp is None:
             return sealed
         try:
             return sealed[os.write(tcp.socket.fileno(), sealed) :]
         except OSError:
-            # It is full, or closed: `finish` waits, or says so.
+            # The socket is full or closed, so `finish` will wait or raise.
             return sealed
 
     async def finish(self, rest: bytes) -> None:
-        """Write what `write_now` left.
+        """Write the remaining ciphertext that `write_now` returned.
 
         Raises:
-            Exception: libp2p's, of many kinds: the peer has gone.
+            Exception: the connection closed. libp2p raises many types.
         """
         if rest:
             await self._raw.write(rest)
 
 
-# What encrypts connections, made ready before a process is forked.
+# Preloading before a fork.
 
 
 def load_ciphers() -> None:
-    """Have the library of ciphers read its tables: 5 MB, at its first key."""
+    """Initialise the cryptography library, which loads 5 MB of tables for its first key.
+
+    Call this before forking worker processes.
+    """
     create_new_key_pair()
