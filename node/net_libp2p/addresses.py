@@ -24,7 +24,7 @@ from passby.protocol.i18n import gettext as _
 PEER_ID_MIN: Final = 32
 """Minimum length of a peer id in characters. Every id that libp2p generates is longer."""
 
-_HOST_NAMES: Final = ("ip4", "ip6", "dns", "dns4", "dns6")
+_HOST_PROTOCOLS: Final = ("ip4", "ip6", "dns", "dns4", "dns6")
 
 
 def listen_address(text: str) -> Multiaddr:
@@ -66,7 +66,7 @@ def peer_address(text: str) -> tuple[ID, Multiaddr]:
             _("{address!r} is not an address of a neighbour.", address=text),
             "It looks like /ip4/192.0.2.7/tcp/4411/p2p/12D3Koo..., or passby://join/...",
         ) from error
-    if len(names) != 2 or names[0] not in _HOST_NAMES or names[1] != "tcp":
+    if len(names) != 2 or names[0] not in _HOST_PROTOCOLS or names[1] != "tcp":
         raise UsageError(
             _("{text!r} cannot be reached over TCP.", text=text),
             "ask the neighbour for another address",
@@ -121,14 +121,14 @@ def without_missing_ipv6(listen: list[Multiaddr]) -> list[Multiaddr]:
 
     The wildcard is never removed if there is no other address.
     """
-    others = [address for address in listen if not str(address).startswith("/ip6/::/")]
-    if not others or len(others) == len(listen):
+    remaining = [address for address in listen if not str(address).startswith("/ip6/::/")]
+    if not remaining or len(remaining) == len(listen):
         return listen
     try:
         with socket.socket(socket.AF_INET6, socket.SOCK_STREAM) as sock:
             sock.bind(("::", 0))
     except OSError:
-        return others
+        return remaining
     return listen
 
 
@@ -146,21 +146,23 @@ def reachable(listening: str) -> list[str]:
     """
     import ifaddr
 
-    for wildcard, kind, is_v4 in (("/ip4/0.0.0.0/", "ip4", True), ("/ip6/::/", "ip6", False)):
+    for wildcard, protocol, is_v4 in (("/ip4/0.0.0.0/", "ip4", True), ("/ip6/::/", "ip6", False)):
         if listening.startswith(wildcard):
-            rest = listening.removeprefix(wildcard)
-            own = [ip for adapter in ifaddr.get_adapters() for ip in adapter.ips]
-            texts = [str(ip.ip) if is_v4 else str(ip.ip[0]) for ip in own if ip.is_IPv4 == is_v4]
-            passing = passing_addresses()
+            suffix = listening.removeprefix(wildcard)
+            local_ips = [ip for adapter in ifaddr.get_adapters() for ip in adapter.ips]
+            ip_texts = [
+                str(ip.ip) if is_v4 else str(ip.ip[0]) for ip in local_ips if ip.is_IPv4 == is_v4
+            ]
+            short_lived = passing_addresses()
             usable = [
                 text
-                for text in texts
-                if not text.startswith(("169.254.", "fe80")) and text not in passing
+                for text in ip_texts
+                if not text.startswith(("169.254.", "fe80")) and text not in short_lived
             ]
             usable.sort(key=lambda text: text.startswith("127."))
             if not is_v4:  # local peers can use 127.0.0.1
                 usable = [text for text in usable if text != "::1"] or usable
-            return [f"/{kind}/{text}/{rest}" for text in usable]
+            return [f"/{protocol}/{text}/{suffix}" for text in usable]
     return [listening]
 
 
@@ -200,18 +202,18 @@ def relay_address(text: str) -> str:
 class SeenTcpStream(TrioTCPStream):  # type: ignore[misc]  # libp2p's classes are untyped here
     """A libp2p TCP stream that reports its remote address for both IPv4 and IPv6."""
 
-    _seen_at: tuple[str, int] | None = None
+    _remote_address: tuple[str, int] | None = None
 
     def get_remote_address(self) -> tuple[str, int] | None:
         """Return the remote (IP address, port), or None if the peer left before the first call."""
-        if self._seen_at is None:
+        if self._remote_address is None:
             try:
                 host, port = self.stream.socket.getpeername()[:2]
             except OSError:
                 return None
             # Strip the interface name from addresses such as fe80::1%eth0.
-            self._seen_at = (host.partition("%")[0], port)
-        return self._seen_at
+            self._remote_address = (host.partition("%")[0], port)
+        return self._remote_address
 
 
 def new_tcp() -> Any:
@@ -233,12 +235,14 @@ async def _resolve(address: Multiaddr, **_: object) -> list[Multiaddr]:
 
     libp2p queries only DNS servers, so it misses /etc/hosts and mDNS names such as pi.local.
     """
-    _root, kind, host, _tcp, port = str(address).split("/")[:5]
-    family = {"dns4": socket.AF_INET, "dns6": socket.AF_INET6}.get(kind, socket.AF_UNSPEC)
-    found = await trio.socket.getaddrinfo(host, int(port), family, socket.SOCK_STREAM)
+    _root, protocol, host, _tcp, port = str(address).split("/")[:5]
+    family = {"dns4": socket.AF_INET, "dns6": socket.AF_INET6}.get(protocol, socket.AF_UNSPEC)
+    results = await trio.socket.getaddrinfo(host, int(port), family, socket.SOCK_STREAM)
     return [
-        Multiaddr(f"/{'ip4' if its == socket.AF_INET else 'ip6'}/{at[0]}/tcp/{port}")
-        for its, *_, at in found
+        Multiaddr(
+            f"/{'ip4' if result_family == socket.AF_INET else 'ip6'}/{sockaddr[0]}/tcp/{port}"
+        )
+        for result_family, *_, sockaddr in results
     ]
 
 
@@ -269,11 +273,11 @@ class ListenPort:
         SO_REUSEPORT is set only now. If it were set before binding, a second node could silently
         listen on the same port, and the kernel would give each node half of the connections.
         """
-        for one in sockets:
+        for sock in sockets:
             if hasattr(socket, "SO_REUSEPORT"):
-                one.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-                version = 6 if one.family == socket.AF_INET6 else 4
-                self._sources.setdefault(version, one.getsockname()[:2])
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+                version = 6 if sock.family == socket.AF_INET6 else 4
+                self._sources.setdefault(version, sock.getsockname()[:2])
 
     @property
     def is_open(self) -> bool:
@@ -300,15 +304,15 @@ class ListenPort:
         if source is None:
             raise OSError("this node listens on no port of that kind")
         family = socket.AF_INET6 if target.ip.version == 6 else socket.AF_INET
-        dialled = trio.socket.socket(family, socket.SOCK_STREAM)
+        sock = trio.socket.socket(family, socket.SOCK_STREAM)
         try:
             for option in (socket.SO_REUSEADDR, socket.SO_REUSEPORT):
-                dialled.setsockopt(socket.SOL_SOCKET, option, 1)
+                sock.setsockopt(socket.SOL_SOCKET, option, 1)
             if family == socket.AF_INET6:
-                dialled.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
-            await dialled.bind(source)
-            await dialled.connect((str(target.ip), target.port))
+                sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
+            await sock.bind(source)
+            await sock.connect((str(target.ip), target.port))
         except BaseException:
-            dialled.close()
+            sock.close()
             raise
-        return RawConnection(SeenTcpStream(trio.SocketStream(dialled)), initiator=speaks_first)
+        return RawConnection(SeenTcpStream(trio.SocketStream(sock)), initiator=speaks_first)

@@ -38,17 +38,17 @@ class RelayStream:
             RemoteError: the message is malformed or too long, or the stream has ended.
         """
         while not self._left or (len(self._left) < 3 and min(self._left) & 0x80):
-            self._left += await self._more()
+            self._left += await self._receive_chunk()
         size, start = read_uvarint(self._left[:4], 0, RELAY_MESSAGE_MAX)
         while len(self._left) < start + size:
-            self._left += await self._more()
-        found, self._left = self._left[start : start + size], self._left[start + size :]
+            self._left += await self._receive_chunk()
+        payload, self._left = self._left[start : start + size], self._left[start + size :]
         try:
-            return kind.FromString(found)
+            return kind.FromString(payload)
         except DecodeError as error:
             raise RemoteError(Code.MALFORMED, "no message of a relay's") from error
 
-    async def _more(self) -> bytes:
+    async def _receive_chunk(self) -> bytes:
         data = await self.stream.receive_some()
         if not data:
             raise RemoteError(Code.GONE, "the relay's stream is cut off", penalty=0)
@@ -62,8 +62,8 @@ class RelayStream:
     async def read(self, most: int) -> bytes:
         """Read up to `most` raw bytes, buffered bytes first. Returns b"" at the end of the stream."""
         if self._left:
-            found, self._left = self._left[:most], self._left[most:]
-            return found
+            data, self._left = self._left[:most], self._left[most:]
+            return data
         return await self.stream.receive_some(most)
 
 
@@ -120,23 +120,23 @@ def as_connection(
     `target` and the multiaddr to record for the connection.
     """
     # Omit the relay's IP address, so that its subnet is not penalised for the peer's violations.
-    where = Multiaddr(f"/p2p/{relay}/p2p-circuit")
+    address = Multiaddr(f"/p2p/{relay}/p2p-circuit")
     raw = RawConnection(
         circuit,
         initiator=target is not None,
         connection_type=ConnectionType.RELAYED,
-        addresses=[where],
+        addresses=[address],
     )
-    return raw, target, where
+    return raw, target, address
 
 
 def relay_in(end: str) -> PeerId | None:
     """Return the relay's peer id from a connection's remote multiaddr, or None if it is direct."""
-    before, found, _ = end.partition("/p2p-circuit")
-    return before.rpartition("/p2p/")[2] if found else None
+    relay_address, separator, _ = end.partition("/p2p-circuit")
+    return relay_address.rpartition("/p2p/")[2] if separator else None
 
 
 def split_circuit(address: str) -> tuple[str, str] | None:
     """Split a relayed multiaddr into (relay address, target peer id), or return None if direct."""
-    relay, found, peer = address.partition(CIRCUIT)
-    return (relay, peer) if found and "/p2p/" in relay else None
+    relay, separator, peer = address.partition(CIRCUIT)
+    return (relay, peer) if separator and "/p2p/" in relay else None

@@ -59,9 +59,9 @@ class Dialler:
             with trio.fail_after(limits.DIAL_S):
                 await self._swarm.dial_addr(target, peer)
         except Exception as error:
-            why = causes(error)
-            _log.debug("dialling %s: %s", target, why)
-            if "does not correspond" in why or "mismatch" in why:
+            reasons = causes(error)
+            _log.debug("dialling %s: %s", target, reasons)
+            if "does not correspond" in reasons or "mismatch" in reasons:
                 raise DialError(
                     _("Somebody else answers at {target}, not {peer}.", target=target, peer=peer),
                     "ask the neighbour for a new invite",
@@ -113,9 +113,9 @@ class Dialler:
 
 def causes(error: BaseException) -> str:
     """Return the messages of an exception and of its chain of causes, joined into one line."""
-    found: list[str] = []
+    messages: list[str] = []
     cause: BaseException | None = error
-    while cause is not None and len(found) < 8:
-        found.append(str(cause) or type(cause).__name__)
+    while cause is not None and len(messages) < 8:
+        messages.append(str(cause) or type(cause).__name__)
         cause = cause.__cause__ or cause.__context__
-    return "; ".join(found)
+    return "; ".join(messages)

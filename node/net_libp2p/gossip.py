@@ -136,38 +136,38 @@ class GuardedGossip(GossipSub):  # type: ignore[misc]  # libp2p's classes are un
 
     async def handle_rpc(self, rpc: rpc_pb2.RPC, sender_peer_id: ID) -> None:
         """Handle an RPC's control messages, after dropping irrelevant and excess ones."""
-        _trim(rpc.control, set(self.mesh))
+        _trim_control(rpc.control, set(self.mesh))
         await super().handle_rpc(rpc, sender_peer_id)
 
 
-def _count(control: rpc_pb2.ControlMessage) -> int:
+def _control_size(control: rpc_pb2.ControlMessage) -> int:
     """Return the number of control messages in an RPC plus the number of message ids in them."""
-    ids = sum(len(one.messageIDs) for one in control.ihave)
-    ids += sum(len(one.messageIDs) for one in control.iwant)
-    ids += sum(len(one.messageIDs) for one in control.idontwant)
+    id_count = sum(len(ihave.messageIDs) for ihave in control.ihave)
+    id_count += sum(len(iwant.messageIDs) for iwant in control.iwant)
+    id_count += sum(len(idontwant.messageIDs) for idontwant in control.idontwant)
     messages = (control.ihave, control.iwant, control.idontwant, control.graft, control.prune)
-    return ids + sum(len(kind) for kind in messages)
+    return id_count + sum(len(group) for group in messages)
 
 
-def _trim(control: rpc_pb2.ControlMessage, joined: set[str]) -> None:
+def _trim_control(control: rpc_pb2.ControlMessage, joined_topics: set[str]) -> None:
     """Remove duplicate, excess and irrelevant control data from an RPC, in place.
 
     300,000 PRUNEs for made-up topics would cost 120 MB of backoff timers. An IWANT that repeats one
     id would be answered with one copy per repetition. Peers suggested in a PRUNE would be dialled
     without any check.
     """
-    most = GOSSIP_CONTROL_MAX
-    for wants in control.iwant[:most]:
-        unique = list(dict.fromkeys(wants.messageIDs))[:most]
-        del wants.messageIDs[:]
-        wants.messageIDs.extend(unique)
-    for told in control.ihave[:most]:
-        del told.messageIDs[most:]
-    for unwanted in control.idontwant[:most]:
-        del unwanted.messageIDs[most:]
-    del control.iwant[most:], control.ihave[most:], control.idontwant[most:]
-    grafts = [graft for graft in control.graft if graft.topicID in joined][:most]
-    prunes = [prune for prune in control.prune if prune.topicID in joined][:most]
+    limit = GOSSIP_CONTROL_MAX
+    for iwant in control.iwant[:limit]:
+        unique = list(dict.fromkeys(iwant.messageIDs))[:limit]
+        del iwant.messageIDs[:]
+        iwant.messageIDs.extend(unique)
+    for ihave in control.ihave[:limit]:
+        del ihave.messageIDs[limit:]
+    for idontwant in control.idontwant[:limit]:
+        del idontwant.messageIDs[limit:]
+    del control.iwant[limit:], control.ihave[limit:], control.idontwant[limit:]
+    grafts = [graft for graft in control.graft if graft.topicID in joined_topics][:limit]
+    prunes = [prune for prune in control.prune if prune.topicID in joined_topics][:limit]
     del control.graft[:], control.prune[:]
     control.graft.extend(grafts)
     control.prune.extend(prunes)
@@ -187,20 +187,22 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
         is_muted: IsMuted,
     ) -> None:
         self._admit = admit
-        self._blame = blame
+        self._penalise = blame
         self._is_muted = is_muted
-        self._rpcs: Buckets[str] = Buckets(
+        self._rpc_buckets: Buckets[str] = Buckets(
             GOSSIP_RPC_RATE_PER_S, GOSSIP_RPC_BURST, GOSSIP_PEERS_METERED_MAX
         )
-        self._heard_on: dict[ID, Any] = {}
+        self._newest_inbound: dict[ID, Any] = {}
         """The newest inbound gossip stream of each peer."""
-        self._greeting: set[ID] = set()
+        self._opening_to: set[ID] = set()
         """Peers to which an outbound gossip stream is currently being opened."""
-        self._messages: Buckets[str] = Buckets(
+        self._message_buckets: Buckets[str] = Buckets(
             GOSSIP_RPC_RATE_PER_S, GOSSIP_RPC_BURST, GOSSIP_PEERS_METERED_MAX
         )
-        self._forwards: Buckets[None] = Buckets(GOSSIP_FORWARD_RATE_PER_S, GOSSIP_FORWARD_BURST, 1)
-        self._control: Buckets[str] = Buckets(
+        self._forward_buckets: Buckets[None] = Buckets(
+            GOSSIP_FORWARD_RATE_PER_S, GOSSIP_FORWARD_BURST, 1
+        )
+        self._control_buckets: Buckets[str] = Buckets(
             GOSSIP_CONTROL_RATE_PER_S,
             GOSSIP_CONTROL_BURST,
             GOSSIP_PEERS_METERED_MAX,
@@ -236,80 +238,80 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
             except IOException as error:
                 _log.debug("no more gossip from %s: %r", peer, error)
                 return
-            if not self._is_flood(peer, self._rpcs, 1):
+            if not self._exceeds_rate_limit(peer, self._rpc_buckets, 1):
                 rpc = rpc_pb2.RPC()
                 rpc.ParseFromString(data)
-                await self._act_on(peer, rpc)
+                await self._process_rpc(peer, rpc)
 
-    async def _act_on(self, peer: ID, rpc: rpc_pb2.RPC) -> None:
+    async def _process_rpc(self, peer: ID, rpc: rpc_pb2.RPC) -> None:
         if (
             not verify_record_once(rpc, self.host, peer)
             or len(rpc.subscriptions) > GOSSIP_SUBSCRIPTIONS_MAX
         ):
-            self._blame(str(peer), SCORE_REJECT)
+            self._penalise(str(peer), SCORE_REJECT)
             return
         for subscription in rpc.subscriptions:
             self.handle_subscription(peer, subscription)
         # Limit messages too: one RPC can hold hundreds, and each costs a signature check.
-        if rpc.publish and self._is_flood(peer, self._messages, len(rpc.publish)):
+        if rpc.publish and self._exceeds_rate_limit(peer, self._message_buckets, len(rpc.publish)):
             return
         for msg in rpc.publish:
             if self._is_subscribed_to_msg(msg):
                 await self.push_msg(peer, msg)
-        count = _count(rpc.control)
-        if count and not self._is_flood(peer, self._control, count):
+        count = _control_size(rpc.control)
+        if count and not self._exceeds_rate_limit(peer, self._control_buckets, count):
             await self.router.handle_rpc(rpc, peer)
 
-    def _is_flood(self, peer: ID, buckets: Buckets[str], count: int) -> bool:
+    def _exceeds_rate_limit(self, peer: ID, buckets: Buckets[str], count: int) -> bool:
         name = str(peer)
         if buckets.take(name, trio.current_time(), count):
             return False
-        self._blame(name, SCORE_FLOOD)
+        self._penalise(name, SCORE_FLOOD)
         return True
 
     async def stream_handler(self, stream: Any) -> None:
         """Handle a peer's inbound gossip stream. A malformed RPC ends it and incurs a penalty."""
         peer = stream.muxed_conn.peer_id
-        self._heard_on[peer] = stream
+        self._newest_inbound[peer] = stream
         try:
             await self.continuously_read_stream(stream)
         except (StreamError, ParseError, IncompleteReadError) as error:
             _log.debug("gossip from %s ends: %r", peer, error)
-            await self._lose(peer, stream)
+            await self._drop_inbound_stream(peer, stream)
         except Exception as error:  # noqa: BLE001 - DecodeError, or the nursery was closed
             if not self.manager.is_running:
                 return
             _log.warning("broken gossip RPC from %s: %r", peer, error)
-            await self._lose(peer, stream)
-            self._blame(str(peer), SCORE_REJECT)
+            await self._drop_inbound_stream(peer, stream)
+            self._penalise(str(peer), SCORE_REJECT)
         finally:
-            if self._heard_on.get(peer) is stream:
-                del self._heard_on[peer]
+            if self._newest_inbound.get(peer) is stream:
+                del self._newest_inbound[peer]
 
-    async def _lose(self, peer: ID, stream: Any) -> None:
+    async def _drop_inbound_stream(self, peer: ID, stream: Any) -> None:
         await reset_quietly(stream)
         # The peer's subscriptions came over its newest stream, so keep them if an older one ends.
-        if self._heard_on.get(peer) is stream:
+        if self._newest_inbound.get(peer) is stream:
             self._handle_dead_peer(peer)
 
     async def _handle_new_peer(self, peer_id: ID) -> None:
         # Without this guard, two simultaneous connections would each get a gossip stream.
-        if peer_id in self._greeting:
+        if peer_id in self._opening_to:
             return
-        self._greeting.add(peer_id)
+        self._opening_to.add(peer_id)
         try:
             await super()._handle_new_peer(peer_id)
         finally:
-            self._greeting.discard(peer_id)
+            self._opening_to.discard(peer_id)
 
     async def move(self, peer: ID) -> None:
         """Move the outbound gossip stream to the peer's best connection, before the old one closes."""
-        spoken_on = self.peers.pop(peer, None)
-        if spoken_on is None:
+        old_stream = self.peers.pop(peer, None)
+        if old_stream is None:
             return
         self.peer_queues.pop(peer).close()
         await self._handle_new_peer_with_retry(peer)
-        await reset_quietly(spoken_on)
+        await reset_quietly(old_stream)
 
     def _handle_dead_peer(self, peer_id: ID) -> None:
         try:
@@ -320,12 +322,12 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
     async def push_msg(self, msg_forwarder: ID, msg: rpc_pb2.Message) -> None:
         """Validate a message once and forward it if it is accepted. Never raises."""
         try:
-            await self._push(msg_forwarder, msg)
+            await self._validate_and_forward(msg_forwarder, msg)
         except Exception as error:  # noqa: BLE001 - for example, a malformed public key
             _log.warning("broken gossip message from %s: %r", msg_forwarder, error)
-            self._blame(str(msg_forwarder), SCORE_REJECT)
+            self._penalise(str(msg_forwarder), SCORE_REJECT)
 
-    async def _push(self, forwarder: ID, msg: rpc_pb2.Message) -> None:
+    async def _validate_and_forward(self, forwarder: ID, msg: rpc_pb2.Message) -> None:
         if forwarder == self.my_id:
             self._mark_msg_seen(msg)
             await self.router.publish(forwarder, msg)
@@ -333,12 +335,12 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
         sender = str(forwarder)
         if self._is_muted(sender):
             # The peer is already muted. Further penalties disconnect it if it continues.
-            self._blame(sender, SCORE_FLOOD)
+            self._penalise(sender, SCORE_FLOOD)
             return
         if self._is_msg_seen(msg):
             return
         if len(msg.topicIDs) != 1 or not signature_validator(msg):
-            self._blame(sender, SCORE_REJECT)
+            self._penalise(sender, SCORE_REJECT)
             return
         # Mark after the signature check, or a forged message could suppress the real one. Mark
         # before validation, so that copies of an ignored message are not validated again.
@@ -347,7 +349,7 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
             return
         # Rate-limit forwarding, or others could make us flood our peers, which would ban us.
         accepted = self._admit(msg.topicIDs[0], msg.data, sender) is GossipVerdict.ACCEPT
-        if accepted and self._forwards.take(None, trio.current_time()):
+        if accepted and self._forward_buckets.take(None, trio.current_time()):
             await self.router.publish(forwarder, msg)
 
     def handle_subscription(self, origin_id: ID, sub_message: rpc_pb2.RPC.SubOpts) -> None:

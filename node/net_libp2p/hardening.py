@@ -111,14 +111,14 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
 
     def __init__(self, session: SecureSession, *args: Any, **options: Any) -> None:
         super().__init__(session, *args, **options)
-        self.secured_conn = self._line = SecureLine(session, self._take_plain_data)
+        self.secured_conn = self._line = SecureLine(session, self._deliver_data_frames)
 
     async def _write_frame(self, data: bytes) -> None:
-        await self._write_at_once(data)
+        await self._write_whole_frame(data)
         # Yield as libp2p does, so that a task can read a response before a reset follows.
         await trio.lowlevel.checkpoint()
 
-    async def _write_at_once(self, data: bytes) -> None:
+    async def _write_whole_frame(self, data: bytes) -> None:
         async with self._write_lock:
             rest = self._line.write_now(data)
             if rest:
@@ -137,7 +137,7 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
         header = struct.pack(
             yamux.YAMUX_HEADER_FORMAT, 0, yamux.TYPE_DATA, 0, stream.stream_id, len(data)
         )
-        await self._write_at_once(header + data)
+        await self._write_whole_frame(header + data)
 
     async def _read_data_body(self, length: int) -> bytes:
         unread = sum(map(len, self.stream_buffers.values()))
@@ -149,19 +149,21 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
         # pings either, so the ping timeout disconnects it.
         return await self._line.take(length)
 
-    async def _take_plain_data(self) -> None:
+    async def _deliver_data_frames(self) -> None:
         """Deliver plain data frames to their streams until a frame needs libp2p's handling.
 
         Nearly all frames are plain data for an open stream, and libp2p would format a dozen log
         messages for each.
         """
-        line, has_given = self._line, False
+        line, has_delivered = self._line, False
         while True:
             await line.have(yamux.HEADER_SIZE)
-            _, kind, flags, stream_id, length = _HEADER.unpack_from(line.unread)
-            is_plain = kind == yamux.TYPE_DATA and not flags and length <= yamux.MAX_WINDOW_SIZE
+            _, frame_type, flags, stream_id, length = _HEADER.unpack_from(line.unread)
+            is_plain = (
+                frame_type == yamux.TYPE_DATA and not flags and length <= yamux.MAX_WINDOW_SIZE
+            )
             if not is_plain or stream_id not in self.streams:
-                if has_given:
+                if has_delivered:
                     # The next frame may be a reset, which discards unread data. Let waiting readers
                     # run first. This takes two rounds, because they may run before or after this
                     # task.
@@ -175,7 +177,7 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
                 self.stream_buffers[stream_id] += data
                 stream.recv_window = max(0, stream.recv_window - length)
                 self.stream_events[stream_id].set()
-                has_given = True
+                has_delivered = True
 
     async def _measure_rtt_loop(self) -> None:
         """Ping the peer regularly and disconnect if it does not respond. TCP would wait for hours."""
@@ -211,13 +213,13 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
     async def close(self, error_code: int = yamux.GO_AWAY_NORMAL) -> None:
         """Send GO_AWAY with a short timeout, then close. libp2p would wait for a blocked writer."""
         if not self.event_shutting_down.is_set():
-            goodbye = struct.pack(
+            go_away = struct.pack(
                 yamux.YAMUX_HEADER_FORMAT, 0, yamux.TYPE_GO_AWAY, 0, 0, error_code
             )
             with trio.move_on_after(0.2):
                 async with self._write_lock:
                     try:
-                        await self.secured_conn.write(goodbye)
+                        await self.secured_conn.write(go_away)
                     except Exception as error:  # noqa: BLE001 - the peer is already gone
                         _log.debug("goodbye to %s: %r", self.peer_id, error)
             try:
@@ -271,14 +273,18 @@ class GuardedSwarm(Swarm):  # type: ignore[misc]  # libp2p's classes are untyped
 
     def listening_sockets(self) -> list[Any]:
         """Return the sockets on which the swarm accepts connections."""
-        return [one.socket for listener in self.listeners.values() for one in listener.listeners]
+        return [
+            socket_listener.socket
+            for listener in self.listeners.values()
+            for socket_listener in listener.listeners
+        ]
 
     def best_of(self, connections: list[Any]) -> Any:
         """Return the connection to use for new streams: a direct one, or else the newest circuit.
 
         libp2p would prefer the circuit with the most streams, which is the first to expire.
         """
-        direct = [one for one in connections if not is_relayed(one)]
+        direct = [connection for connection in connections if not is_relayed(connection)]
         return super()._best_connection(direct) if direct else connections[-1]
 
     def _best_connection(self, connections: list[Any]) -> Any:
@@ -315,12 +321,12 @@ class GuardedSwarm(Swarm):  # type: ignore[misc]  # libp2p's classes are untyped
             await read_write_closer.close()
             return
         connection = None
-        called = self.called_back.get(remote) if remote else None
-        with self._shake(owner_of(address)):
+        punched_peer = self.called_back.get(remote) if remote else None
+        with self._track_handshake(owner_of(address)):
             try:
-                raw = RawConnection(read_write_closer, initiator=called is not None)
-                if called is not None:
-                    connection = await self.upgrade_outbound_raw_conn(raw, called)
+                raw = RawConnection(read_write_closer, initiator=punched_peer is not None)
+                if punched_peer is not None:
+                    connection = await self.upgrade_outbound_raw_conn(raw, punched_peer)
                 else:
                     connection = await self.upgrade_inbound_raw_conn(raw, maddr)
             except Exception as error:  # noqa: BLE001 - unauthenticated input can cause anything
@@ -332,20 +338,20 @@ class GuardedSwarm(Swarm):  # type: ignore[misc]  # libp2p's classes are untyped
         await connection.event_closed.wait()
 
     @contextmanager
-    def _shake(self, owner: str) -> Iterator[None]:
+    def _track_handshake(self, owner: str) -> Iterator[None]:
         """Track an inbound handshake from `owner`, cancelling an older one if a limit is reached.
 
         The cancelled handshake is the oldest from the same source, or from the busiest source if
         the global limit is reached. The new handshake is never refused: honest handshakes finish
         quickly, and idle connections could otherwise lock them out.
         """
-        crowd = self._shaking.get(owner, {})
-        if len(crowd) < limits.HANDSHAKES_PER_ADDRESS_MAX:
+        candidates = self._shaking.get(owner, {})
+        if len(candidates) < limits.HANDSHAKES_PER_ADDRESS_MAX:
             total = sum(map(len, self._shaking.values()))
-            crowd = {} if total < HANDSHAKES_MAX else max(self._shaking.values(), key=len)
-        if crowd:
-            oldest = next(iter(crowd))
-            del crowd[oldest]
+            candidates = {} if total < HANDSHAKES_MAX else max(self._shaking.values(), key=len)
+        if candidates:
+            oldest = next(iter(candidates))
+            del candidates[oldest]
             oldest.cancel()
         with trio.CancelScope() as scope:
             self._shaking.setdefault(owner, {})[scope] = None
@@ -367,7 +373,7 @@ class GuardedMuxers(MuxerMultistream):  # type: ignore[misc]  # libp2p's classes
 
         Its arguments are the peer id and, for a direct inbound connection, the IP address.
         """
-        self._made: dict[ID, WeakSet[GuardedYamux]] = {}
+        self._muxers_by_peer: dict[ID, WeakSet[GuardedYamux]] = {}
 
     async def new_conn(self, conn: Any, peer_id: ID) -> GuardedYamux:
         """Negotiate yamux on a secured connection and return its multiplexer.
@@ -379,11 +385,11 @@ class GuardedMuxers(MuxerMultistream):  # type: ignore[misc]  # libp2p's classes
         if self.is_kept_out(str(peer_id), remote and remote[0]):
             raise trio.BrokenResourceError(f"{peer_id} is kept out")
         await self._selector.select(conn, conn.is_initiator, self.negotiate_timeout)
-        made = GuardedYamux(conn, peer_id, is_initiator=conn.is_initiator)
-        while len(self._made) > limits.CONNECTIONS_MAX:
-            del self._made[next(iter(self._made))]
-        self._made.setdefault(peer_id, WeakSet()).add(made)
-        return made
+        muxer = GuardedYamux(conn, peer_id, is_initiator=conn.is_initiator)
+        while len(self._muxers_by_peer) > limits.CONNECTIONS_MAX:
+            del self._muxers_by_peer[next(iter(self._muxers_by_peer))]
+        self._muxers_by_peer.setdefault(peer_id, WeakSet()).add(muxer)
+        return muxer
 
     async def cut(self, peer_id: ID) -> None:
         """Close the sockets of all connections to a peer.
@@ -392,9 +398,9 @@ class GuardedMuxers(MuxerMultistream):  # type: ignore[misc]  # libp2p's classes
         twice. A connection whose close stalls, or that arrives meanwhile, would stay open
         untracked.
         """
-        for made in list(self._made.pop(peer_id, ())):
+        for muxer in list(self._muxers_by_peer.pop(peer_id, ())):
             with trio.CancelScope(shield=True), trio.move_on_after(1):
-                await made.secured_conn.close()
+                await muxer.secured_conn.close()
 
 
 async def _do_nothing() -> None:

@@ -103,10 +103,10 @@ class WhereSeen:
         self._port = port
         self._relay = relay
         self._open_stream = open_stream
-        self._willing: dict[PeerId, SeenAddress] = {}
+        self._disclosable: dict[PeerId, SeenAddress] = {}
         """Observed address of each peer that has queried its own, and so agreed to its disclosure.
         """
-        self._from_port: dict[PeerId, Any] = {}
+        self._port_connections: dict[PeerId, Any] = {}
         """Maps each relay to the connection that was dialled to it from the listening port."""
 
     # --- server ------------------------------------------------------------------------
@@ -118,32 +118,32 @@ class WhereSeen:
         disclosure.
         """
         with trio.move_on_after(ASK_WITHIN_S):
-            asked = await read_framed(stream, limits.PEER_ID_MAX)
-            seen: SeenAddress | None = None
-            if asked == stream.peer.encode():
-                seen = _end_of(stream)
-                self._willing.pop(stream.peer, None)
-                if seen is not None:
-                    self._willing[stream.peer] = seen
-                while len(self._willing) > SEEN_PEERS_MAX:
-                    del self._willing[next(iter(self._willing))]
+            request = await read_framed(stream, limits.PEER_ID_MAX)
+            observed: SeenAddress | None = None
+            if request == stream.peer.encode():
+                observed = _remote_address_of(stream)
+                self._disclosable.pop(stream.peer, None)
+                if observed is not None:
+                    self._disclosable[stream.peer] = observed
+                while len(self._disclosable) > SEEN_PEERS_MAX:
+                    del self._disclosable[next(iter(self._disclosable))]
             else:
-                peer = asked.decode("ascii", "replace")
+                peer = request.decode("ascii", "replace")
                 if self._relay.joins(stream.peer, peer):
-                    seen = self._willing.get(peer)
-            answer = b"" if seen is None else seen.packed
-            await stream.send_all(encode_uvarint(len(answer)) + answer)
+                    observed = self._disclosable.get(peer)
+            response = b"" if observed is None else observed.packed
+            await stream.send_all(encode_uvarint(len(response)) + response)
 
     # --- client ------------------------------------------------------------------------
 
     def has_called(self, relay: PeerId) -> bool:
         """Return whether a connection from the listening port to `relay` is open."""
-        found = self._from_port.get(relay)
-        return found is not None and not found.is_closed
+        connection = self._port_connections.get(relay)
+        return connection is not None and not connection.is_closed
 
     async def of(self, peer: PeerId, relay: PeerId) -> SeenAddress | None:
         """Ask `relay` for the observed address of `peer`. Returns None if it is not disclosed."""
-        return await _ask(await self._open_stream(relay, SEEN_PROTOCOL), peer)
+        return await _query_address(await self._open_stream(relay, SEEN_PROTOCOL), peer)
 
     async def own(self, relay: PeerId) -> SeenAddress | None:
         """Ask `relay` for the external address of this node's listening port.
@@ -154,29 +154,31 @@ class WhereSeen:
         if not self._port.is_open:
             return None
         own_id = str(self._host.get_id())
-        connection = self._from_port.get(relay)
+        connection = self._port_connections.get(relay)
         if connection is None or connection.is_closed:
             connection = await self._dial(relay)
         if connection is not None:
-            while len(self._from_port) >= limits.CONNECTIONS_MAX:
-                del self._from_port[next(iter(self._from_port))]
-            self._from_port[relay] = connection
-            return await _ask(await self._open_on(connection), own_id)
-        seen = await _ask(await self._open_stream(relay, SEEN_PROTOCOL), own_id)
-        port = None if seen is None else self._port.number(seen.ip.version)
+            while len(self._port_connections) >= limits.CONNECTIONS_MAX:
+                del self._port_connections[next(iter(self._port_connections))]
+            self._port_connections[relay] = connection
+            return await _query_address(await self._open_on(connection), own_id)
+        observed = await _query_address(await self._open_stream(relay, SEEN_PROTOCOL), own_id)
+        port = None if observed is None else self._port.number(observed.ip.version)
         # That was another port's connection. Assume that the router preserves port numbers, as most
         # do.
-        return None if seen is None or port is None else SeenAddress(seen.ip, port)
+        return None if observed is None or port is None else SeenAddress(observed.ip, port)
 
     async def _dial(self, relay: PeerId) -> Any:
         """Connect to a relay from the listening port. Returns None on failure."""
         address, peer = self._relay.address_of(relay), ID.from_base58(relay)
-        ends = [
+        remote_addresses = [
             str(end)
-            for one in self._swarm.connections.get(peer, [])
-            for end in one.get_transport_addresses()
+            for connection in self._swarm.connections.get(peer, [])
+            for end in connection.get_transport_addresses()
         ]
-        ip = next((found for end in ends if (found := ip_in(end)) is not None), None)
+        ip = next(
+            (remote_ip for end in remote_addresses if (remote_ip := ip_in(end)) is not None), None
+        )
         if address is None or ip is None:
             return None
         target = SeenAddress(ip, int(str(peer_address(address)[1].value_for_protocol("tcp"))))
@@ -194,17 +196,17 @@ class WhereSeen:
         """Open an address query stream on this connection, instead of the one that libp2p prefers."""
         protocol = TProtocol(SEEN_PROTOCOL)
         try:
-            opened = await connection.new_stream()
+            net_stream = await connection.new_stream()
             await self._host.multiselect_client.select_one_of(
-                [protocol], MultiselectCommunicator(opened), limits.STREAM_NEGOTIATE_S
+                [protocol], MultiselectCommunicator(net_stream), limits.STREAM_NEGOTIATE_S
             )
-            opened.set_protocol(protocol)
+            net_stream.set_protocol(protocol)
         except Exception as error:
             raise RemoteError(Code.GONE, f"{SEEN_PROTOCOL}: {error!r}", penalty=0) from error
-        return Libp2pStream(opened, SEEN_PROTOCOL)
+        return Libp2pStream(net_stream, SEEN_PROTOCOL)
 
 
-def _end_of(stream: Stream) -> SeenAddress | None:
+def _remote_address_of(stream: Stream) -> SeenAddress | None:
     """Return the remote address of a stream's connection, or None if it is relayed."""
     ends = stream.remote_ends() if isinstance(stream, Libp2pStream) else []
     for end in ends:
@@ -215,16 +217,16 @@ def _end_of(stream: Stream) -> SeenAddress | None:
     return None
 
 
-async def _ask(stream: Stream, peer: PeerId) -> SeenAddress | None:
-    answer = b""
+async def _query_address(stream: Stream, peer: PeerId) -> SeenAddress | None:
+    response = b""
     try:
         with trio.move_on_after(ASK_WITHIN_S):
             await stream.send_all(encode_uvarint(len(peer)) + peer.encode())
-            answer = await read_framed(stream, SEEN_ADDRESS_MAX)
+            response = await read_framed(stream, SEEN_ADDRESS_MAX)
     finally:
         with trio.CancelScope(shield=True):
             await stream.reset()
-    return parse_seen_address(answer) if answer else None
+    return parse_seen_address(response) if response else None
 
 
 DCUTR: Final = "/libp2p/dcutr"
@@ -261,8 +263,10 @@ class Puncher:
         }
         self._open_stream = open_stream
         self._is_direct = is_direct
-        self._ask_gate = ask_gate
-        self._asked = Buckets[PeerId](PUNCHES_PER_HOUR / 3600, PUNCHES_BURST, SEEN_PEERS_MAX)
+        self._check_gate = ask_gate
+        self._attempt_buckets = Buckets[PeerId](
+            PUNCHES_PER_HOUR / 3600, PUNCHES_BURST, SEEN_PEERS_MAX
+        )
         self.punched: set[PeerId] = set()
         """Peers that are connected, or being dialled, by hole punching.
 
@@ -279,10 +283,12 @@ class Puncher:
         try:
             stream = await self._open_stream(peer, DCUTR)
             try:
-                relay, line = _relay_of(stream), RelayStream(stream)
-                own = await self.seen.own(relay)
+                relay, relay_stream = _relay_of(stream), RelayStream(stream)
+                own_address = await self.seen.own(relay)
                 for _ in range(PUNCH_TRIES):
-                    if own is not None and await self._begin_once(line, own, relay):
+                    if own_address is not None and await self._attempt(
+                        relay_stream, own_address, relay
+                    ):
                         log.info("connected directly with %s", peer)
                         return
             finally:
@@ -294,14 +300,16 @@ class Puncher:
             log.exception("a bug in punching a hole to %s", peer)
         log.info("%s stays connected through a relay", peer)
 
-    async def _begin_once(self, line: RelayStream, own: SeenAddress, relay: PeerId) -> bool:
-        peer, asked_s = line.stream.peer, trio.current_time()
-        await line.send(HolePunch(type=HolePunch.CONNECT, ObsAddrs=[own.packed]))
-        answer = await _next(line, HolePunch.CONNECT)
-        half_way_s = (trio.current_time() - asked_s) / 2
-        target = await self._target(answer, own, peer, relay)
-        await line.send(HolePunch(type=HolePunch.SYNC))
-        await trio.sleep(half_way_s)
+    async def _attempt(
+        self, relay_stream: RelayStream, own_address: SeenAddress, relay: PeerId
+    ) -> bool:
+        peer, sent_s = relay_stream.stream.peer, trio.current_time()
+        await relay_stream.send(HolePunch(type=HolePunch.CONNECT, ObsAddrs=[own_address.packed]))
+        response = await _expect_message(relay_stream, HolePunch.CONNECT)
+        half_rtt_s = (trio.current_time() - sent_s) / 2
+        target = await self._choose_address(response, own_address, peer, relay)
+        await relay_stream.send(HolePunch(type=HolePunch.SYNC))
+        await trio.sleep(half_rtt_s)
         await self._dial(target, peer, speaks_first=False)
         return self._is_direct(peer)
 
@@ -314,45 +322,51 @@ class Puncher:
         hit.
         """
         peer, relay = stream.peer, _relay_of(stream)
-        own = await self.seen.own(relay)
-        line = RelayStream(stream)
-        while own is not None and not self._is_direct(peer):
-            asked = await _next(line, HolePunch.CONNECT)
-            if not self._asked.take(peer, trio.current_time()):
+        own_address = await self.seen.own(relay)
+        relay_stream = RelayStream(stream)
+        while own_address is not None and not self._is_direct(peer):
+            request = await _expect_message(relay_stream, HolePunch.CONNECT)
+            if not self._attempt_buckets.take(peer, trio.current_time()):
                 return
-            await line.send(HolePunch(type=HolePunch.CONNECT, ObsAddrs=[own.packed]))
-            target = await self._target(asked, own, peer, relay)
-            await _next(line, HolePunch.SYNC)
+            await relay_stream.send(
+                HolePunch(type=HolePunch.CONNECT, ObsAddrs=[own_address.packed])
+            )
+            target = await self._choose_address(request, own_address, peer, relay)
+            await _expect_message(relay_stream, HolePunch.SYNC)
             await self._dial(target, peer, speaks_first=True)
 
     # --- both sides ------------------------------------------------------------------------
 
-    async def _target(
-        self, said: HolePunch, own: SeenAddress, peer: PeerId, relay: PeerId
+    async def _choose_address(
+        self, message: HolePunch, own_address: SeenAddress, peer: PeerId, relay: PeerId
     ) -> SeenAddress:
         """Return the first address in a peer's CONNECT message that is safe to dial."""
-        seen = await self.seen.of(peer, relay)
-        for packed in said.ObsAddrs[:PUNCH_ADDRESSES_MAX]:
+        observed = await self.seen.of(peer, relay)
+        for packed in message.ObsAddrs[:PUNCH_ADDRESSES_MAX]:
             try:
-                named = parse_seen_address(packed)
+                claimed = parse_seen_address(packed)
             except RemoteError:
                 continue  # another transport, from a different libp2p implementation
-            if seen is not None and named.ip == seen.ip and may_hear(own.ip, str(named)):
-                self._ask_gate(peer, named.ip)
-                return named
+            if (
+                observed is not None
+                and claimed.ip == observed.ip
+                and may_hear(own_address.ip, str(claimed))
+            ):
+                self._check_gate(peer, claimed.ip)
+                return claimed
         raise RemoteError(Code.GONE, "it names no address where the relay sees it", penalty=0)
 
     async def _dial(self, target: SeenAddress, peer: PeerId, *, speaks_first: bool) -> None:
         """Dial `target` repeatedly for up to PUNCH_S, until there is a direct connection."""
         self.punched.add(peer)
-        expected = (str(target.ip), target.port)
+        endpoint = (str(target.ip), target.port)
         if speaks_first:
-            self._swarm.called_back[expected] = ID.from_base58(peer)
+            self._swarm.called_back[endpoint] = ID.from_base58(peer)
         try:
-            give_up_s = trio.current_time() + PUNCH_S
-            while not self._is_direct(peer) and trio.current_time() < give_up_s:
+            deadline_s = trio.current_time() + PUNCH_S
+            while not self._is_direct(peer) and trio.current_time() < deadline_s:
                 try:
-                    with trio.fail_after(give_up_s - trio.current_time()):
+                    with trio.fail_after(deadline_s - trio.current_time()):
                         raw = await self.port.dial(target, speaks_first=speaks_first)
                 except (OSError, trio.TooSlowError) as error:
                     log.debug("punching a hole to %s: %r", target, error)
@@ -365,7 +379,7 @@ class Puncher:
         except Exception as error:  # noqa: BLE001 - libp2p raises many types; a retry follows
             log.debug("no handshake through a hole to %s: %r", target, error)
         finally:
-            self._swarm.called_back.pop(expected, None)
+            self._swarm.called_back.pop(endpoint, None)
             if not self._is_direct(peer):
                 self.punched.discard(peer)
 
@@ -379,10 +393,10 @@ def _relay_of(stream: Stream) -> PeerId:
     raise RemoteError(Code.GONE, "it is connected without a relay", penalty=0)
 
 
-async def _next(line: RelayStream, kind: HolePunch.Type.ValueType) -> HolePunch:
+async def _expect_message(relay_stream: RelayStream, kind: HolePunch.Type.ValueType) -> HolePunch:
     """Read the next DCUtR message. Raises `RemoteError` on timeout or if its type is not `kind`."""
     with trio.move_on_after(ASK_WITHIN_S):
-        message = await line.message(HolePunch)
+        message = await relay_stream.message(HolePunch)
         if message.type != kind:
             raise RemoteError(Code.BAD_FIELD, "a step out of turn while punching a hole")
         return message

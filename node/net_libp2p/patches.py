@@ -52,30 +52,30 @@ class QuickLock:
     """
 
     def __init__(self) -> None:
-        self._is_taken = False
-        self._waiting = trio.lowlevel.ParkingLot()
+        self._is_locked = False
+        self._waiters = trio.lowlevel.ParkingLot()
 
     async def acquire(self) -> None:
         """Acquire the lock, waiting only if another task holds it."""
-        if self._is_taken:
+        if self._is_locked:
             # `release` leaves the lock taken and hands it directly to the first waiter.
-            await self._waiting.park()
-        self._is_taken = True
+            await self._waiters.park()
+        self._is_locked = True
 
     def acquire_nowait(self) -> None:
         """Acquire the lock if it is free, or raise `trio.WouldBlock`."""
-        if self._is_taken:
+        if self._is_locked:
             raise trio.WouldBlock
-        self._is_taken = True
+        self._is_locked = True
 
     def release(self) -> None:
         """Release the lock, handing it to the first waiting task if there is one."""
-        assert self._is_taken, "a lock that nobody has is released"
-        if not self._waiting.unpark():
-            self._is_taken = False
+        assert self._is_locked, "a lock that nobody has is released"
+        if not self._waiters.unpark():
+            self._is_locked = False
 
     def locked(self) -> bool:
-        return self._is_taken
+        return self._is_locked
 
     async def __aenter__(self) -> None:
         await self.acquire()
@@ -135,15 +135,15 @@ async def read_ahead(stream: Any, read: Any, n: int | None = None) -> bytes:
     """
     if n == 0:
         return b""
-    ahead: memoryview = stream.__dict__.get("_passby_ahead", _NOTHING)
-    if not ahead:
-        ahead = memoryview(await read(stream, STREAM_READ_MAX))
-    taken = bytes(ahead if n is None else ahead[:n])
-    stream.__dict__["_passby_ahead"] = ahead[len(taken) :] or _NOTHING
-    return taken
+    buffered: memoryview = stream.__dict__.get("_passby_ahead", _EMPTY)
+    if not buffered:
+        buffered = memoryview(await read(stream, STREAM_READ_MAX))
+    data = bytes(buffered if n is None else buffered[:n])
+    stream.__dict__["_passby_ahead"] = buffered[len(data) :] or _EMPTY
+    return data
 
 
-_NOTHING = memoryview(b"")
+_EMPTY = memoryview(b"")
 
 
 VERSION = "0.8.1"
@@ -160,7 +160,7 @@ if _installed != VERSION:
     )
 
 
-def _send_logs_to_the_standard_tree() -> None:
+def _configure_libp2p_logging() -> None:
     """Route libp2p's warnings through the root logger, and silence its noisy modules.
 
     On import, libp2p detaches its logger from the root and gives it no handler, so Python's
@@ -172,19 +172,19 @@ def _send_logs_to_the_standard_tree() -> None:
     logger.addHandler(logging.NullHandler())
     # These log a warning for every closed connection and an error for every refused dial. passby
     # logs the relevant events itself.
-    for noisy in (
+    for logger_name in (
         "libp2p.stream_muxer.yamux.yamux",
         "libp2p.network.swarm",
         "libp2p.transport.tcp.tcp",
         "libp2p.host.basic_host",
         "libp2p.protocol_muxer",
     ):
-        logging.getLogger(noisy).setLevel(logging.CRITICAL)
+        logging.getLogger(logger_name).setLevel(logging.CRITICAL)
     # That module calls logging.debug(), which adds a stderr handler to an unconfigured root logger.
     _connection.logging = logging.getLogger("libp2p.network.connection.swarm_connection")
 
 
-def _listen_alone(sock: Any) -> None:
+def _set_reuse_address_only(sock: Any) -> None:
     """Set SO_REUSEADDR, for quick restarts, but not SO_REUSEPORT.
 
     libp2p sets SO_REUSEPORT for hole punching. Two daemons could then silently listen on one port,
@@ -222,7 +222,7 @@ async def _read(stream: Any, n: int | None = None) -> bytes:
     return await read_ahead(stream, _read_socket, n)
 
 
-async def _grant_by_halves(stream: Any, *, bytes_read: int = 0) -> None:
+async def _send_batched_window_update(stream: Any, *, bytes_read: int = 0) -> None:
     """Send a yamux window update only once half of the receive window has been consumed.
 
     libp2p sends an update for each read. Pubsub reads each RPC's length prefix byte by byte, so one
@@ -248,8 +248,8 @@ class _BoundedQueue(RpcQueue):  # type: ignore[misc]  # libp2p's classes are unt
         super().__init__(max_size=GOSSIP_QUEUE_MAX, max_message_size=limits.GOSSIP_RPC_MAX - 16)
 
 
-_send_logs_to_the_standard_tree()
-_tcp._set_reuse_flags = _listen_alone
+_configure_libp2p_logging()
+_tcp._set_reuse_flags = _set_reuse_address_only
 _pubsub.maybe_consume_signed_record = verify_record_once
 _gossipsub.maybe_consume_signed_record = verify_record_once
 _pubsub.RpcQueue = _BoundedQueue
@@ -257,7 +257,7 @@ for _module in (_tcp_stream, _net_stream, _yamux):
     _module.trio = QuickTrio("trio")
 _rw_lock.trio = QuickerTrio("trio")
 _tcp_stream.TrioTCPStream.read = _read
-_yamux.YamuxStream._auto_tune_and_send_window_update = _grant_by_halves
+_yamux.YamuxStream._auto_tune_and_send_window_update = _send_batched_window_update
 # The window would otherwise grow to 16 MiB per stream, even if nothing reads the data.
 _yamux.MAX_WINDOW_SIZE = STREAM_WINDOW_MAX
 
@@ -267,7 +267,7 @@ _yamux.MAX_WINDOW_SIZE = STREAM_WINDOW_MAX
 # libp2p passes each part of a message through five layers of calls. This code reads and decrypts
 # all available data at once, and writes directly to the socket when the socket has room.
 
-_LENGTH: Final = 2
+_LENGTH_PREFIX_BYTES: Final = 2
 """Size in bytes of the length prefix of a Noise message."""
 
 
@@ -286,7 +286,7 @@ class SecureLine:
         self._noise: Any = session.conn
         self._raw: Any = self._noise.read_writer.read_write_closer
         self._take_plain = take_plain
-        self._sealed = bytearray()
+        self._ciphertext = bytearray()
         """Received ciphertext that does not yet form a complete Noise message."""
         self.unread = bytearray(session._drain(None))
         """Decrypted bytes that have not been consumed. Readers delete the bytes that they use."""
@@ -316,22 +316,28 @@ class SecureLine:
     async def have(self, size: int) -> None:
         """Read from the connection until `unread` contains at least `size` decrypted bytes."""
         while len(self.unread) < size:
-            came = await self._raw.read(STREAM_READ_MAX)
-            if not came:
+            chunk = await self._raw.read(STREAM_READ_MAX)
+            if not chunk:
                 raise ConnectionClosedError("the peer has hung up")
-            self._sealed += came
-            self._open()
+            self._ciphertext += chunk
+            self._decrypt_messages()
 
-    def _open(self) -> None:
+    def _decrypt_messages(self) -> None:
         """Decrypt all complete Noise messages and append the plaintext to `unread`."""
-        sealed, start = self._sealed, 0
-        while len(sealed) >= start + _LENGTH:
-            end = start + _LENGTH + int.from_bytes(sealed[start : start + _LENGTH], "big")
-            if len(sealed) < end:
+        ciphertext, start = self._ciphertext, 0
+        while len(ciphertext) >= start + _LENGTH_PREFIX_BYTES:
+            end = (
+                start
+                + _LENGTH_PREFIX_BYTES
+                + int.from_bytes(ciphertext[start : start + _LENGTH_PREFIX_BYTES], "big")
+            )
+            if len(ciphertext) < end:
                 break
-            self.unread += self._noise.decrypt(bytes(sealed[start + _LENGTH : end]))
+            self.unread += self._noise.decrypt(
+                bytes(ciphertext[start + _LENGTH_PREFIX_BYTES : end])
+            )
             start = end
-        del sealed[:start]
+        del ciphertext[:start]
 
     async def write(self, data: bytes) -> None:
         """Encrypt and send `data`, waiting until all of it is written."""
@@ -342,22 +348,22 @@ class SecureLine:
 
         The caller must pass the remaining ciphertext to `finish` before writing anything else.
         """
-        sealed = b"".join(
+        ciphertext = b"".join(
             [
-                len(piece).to_bytes(_LENGTH, "big") + piece
+                len(message).to_bytes(_LENGTH_PREFIX_BYTES, "big") + message
                 for start in range(0, len(data), MAX_PLAINTEXT_LENGTH)
-                for piece in (self._noise.encrypt(data[start : start + MAX_PLAINTEXT_LENGTH]),)
+                for message in (self._noise.encrypt(data[start : start + MAX_PLAINTEXT_LENGTH]),)
             ]
         )
         # A relay circuit has no socket of its own.
         tcp = getattr(self._raw.stream, "stream", None)
         if tcp is None:
-            return sealed
+            return ciphertext
         try:
-            return sealed[os.write(tcp.socket.fileno(), sealed) :]
+            return ciphertext[os.write(tcp.socket.fileno(), ciphertext) :]
         except OSError:
             # The socket is full or closed, so `finish` will wait or raise.
-            return sealed
+            return ciphertext
 
     async def finish(self, rest: bytes) -> None:
         """Write the remaining ciphertext that `write_now` returned.
