@@ -334,7 +334,7 @@ class PrivateLog(Generic[T]):
         if data.startswith(b"["):  # the old format: a single JSON array
             with suppress(msgspec.DecodeError, UnicodeDecodeError):
                 # mypy cannot use a value as a type
-                return msgspec.json.decode(data, type=list[self._kind]), 0  # type: ignore[name-defined]
+                return msgspec.json.decode(data, type=list[self._kind]), 0  # type: ignore[name-defined]  # mypy cannot use a value as a type
         for line in data.splitlines():
             try:
                 records.append(msgspec.json.decode(line, type=self._kind))

@@ -112,7 +112,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
 
 
 # faster than pathlib
-with open(f"{__file__.removesuffix('.py')}.txt", encoding="utf-8") as _file:  # noqa: PTH123
+with open(f"{__file__.removesuffix('.py')}.txt", encoding="utf-8") as _file:  # noqa: PTH123 - faster than pathlib
     _SETTINGS: Final = [line.rstrip().split(" | ") for line in _file]
 KEYS: Final = {key: meaning for key, meaning, _ in _SETTINGS}
 """The description of each setting, by key."""

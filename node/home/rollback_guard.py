@@ -245,7 +245,8 @@ class RollbackGuard:
             raise _io_error(self._path, error) from error
         raise CopiedError(
             "A copy of this home is in use: it has just said something in your name.",
-            f"Two copies that write would end this device for good. Stop one of them. {_UNLOCK_HINT}",
+            "Two copies that write would end this device for good. Stop one of them."
+            f" {_UNLOCK_HINT}",
         )
 
     def renew(self, head: Head | None) -> None:
