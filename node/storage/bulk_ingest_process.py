@@ -1,18 +1,19 @@
-"""Bulk from neighbours, stored by a process of its own.
+"""Stores large transfers from peers in a helper process.
 
-Decoding and judging thousands of entries holds Python's lock for most of a second, and the
-daemon would answer nobody meanwhile. So the writer thread lends the ledger to a helper: it
-passes frames on as they came, and sleeps until the helper has judged and committed them. At
-any moment one of the two writes, never both. The answer holds no records: to encode and decode them
-once more would cost what the helper saves. The books of the market read what they need later.
+Decoding and validating thousands of entries holds the GIL for most of a second, during which the
+daemon could not respond to anything. The writer thread therefore lends the ledger to a helper
+process. It forwards the frames unchanged, and blocks until the helper has validated and committed
+them. Only one of the two writes at any time. The response contains no records, because encoding and
+decoding them again would cost as much as the helper saves. The market's order books read what they
+need later.
 
     to the helper    length u32 ‖ msgpack [frame, ...]
     from the helper  b"!" once it is up, then for each request
                      length u32 ‖ msgpack [digest, places, None] or [None, None, trouble]
 
-A crash of the helper is safe: its transaction is rolled back or committed whole, and whoever
-asked stores the same frames again, where what was committed is met as held. A crash of the
-daemon is safe: the helper reads the end of its input, and ends.
+A crash of the helper is safe. Its transaction is either committed or rolled back, and the writer
+stores the same frames again, recognising any that were committed as duplicates. A crash of the
+daemon is safe too: the helper reads EOF and exits.
 """
 
 from __future__ import annotations
@@ -40,20 +41,26 @@ from passby.node.storage.writer_tasks import side_by_side
 from passby.protocol.errors import Exit, LocalError
 
 BULK_PIPE: Final = 1024 * 1024
-"""What the system holds between the two: the most that it grants without asking."""
+"""Buffer size in bytes of the pipe to the helper: the most that Linux grants without privileges."""
 BULK_ANSWER_S: Final = 60
-"""A transaction takes a fifth of a second; a process silent for so long will not answer."""
+"""Timeout in seconds for the helper to read or respond.
+
+A transaction takes about 0.2 s, so a helper that is silent for this long is stuck.
+"""
 
 _UP: Final = b"!"
 _length = struct.Struct(">I")
 _ANSWER_MAX: Final = 16 * 1024 * 1024
-"""An answer names what its request holds, and is smaller; more is not our helper's."""
+"""Maximum size in bytes of the helper's response.
+
+A response only summarises its request and is smaller than it, so a longer one is corrupt.
+"""
 _STOP_WITHIN_S: Final = 2.0
 log = logging.getLogger(__name__)
 
 
 class Trouble(msgspec.Struct, frozen=True):
-    """A LocalError's fields."""
+    """The fields of a `LocalError`, for sending it from the helper to the daemon."""
 
     message: str
     hint: str
@@ -67,10 +74,10 @@ _decode_answer = msgspec.msgpack.Decoder(_BulkAnswer).decode
 
 
 class BulkProcess:
-    """The helper as the writer thread sees it; it is started when first wanted.
+    """The writer thread's handle on the helper process, which is started on first use.
 
     Args:
-        path: the ledger, made and open already.
+        path: the ledger file, which must already exist and be open.
     """
 
     def __init__(self, path: Path) -> None:
@@ -84,11 +91,14 @@ class BulkProcess:
 
     @property
     def pid(self) -> int | None:
-        """The helper's process id, for those who look after its memory."""
+        """The helper's process id, for monitoring its memory. None if it is not running."""
         return self._process.pid if self._process is not None else None
 
     def is_ready(self) -> bool:
-        """Tell whether the helper can be used now; starts it, which takes half a second."""
+        """Return whether the helper can be used now, and start it if it is not running.
+
+        Does not wait for the start, which takes about half a second.
+        """
         if self._process is None:
             self._start()
         elif not self._is_up and _is_readable(self._from, 0):
@@ -100,7 +110,7 @@ class BulkProcess:
 
     def _start(self) -> None:
         try:
-            # -P: what happens to lie in the working folder is not imported.
+            # -P prevents imports from the working directory.
             self._process = subprocess.Popen(  # noqa: S603  # our own interpreter and module
                 [sys.executable, "-P", "-m", __name__, str(self._path)],
                 stdin=subprocess.PIPE,
@@ -110,7 +120,7 @@ class BulkProcess:
             )
             os.set_blocking(self._to.fileno(), False)
             if hasattr(fcntl, "F_SETPIPE_SZ"):
-                # Else each 64 KiB would wake this thread, which then waits for Python's lock.
+                # Otherwise this thread would wake for every 64 KiB, and wait for the GIL each time.
                 with suppress(OSError):
                     fcntl.fcntl(self._to, fcntl.F_SETPIPE_SZ, BULK_PIPE)
         except installation.CodeReplacedError:
@@ -131,10 +141,11 @@ class BulkProcess:
         return self._process.stdout  # type: ignore[return-value]  # as above
 
     def take(self, frames: Sequence[bytes]) -> tuple[Digest, Places]:
-        """Let the helper judge and commit `frames`; blocks until it has.
+        """Have the helper validate and commit `frames`. Blocks until it has responded.
 
         Raises:
-            BulkWriterGoneError: it crashed or does not answer; it is stopped then.
+            BulkWriterGoneError: the helper crashed or timed out, and has been killed.
+            LocalError: the helper could not store the frames.
         """
         try:
             self._send(_encode(frames))
@@ -151,7 +162,7 @@ class BulkProcess:
     def _send(self, message: bytes) -> None:
         data = memoryview(_length.pack(len(message)) + message)
         while data:
-            # Not blocking: a helper that stands still must not stop the writer for good.
+            # Use a timeout, so that a stuck helper cannot block the writer for ever.
             if not select.select([], [self._to], [], BULK_ANSWER_S)[1]:
                 raise EOFError("it does not read")
             data = data[os.write(self._to.fileno(), data) :]
@@ -174,11 +185,11 @@ class BulkProcess:
         return bytes(found)
 
     def stop(self) -> None:
-        """Let the helper end; idle, it does so at once."""
+        """Close the helper's pipes and wait for it to exit. It is killed if it takes too long."""
         self._close(kill=False)
 
     def kill(self) -> None:
-        """End the helper, whatever it does."""
+        """Kill the helper immediately."""
         self._close(kill=True)
 
     def _close(self, *, kill: bool) -> None:
@@ -202,11 +213,11 @@ def _is_readable(pipe: BinaryIO, within_s: float) -> bool:
     return bool(select.select([pipe], [], [], within_s)[0])
 
 
-# --- the helper's side -------------------------------------------------------------------
+# --- the helper process ------------------------------------------------------------------
 
 
 def serve(path: Path, requests: BinaryIO, answers: BinaryIO) -> None:
-    """Store what comes until there is no more."""
+    """Store each request's frames in the ledger at `path` and respond, until EOF."""
     store = SqliteStore(path)
     try:
         answers.write(_UP)
@@ -232,8 +243,9 @@ def _store(store: SqliteStore, frames: Sequence[bytes]) -> _BulkAnswer:
 
 
 def main() -> None:
-    """Serve on standard input and output; the daemon alone says when to end."""
-    # Ctrl-C and a service manager mean the daemon, which first finishes what it writes.
+    """Run the helper on standard input and output, until the daemon closes the pipe."""
+    # Ctrl-C and a service manager's SIGTERM are meant for the daemon, which finishes its writes
+    # first.
     for ignored in (signal.SIGINT, signal.SIGTERM):
         signal.signal(ignored, signal.SIG_IGN)
     with suppress(BrokenPipeError):

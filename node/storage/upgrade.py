@@ -1,13 +1,16 @@
-"""Upgrades: a home's databases get the form of this version, and nothing is lost on the way.
+"""Crash-safe migration of the data directory's databases, and repair of a damaged ledger.
 
-    HOME/upgrade/new/       a copy of each old database, looked over, changed, and looked over again
-    HOME/upgrade/ready      its presence decides: what is in new/ takes the place of the old ones
-    HOME/upgrade/before/    the old ones, as they make room
-    HOME/before/            the same once all is done, until the new form has proven itself
-    HOME/since              own entries that the version before has to take in, see `go_back`
+A migration works on copies, and uses these paths in the data directory:
 
-A crash before `ready` is there is safe: the old home is as it was, and the next start begins anew.
-After that the next start goes on with what is left to do. A step that fails changes nothing.
+    upgrade/new/       a copy of each outdated database, checked before and after migrating
+    upgrade/ready      the commit marker: once it exists, the copies replace the originals
+    upgrade/before/    the originals, while they are being replaced
+    before/            the originals afterwards, until the new databases have proved sound
+    since              this device's entries to re-import after a downgrade (see `go_back`)
+
+A crash before `ready` exists leaves the original databases unchanged, and the next start begins
+again. After a later crash, the next start completes the remaining steps. A step that fails changes
+nothing.
 """
 
 from __future__ import annotations
@@ -38,14 +41,20 @@ from passby.protocol.errors import DamagedError, Exit, LocalError, RefusedError,
 from passby.protocol.i18n import gettext as _
 
 UPGRADE_ROOM: Final = 3
-"""Free room that an upgrade wants, in sizes of what it changes: the copy, the log of its change,
-which may hold each page once, and as much again for the node that runs afterwards."""
+"""Free disk space required for an upgrade, as a multiple of the size of the databases.
+
+One share is for the copy, one for its write-ahead log (which may contain every page once), and one
+for the node that runs afterwards.
+"""
 UPGRADE_ROOM_BYTES: Final = 16 * 2**20
-"""And this, for a ledger that has hardly begun."""
+"""Additional free bytes required for an upgrade, which matters for a nearly empty ledger."""
 BEFORE_KEPT_S: Final = 14 * 24 * 3600
-"""How long the databases from before an upgrade are kept: who is away for a week can go back."""
+"""Seconds for which the pre-upgrade databases are retained.
+
+A user who is away for a week can still downgrade.
+"""
 BEFORE_LOOK_S: Final = 3600
-"""How often it is seen whether that time is over."""
+"""Seconds between checks for whether the pre-upgrade databases can be deleted."""
 
 log = logging.getLogger(__name__)
 
@@ -61,13 +70,14 @@ _FORMS: Final[dict[str, tuple[int, Callable[[Path], _Closable]]]] = {
     "makers.db": (side_databases.VERSION, side_databases.ValueStore),
     "series.db": (sensor_series_sqlite.VERSION, sensor_series_sqlite.SeriesStore),
 }
-"""Each database of a home: the version that this passby writes, and what opens and so renews it."""
+"""For each database file: the current schema version, and the opener that migrates it."""
 
 
 class Upgrade:
-    """The databases of one home, on their way from one form to the next.
+    """Migrates the databases of one data directory to the current schema, or rolls that back.
 
-    Whoever calls it holds the home's lock, but for `kept_until_ms` and `forget`.
+    The caller must hold the data directory's lock, except for `kept_until_ms`, `forget` and
+    `newer_databases`.
     """
 
     def __init__(self, home: Path) -> None:
@@ -77,17 +87,17 @@ class Upgrade:
         self._ready = self._work / "ready"
         self._since = home / "since"
         self.before = home / "before"
-        """Where the databases from before the last upgrade are."""
+        """The directory with the databases from before the last upgrade."""
 
     def run(self, still_here: Callable[[], None] = lambda: None) -> bool:
-        """Bring old databases to this version's form; return whether there were any.
+        """Migrate any outdated databases to the current schema. Return whether there were any.
 
         Args:
-            still_here: called before each step that may take minutes.
+            still_here: a heartbeat callback, called before each step that may take minutes.
 
         Raises:
-            LocalError: there is no room, or a step failed; the home is as it was.
-            DamagedError: a database is damaged; the home is as it was.
+            LocalError: the disk is too full or a step failed. The databases are unchanged.
+            DamagedError: the ledger is corrupt. The databases are unchanged.
         """
         self._finish()
         old = [name for name in _FORMS if self._is_old(name)]
@@ -98,13 +108,15 @@ class Upgrade:
         return bool(old)
 
     def go_back(self, own: bytes) -> None:
-        """Put the databases back that the version before can read, with what was said since.
+        """Restore the pre-upgrade databases, so that the previous version can run again.
 
         Args:
-            own: this device's key; its entries since then are kept for that version.
+            own: this device's public key. Its chain is saved for the previous version to import, so
+                that entries written since the upgrade are not lost.
 
         Raises:
-            LocalError: there is no room, or a step failed; the home is as it was.
+            RefusedError: there are no pre-upgrade databases.
+            LocalError: the disk is too full or a step failed. The databases are unchanged.
         """
         self._finish()
         if not self.before.exists():
@@ -140,7 +152,7 @@ class Upgrade:
         except DamagedError:
             if name == _LEDGER:
                 raise
-            return False  # whoever opens it sets it aside
+            return False  # the code that opens it sets it aside
 
     def _replace(
         self,
@@ -149,7 +161,7 @@ class Upgrade:
         still_here: Callable[[], None],
         change: Callable[[str, Path], None],
     ) -> None:
-        """Copy databases from a folder, change the copies, and put them in place."""
+        """Copy databases from `source`, apply `change` to the copies, and swap them in."""
         try:
             self._check_room([source / name for name in names])
             self._new.mkdir(mode=0o700, parents=True)
@@ -183,7 +195,7 @@ class Upgrade:
         self._finish()
 
     def _finish(self) -> None:
-        """Go on with what a crash has interrupted: to the end if it was ready, else not at all."""
+        """Complete a pending replacement if its `ready` marker exists, or else discard it."""
         if not self._work.exists():
             return
         try:
@@ -205,7 +217,8 @@ class Upgrade:
                 continue
             aside.mkdir(mode=0o700, exist_ok=True)
             if old.exists():
-                # If the crash comes here, the old one is aside already, and stays what it is.
+                # After a crash past this rename, the original is already set aside and is not
+                # overwritten.
                 old.replace(kept)
                 sync_folder(aside)
             new.replace(old)
@@ -234,7 +247,7 @@ class Upgrade:
             )
 
     def _take_in_since(self) -> None:
-        """Take in own entries that were said after the databases here were put aside."""
+        """Import this device's entries that `go_back` saved when it restored these databases."""
         if not self._since.exists():
             return
         with closing(SqliteStore(self._home / _LEDGER)) as store:
@@ -243,23 +256,26 @@ class Upgrade:
             except schema.LedgerDamagedError:
                 raise
             except (DamagedError, RemoteError) as error:
-                # Neighbours give these entries back, and nothing is signed before they have.
+                # Peers will return these entries, and appends are refused until they have.
                 log.warning("%s is set aside: %s", self._since, error)
                 set_aside(self._since)
                 return
         self._since.unlink()
 
-    # --- the old ones ------------------------------------------------------------------
+    # --- the pre-upgrade databases -----------------------------------------------------
 
     def kept_until_ms(self) -> int | None:
-        """Return until when one can go back to the version before; None if one cannot."""
+        """Return until when a downgrade is possible (Unix milliseconds), or None if it is not."""
         try:
             return round((self.before.stat().st_mtime + BEFORE_KEPT_S) * 1000)
         except OSError:
             return None
 
     def said_since(self, own: bytes) -> int:
-        """Return how many own entries the databases from before lack; 0 if none are kept."""
+        """Return how many entries the device `own` has written since the last upgrade.
+
+        Returns 0 if there are no pre-upgrade databases.
+        """
         if not self.before.exists():
             return 0
         upgraded_ms = self.before.stat().st_mtime * 1000
@@ -270,17 +286,22 @@ class Upgrade:
             return sum(1 for _ in takewhile(lambda one: one.at_ms > upgraded_ms, entries))
 
     def forget(self) -> None:
-        """Remove the databases from before: they are not needed, or hold what is to be erased."""
+        """Delete the pre-upgrade databases.
+
+        Call this when they are no longer needed, or when they contain data that must be erased.
+        """
         if self.before.exists():
-            # Renamed first: half of them must not be taken for all.
+            # Rename first, so that a partly deleted set is never mistaken for a complete one.
             self.before.replace(self._work)
             shutil.rmtree(self._work)
 
     async def forget_when_proven(self, wrong: Callable[[], Sequence[str]]) -> None:
-        """Remove them once the new ones have been in use for BEFORE_KEPT_S, and are whole.
+        """Wait until `BEFORE_KEPT_S` after the upgrade, then delete the pre-upgrade databases.
+
+        They are retained for as long as the current ledger fails its integrity check.
 
         Args:
-            wrong: looks the ledger over, and says what is wrong in it; called in a thread.
+            wrong: checks the ledger and returns the problems found. It is run in a worker thread.
         """
         while (until_ms := self.kept_until_ms()) is not None:
             if time.time() * 1000 >= until_ms and not await trio.to_thread.run_sync(wrong):
@@ -291,7 +312,7 @@ class Upgrade:
 
 
 def _renewed(name: str, path: Path) -> None:
-    """Give a database the form of this version."""
+    """Migrate a database to the current schema by opening it."""
     _FORMS[name][1](path).close()
 
 
@@ -308,34 +329,36 @@ def _failed(why: str) -> LocalError:
     )
 
 
-# Mending a ledger that is damaged: set the file aside, salvage, let neighbours give the rest.
+# Repairing a damaged ledger: salvage what is readable, set the file aside, and sync the rest.
 #
-# The damaged file is renamed and kept. Which files lie where at each moment, and why a crash
-# there is safe:
+# The damaged file is renamed, not deleted. These are the steps, and why a crash in each is safe:
 #
-#     1. salvage into passby.db.mending       begun anew the next time
-#     2. rename the log, then the database    a log must never lie beside a database that is not
-#        to passby.db.damaged-N               its own: SQLite would play it back into it. With no
-#                                             database at all, the node begins an empty one
+#     1. salvage into passby.db.mending       starts again from scratch the next time
+#     2. rename the write-ahead log, then     a log must never sit next to another database, or
+#        the database, to                     SQLite would replay it there. With no database at
+#        passby.db.damaged-N                  all, the node creates an empty one
 #     3. rename passby.db.mending to passby.db
 #
-# Whatever is missing afterwards, of others or of the own chain, comes by sync. The head guard,
-# which is another file, shows when the own chain ends before its last entry: nothing is
-# appended until neighbours have given that entry back.
+# Sync then fetches any missing entries, including this device's own. The rollback guard is a
+# separate file, and detects if our chain now ends before its last entry. Appends are refused until
+# peers have returned that entry.
 
 LOGS = ("-wal", "-shm")
 
 
 @dataclass(frozen=True, slots=True)
 class Mended:
-    """What came of it, and where the damaged file is now."""
+    """The result of a ledger repair: the salvage report, and the new path of the damaged file."""
 
     salvaged: Salvaged
     kept: Path
 
 
 def wrong_in(path: Path) -> list[str]:
-    """Look the ledger at `path` over, beside the node that writes it; return what is wrong."""
+    """Check the integrity of the ledger at `path`, and return the problems found.
+
+    Safe to call while a node is writing to the ledger.
+    """
     try:
         with closing(SqliteReader.open(path)) as reader:
             return reader.integrity()
@@ -344,10 +367,13 @@ def wrong_in(path: Path) -> list[str]:
 
 
 def mend(path: Path) -> Mended:
-    """Replace the ledger at `path` by what can be salvaged of it; nobody may have it open.
+    """Replace the ledger at `path` with the data that can be salvaged from it.
+
+    No process may have the ledger open. The damaged file is retained under a new name.
 
     Raises:
-        LocalError: the new file cannot be written; the old one is where it was.
+        LocalError: the new file cannot be written or moved into place. The damaged file is not
+            deleted.
     """
     fresh = path.with_name(f"{path.name}.mending")
     for file in (fresh, *(_beside(fresh, log) for log in LOGS)):
