@@ -48,9 +48,9 @@ BULK_ANSWER_S: Final = 60
 A transaction takes about 0.2 s, so a helper that is silent for this long is stuck.
 """
 
-_UP: Final = b"!"
+_READY: Final = b"!"
 _length = struct.Struct(">I")
-_ANSWER_MAX: Final = 16 * 1024 * 1024
+_RESPONSE_MAX: Final = 16 * 1024 * 1024
 """Maximum size in bytes of the helper's response.
 
 A response only summarises its request and is smaller than it, so a longer one is corrupt.
@@ -67,10 +67,10 @@ class Trouble(msgspec.Struct, frozen=True):
     exit_code: int
 
 
-_BulkAnswer = tuple[Digest | None, Places | None, Trouble | None]
+_BulkResponse = tuple[Digest | None, Places | None, Trouble | None]
 _encode = msgspec.msgpack.Encoder().encode
 _decode_request = msgspec.msgpack.Decoder(list[bytes]).decode
-_decode_answer = msgspec.msgpack.Decoder(_BulkAnswer).decode
+_decode_response = msgspec.msgpack.Decoder(_BulkResponse).decode
 
 
 class BulkProcess:
@@ -102,7 +102,7 @@ class BulkProcess:
         if self._process is None:
             self._start()
         elif not self._is_up and _is_readable(self._from, 0):
-            self._is_up = self._from.read(1) == _UP
+            self._is_up = self._from.read(1) == _READY
             if not self._is_up:
                 log.warning("the bulk process does not start; its work is done here")
                 self.stop()
@@ -149,7 +149,7 @@ class BulkProcess:
         """
         try:
             self._send(_encode(frames))
-            digest, places, trouble = _decode_answer(self._answer())
+            digest, places, trouble = _decode_response(self._read_response())
         except (OSError, EOFError, msgspec.DecodeError) as error:
             self.kill()
             raise BulkWriterGoneError(f"the bulk process has ended: {error!r}") from error
@@ -167,22 +167,22 @@ class BulkProcess:
                 raise EOFError("it does not read")
             data = data[os.write(self._to.fileno(), data) :]
 
-    def _answer(self) -> bytes:
-        (length,) = _length.unpack(self._read(_length.size))
-        if length > _ANSWER_MAX:
+    def _read_response(self) -> bytes:
+        (length,) = _length.unpack(self._read_exactly(_length.size))
+        if length > _RESPONSE_MAX:
             raise EOFError("its answer is too long")
-        return self._read(length)
+        return self._read_exactly(length)
 
-    def _read(self, length: int) -> bytes:
-        found = bytearray()
-        while len(found) < length:
+    def _read_exactly(self, length: int) -> bytes:
+        data = bytearray()
+        while len(data) < length:
             if not _is_readable(self._from, BULK_ANSWER_S):
                 raise EOFError("no answer")
-            part = os.read(self._from.fileno(), length - len(found))
-            if not part:
+            chunk = os.read(self._from.fileno(), length - len(data))
+            if not chunk:
                 raise EOFError("it has ended")
-            found += part
-        return bytes(found)
+            data += chunk
+        return bytes(data)
 
     def stop(self) -> None:
         """Close the helper's pipes and wait for it to exit. It is killed if it takes too long."""
@@ -220,19 +220,19 @@ def serve(path: Path, requests: BinaryIO, answers: BinaryIO) -> None:
     """Store each request's frames in the ledger at `path` and respond, until EOF."""
     store = SqliteStore(path)
     try:
-        answers.write(_UP)
+        answers.write(_READY)
         answers.flush()
-        while len(head := requests.read(_length.size)) == _length.size:
-            (length,) = _length.unpack(head)
+        while len(prefix := requests.read(_length.size)) == _length.size:
+            (length,) = _length.unpack(prefix)
             frames = _decode_request(requests.read(length))
-            answer = _encode(_store(store, frames))
-            answers.write(_length.pack(len(answer)) + answer)
+            response = _encode(_store(store, frames))
+            answers.write(_length.pack(len(response)) + response)
             answers.flush()
     finally:
         store.close()
 
 
-def _store(store: SqliteStore, frames: Sequence[bytes]) -> _BulkAnswer:
+def _store(store: SqliteStore, frames: Sequence[bytes]) -> _BulkResponse:
     intake = Frames(frames)
     try:
         batch, digest = intake.judge(store.view(intake.records), side_by_side)

@@ -64,7 +64,7 @@ class _Closable(Protocol):
 
 
 _LEDGER: Final = "passby.db"
-_FORMS: Final[dict[str, tuple[int, Callable[[Path], _Closable]]]] = {
+_SCHEMAS: Final[dict[str, tuple[int, Callable[[Path], _Closable]]]] = {
     _LEDGER: (schema.VERSION, SqliteStore),
     "things.db": (item_events_sqlite.VERSION, item_events_sqlite.LifeStore),
     "makers.db": (side_databases.VERSION, side_databases.ValueStore),
@@ -82,9 +82,9 @@ class Upgrade:
 
     def __init__(self, home: Path) -> None:
         self._home = home
-        self._work = home / "upgrade"
-        self._new = self._work / "new"
-        self._ready = self._work / "ready"
+        self._work_dir = home / "upgrade"
+        self._new = self._work_dir / "new"
+        self._ready = self._work_dir / "ready"
         self._since = home / "since"
         self.before = home / "before"
         """The directory with the databases from before the last upgrade."""
@@ -100,12 +100,12 @@ class Upgrade:
             DamagedError: the ledger is corrupt. The databases are unchanged.
         """
         self._finish()
-        old = [name for name in _FORMS if self._is_old(name)]
-        if old:
-            log.info("the home gets the form of this version: %s", ", ".join(old))
-            self._replace(old, self._home, still_here, _renewed)
-        self._take_in_since()
-        return bool(old)
+        outdated = [name for name in _SCHEMAS if self._is_outdated(name)]
+        if outdated:
+            log.info("the home gets the form of this version: %s", ", ".join(outdated))
+            self._replace(outdated, self._home, still_here, _migrate)
+        self._import_saved_entries()
+        return bool(outdated)
 
     def go_back(self, own: bytes) -> None:
         """Restore the pre-upgrade databases, so that the previous version can run again.
@@ -125,15 +125,15 @@ class Upgrade:
                 "It is kept for two weeks. `passby backup` has everything at any time.",
             )
 
-        def with_since(name: str, _path: Path) -> None:
+        def save_own_entries(name: str, _path: Path) -> None:
             if name != _LEDGER:
                 return
             with closing(SqliteReader.open(self._home / _LEDGER)) as reader:
                 runs = b"".join(encode_uvarint(len(run)) + run for run in runs_of(reader, own))
-            write_private(self._work / "since", runs)
+            write_private(self._work_dir / "since", runs)
 
-        names = sorted(path.name for path in self.before.iterdir() if path.name in _FORMS)
-        self._replace(names, self.before, lambda: None, with_since)
+        names = sorted(path.name for path in self.before.iterdir() if path.name in _SCHEMAS)
+        self._replace(names, self.before, lambda: None, save_own_entries)
 
     # --- steps -------------------------------------------------------------------------
 
@@ -141,14 +141,14 @@ class Upgrade:
         """Return the databases that a later version has migrated. Needs no lock."""
         return [
             name
-            for name, (version, _open) in _FORMS.items()
+            for name, (version, _open) in _SCHEMAS.items()
             if (self._home / name).exists() and version_of(self._home / name) > version
         ]
 
-    def _is_old(self, name: str) -> bool:
+    def _is_outdated(self, name: str) -> bool:
         path = self._home / name
         try:
-            return path.exists() and 0 < version_of(path) < _FORMS[name][0]
+            return path.exists() and 0 < version_of(path) < _SCHEMAS[name][0]
         except DamagedError:
             if name == _LEDGER:
                 raise
@@ -163,7 +163,7 @@ class Upgrade:
     ) -> None:
         """Copy databases from `source`, apply `change` to the copies, and swap them in."""
         try:
-            self._check_room([source / name for name in names])
+            self._check_free_space([source / name for name in names])
             self._new.mkdir(mode=0o700, parents=True)
             for name in names:
                 still_here()
@@ -171,13 +171,13 @@ class Upgrade:
                 copy = self._new / name
                 shutil.copyfile(source / name, copy)
                 copy.chmod(0o600)
-                held = rows_held(copy)
-                if held != rows_held(source / name):
+                row_counts = rows_held(copy)
+                if row_counts != rows_held(source / name):
                     raise DamagedError(_("The copy of {name} is not whole.", name=name))
                 still_here()
                 change(name, copy)
                 put_into_one_file(copy)
-                if rows_held(copy) != held:
+                if rows_held(copy) != row_counts:
                     raise DamagedError(_("Rows of {name} were lost.", name=name))
                 _sync(copy)
             for name in names:
@@ -186,7 +186,7 @@ class Upgrade:
             sync_folder(self._new)
             write_private(self._ready, b"")
         except BaseException as error:
-            shutil.rmtree(self._work, ignore_errors=True)
+            shutil.rmtree(self._work_dir, ignore_errors=True)
             if isinstance(error, OSError):
                 raise _failed(str(error.strerror)) from error
             if isinstance(error, LocalError) and not isinstance(error, schema.LedgerDamagedError):
@@ -196,12 +196,12 @@ class Upgrade:
 
     def _finish(self) -> None:
         """Complete a pending replacement if its `ready` marker exists, or else discard it."""
-        if not self._work.exists():
+        if not self._work_dir.exists():
             return
         try:
             if self._ready.exists():
-                self._put_in_place()
-            shutil.rmtree(self._work)
+                self._swap_in()
+            shutil.rmtree(self._work_dir)
         except OSError as error:
             raise LocalError(
                 _("An upgrade cannot be finished: {why}.", why=error.strerror),
@@ -209,44 +209,44 @@ class Upgrade:
                 Exit.IO,
             ) from error
 
-    def _put_in_place(self) -> None:
-        aside = self._work / "before"
-        for name in _FORMS:
-            new, old, kept = self._new / name, self._home / name, aside / name
+    def _swap_in(self) -> None:
+        backup_dir = self._work_dir / "before"
+        for name in _SCHEMAS:
+            new, old, backup = self._new / name, self._home / name, backup_dir / name
             if not new.exists():
                 continue
-            aside.mkdir(mode=0o700, exist_ok=True)
+            backup_dir.mkdir(mode=0o700, exist_ok=True)
             if old.exists():
                 # After a crash past this rename, the original is already set aside and is not
                 # overwritten.
-                old.replace(kept)
-                sync_folder(aside)
+                old.replace(backup)
+                sync_folder(backup_dir)
             new.replace(old)
             sync_folder(self._home)
-        if (self._work / "since").exists():
-            (self._work / "since").replace(self._since)
-        if aside.exists():
+        if (self._work_dir / "since").exists():
+            (self._work_dir / "since").replace(self._since)
+        if backup_dir.exists():
             if self.before.exists():
                 shutil.rmtree(self.before)
-            os.utime(aside)
-            aside.replace(self.before)
+            os.utime(backup_dir)
+            backup_dir.replace(self.before)
         sync_folder(self._home)
 
-    def _check_room(self, files: Sequence[Path]) -> None:
-        wanted = UPGRADE_ROOM * sum(file.stat().st_size for file in files) + UPGRADE_ROOM_BYTES
+    def _check_free_space(self, files: Sequence[Path]) -> None:
+        required = UPGRADE_ROOM * sum(file.stat().st_size for file in files) + UPGRADE_ROOM_BYTES
         free = shutil.disk_usage(self._home).free
-        if free < wanted:
+        if free < required:
             raise LocalError(
                 _(
                     "it takes {wanted} MB of free disk, and there are {free}.",
-                    wanted=-(-wanted // 1_000_000),
+                    wanted=-(-required // 1_000_000),
                     free=free // 1_000_000,
                 ),
                 "",
                 Exit.IO,
             )
 
-    def _take_in_since(self) -> None:
+    def _import_saved_entries(self) -> None:
         """Import this device's entries that `go_back` saved when it restored these databases."""
         if not self._since.exists():
             return
@@ -281,9 +281,9 @@ class Upgrade:
         upgraded_ms = self.before.stat().st_mtime * 1000
         with closing(SqliteReader.open(self._home / _LEDGER)) as reader:
             head = reader.head(own)
-            newest = range(head.seq if head else 0, 0, -1)
-            entries = (record.entry for seq in newest if (record := reader.record_at(own, seq)))
-            return sum(1 for _ in takewhile(lambda one: one.at_ms > upgraded_ms, entries))
+            seqs = range(head.seq if head else 0, 0, -1)
+            entries = (record.entry for seq in seqs if (record := reader.record_at(own, seq)))
+            return sum(1 for _ in takewhile(lambda entry: entry.at_ms > upgraded_ms, entries))
 
     def forget(self) -> None:
         """Delete the pre-upgrade databases.
@@ -292,8 +292,8 @@ class Upgrade:
         """
         if self.before.exists():
             # Rename first, so that a partly deleted set is never mistaken for a complete one.
-            self.before.replace(self._work)
-            shutil.rmtree(self._work)
+            self.before.replace(self._work_dir)
+            shutil.rmtree(self._work_dir)
 
     async def forget_when_proven(self, wrong: Callable[[], Sequence[str]]) -> None:
         """Wait until `BEFORE_KEPT_S` after the upgrade, then delete the pre-upgrade databases.
@@ -311,9 +311,9 @@ class Upgrade:
             await trio.sleep(BEFORE_LOOK_S)
 
 
-def _renewed(name: str, path: Path) -> None:
+def _migrate(name: str, path: Path) -> None:
     """Migrate a database to the current schema by opening it."""
-    _FORMS[name][1](path).close()
+    _SCHEMAS[name][1](path).close()
 
 
 def _sync(path: Path) -> None:
@@ -321,9 +321,9 @@ def _sync(path: Path) -> None:
         os.fsync(file.fileno())
 
 
-def _failed(why: str) -> LocalError:
+def _failed(reason: str) -> LocalError:
     return LocalError(
-        _("Your home could not be brought to the form of this version: {why}", why=why),
+        _("Your home could not be brought to the form of this version: {why}", why=reason),
         "It is as it was: the version before still runs on it.",
         Exit.IO,
     )
@@ -375,17 +375,17 @@ def mend(path: Path) -> Mended:
         LocalError: the new file cannot be written or moved into place. The damaged file is not
             deleted.
     """
-    fresh = path.with_name(f"{path.name}.mending")
-    for file in (fresh, *(_beside(fresh, log) for log in LOGS)):
+    repaired = path.with_name(f"{path.name}.mending")
+    for file in (repaired, *(_with_suffix(repaired, log) for log in LOGS)):
         file.unlink(missing_ok=True)
-    salvaged = salvage(path, fresh)
-    kept = _free_name(path)
+    salvaged = salvage(path, repaired)
+    damaged_path = _unused_damaged_path(path)
     try:
         for log in LOGS:
-            if _beside(path, log).exists():
-                _beside(path, log).replace(_beside(kept, log))
-        path.replace(kept)
-        fresh.replace(path)
+            if _with_suffix(path, log).exists():
+                _with_suffix(path, log).replace(_with_suffix(damaged_path, log))
+        path.replace(damaged_path)
+        repaired.replace(path)
         folder = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
         try:
             os.fsync(folder)
@@ -397,15 +397,15 @@ def mend(path: Path) -> Mended:
             "See that the home folder belongs to you, and try again.",
             Exit.IO,
         ) from error
-    return Mended(salvaged, kept)
+    return Mended(salvaged, damaged_path)
 
 
-def _beside(path: Path, log: str) -> Path:
+def _with_suffix(path: Path, log: str) -> Path:
     return path.with_name(path.name + log)
 
 
-def _free_name(path: Path) -> Path:
+def _unused_damaged_path(path: Path) -> Path:
     number = 1
-    while (kept := path.with_name(f"{path.name}.damaged-{number}")).exists():
+    while (candidate := path.with_name(f"{path.name}.damaged-{number}")).exists():
         number += 1
-    return kept
+    return candidate
