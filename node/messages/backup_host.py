@@ -216,7 +216,7 @@ _LENGTH_MAX = 2
 
 @dataclass(frozen=True, slots=True)
 class HeldBackup:
-    """Metadata of a stored backup: owner's root key, device key, creation time and size in bytes."""
+    """A stored backup's metadata: owner's root key, device key, creation time and byte size."""
 
     root: bytes
     device: bytes

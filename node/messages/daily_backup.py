@@ -159,7 +159,7 @@ class DailyBackup:
         )
 
     async def run(self) -> None:
-        """Upload backups whenever they are due, until cancelled. Returns at once on a trip device."""
+        """Upload backups when due, until cancelled. Returns at once on a trip device."""
         if self._certificate is None:
             return
         while True:

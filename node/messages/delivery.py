@@ -67,7 +67,7 @@ log = logging.getLogger(__name__)
 
 
 class MailboxErrand(Enum):
-    """An operation on a recipient's mailbox: deposit a message, query its status, or withdraw it."""
+    """An operation on a recipient's mailbox: deposit, query or withdraw a message."""
 
     LEAVE = auto()
     ASK = auto()
@@ -269,7 +269,7 @@ class Delivery:
         )
 
     async def _offer_to_any(self, message: Message, peers: list[PeerId]) -> PeerId | None:
-        """Offer a message to each peer until one accepts or refuses it. Return that peer or None."""
+        """Offer a message to each peer, and return the first to accept or refuse it, if any."""
         for peer in peers:
             status = await self._offer(peer, message)
             if status in (Status.TAKEN, Status.REFUSED):

@@ -234,7 +234,7 @@ class DeviceRpc:
                     log.info("%s is not told the codes: %s", device.hex()[:8], error)
 
     def serve(self, act: Act) -> None:
-        """Set the function that executes incoming requests. Until it is set, requests are queued."""
+        """Set the function that executes incoming requests. Until then, they are queued."""
         self._execute = act
         self._wakeup.set()
 

@@ -100,7 +100,7 @@ class MessageFilter:
         return self._check_limits(message) if status is Status.TAKEN else status
 
     def _check_limits(self, message: Message) -> Status:
-        """Apply the per-author limit and the limit for all strangers, evicting a message if needed."""
+        """Apply the limits per author and for all strangers, evicting a message if needed."""
         author = message.author
         if self.is_own_device(author):
             return Status.TAKEN  # RPC messages about one listing add up over the years

@@ -222,7 +222,7 @@ def is_lent(chains: Chains, leg: Leg) -> bool:
 
 
 def lent_s(chains: Chains, leg: Leg) -> int | None:
-    """Return a leg's loan period in seconds, or None if it is no loan or its offer is unreadable."""
+    """Return a leg's loan period in seconds, or None unless its offer is a readable loan."""
     record = chains.reader.record(leg.lot)
     try:
         return None if record is None else offer_of(record).lent_s

@@ -142,7 +142,7 @@ class Judged(WriterTask[T], ABC):
 
     @abstractmethod
     def judge(self, view: Overlay) -> Batch:
-        """Validate the task against `view` and return the batch to store. `view` is not modified."""
+        """Validate the task against `view`, without changing it, and return the batch to store."""
 
     def written(self, batch: Batch) -> None:
         """Record that `batch`, the result of `judge`, has been committed."""
@@ -151,7 +151,7 @@ class Judged(WriterTask[T], ABC):
 
 
 class Admission(Judged[Sequence[Outcome]]):
-    """A task that validates and stores records from a peer. Its result is one outcome per record."""
+    """A task that validates and stores records from a peer. Returns one outcome per record."""
 
     def __init__(self, records: Sequence[Record], check: SignatureCheck) -> None:
         super().__init__()
@@ -174,7 +174,7 @@ class Admission(Judged[Sequence[Outcome]]):
 
 
 class EvidenceTask(Judged[bool]):
-    """A task that stores the evidence of a verified proof. Its result is whether that was needed."""
+    """A task that stores a verified proof's evidence. Its result is whether that was needed."""
 
     def __init__(self, evidence: Evidence) -> None:
         super().__init__()

@@ -405,7 +405,7 @@ class SourceChoice:
             link.wake_writer()
 
     def _replace_source(self, author: bytes, link: SourceNeighbour) -> None:
-        """Cancel the request to the current source, and fetch from `link` or else any other peer."""
+        """Cancel the request to the current source, and fetch from `link` or another peer."""
         old_source = self.at.pop(author, None)
         if old_source is not None and old_source in self._links:
             # A request that is cancelled early does not show that the peer has nothing to send.
@@ -422,7 +422,7 @@ class SourceChoice:
                 return
 
     def _fetch(self, link: SourceNeighbour, author: bytes) -> bool:
-        """Request a peer's additional entries and make it the source. Return whether it was asked."""
+        """Request a peer's extra entries and make it the source. Return whether it was asked."""
         session, requests = link.session, link.chains_asked
         # A replaced session may still be processing buffered frames, but must not become a source.
         if self._links.get(link.peer) is not link:
@@ -458,8 +458,8 @@ class SourceChoice:
         Implements the second table in the module docstring.
 
         Args:
-            found: the range that the peer has and we lack.
-            asked: the earlier requests to that peer.
+            available: the range that the peer has and we lack.
+            requests: the earlier requests to that peer.
         """
         author = available.author
         frozen_from = self._chains.frozen_from(author)

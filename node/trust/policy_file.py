@@ -12,7 +12,7 @@ from passby.protocol.text_encoding import in_utf_8
 
 
 class PolicyFile:
-    """A callable that returns the witness policy in a file. With no file, no witness is required."""
+    """A callable that returns the witness policy in a file. No file means no witnesses."""
 
     def __init__(self, path: Path) -> None:
         self._path = path

@@ -6,9 +6,9 @@ A seller's reserve entry is *covered* once there is a checkpoint of the seller's
     matches our own copy of the chain
     has the cosignatures that the user's witness policy requires
 
-Anything missing is collected in the background for as long as a trade waits for it (`_collect_until_covered`). The
-checkpoint comes from the seller or any other peer that has it, and the cosignatures come from the
-reachable witnesses (`WitnessPeers`). Peers are not trusted: only verified signatures count.
+Anything missing is collected in the background for as long as a trade waits for it. The checkpoint
+comes from the seller or any other peer that has it, and the cosignatures come from the reachable
+witnesses (`WitnessPeers`). Peers are not trusted: only verified signatures count.
 """
 
 from __future__ import annotations
@@ -70,11 +70,11 @@ class NoQuorumError(LocalError):
 
     def __init__(self, cover: Cover) -> None:
         lacking = ", ".join(map(readable, cover.lacking))
-        lacking_text = f"; lacking: {lacking}" if lacking else ""
+        missing = f"; lacking: {lacking}" if lacking else ""
         why = f" ({cover.why})" if cover.why else ""
         total = len(cover.cosigned) + len(cover.lacking)
         super().__init__(
-            f"No quorum: {len(cover.cosigned)} of {total} witnesses have cosigned{lacking_text}{why}.",
+            f"No quorum: {len(cover.cosigned)} of {total} witnesses have cosigned{missing}{why}.",
             "Do not pay in advance. Try again when they can be reached; `passby policy check` tells"
             " who can.",
         )
@@ -190,7 +190,7 @@ class Quorum:
         return self._cover_all(places, since_s)
 
     async def cover_chain(self, author: bytes, seq: int) -> bool:
-        """Try once to get a chain's first `seq` entries cosigned. Return whether they are covered."""
+        """Request cosignatures once for a chain up to `seq`. Return whether it is covered."""
         record = self._chains.reader.record_at(author, seq)
         return record is not None and await self._gather(author, seq, record.entry.id)
 
@@ -272,7 +272,7 @@ class Quorum:
             wanted.seq, wanted.until_ms = max(seq, wanted.seq), until_ms
 
     async def _collect_until_covered(self, author: bytes) -> None:
-        """Collect cosignatures for a chain, with backoff, until it is covered or no longer wanted."""
+        """Collect a chain's cosignatures, with backoff, until it is covered or not wanted."""
         pause_s = QUORUM_RETRY_FIRST_S
         while (wanted := self._wanted[author]).until_ms >= self._chains.now_ms():
             seq = wanted.seq
@@ -357,7 +357,7 @@ class Quorum:
         return matches[0] if matches else None
 
     async def _report_fork(self, author: bytes, signed: SignedCheckpoint) -> None:
-        """Submit a fork proof if we have a checkpoint of the same size, and so with another root."""
+        """Submit a fork proof if we have a checkpoint of the same size as the conflicting one."""
         for local in (self._notes.get(author), self._chains.reader.checkpoint(author)):
             if local is not None and local.head.size == signed.head.size:
                 key = chain_key(author)

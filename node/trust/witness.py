@@ -436,7 +436,7 @@ class WitnessPeers:
         return response
 
     async def newest(self, peer: PeerId, question: AskNewest) -> SignedCheckpoint | None:
-        """Ask a peer for its newest checkpoint of a chain. Return None if it refuses or has none."""
+        """Return a peer's newest checkpoint of a chain, or None if it refuses or has none."""
         response = parse_newest_answer(await self._query(peer, question), question)
         return None if isinstance(response, Refuse) else response
 
