@@ -1,4 +1,4 @@
-"""The parts of learning, joined with the node."""
+"""Connects the learning models to the node: periodic training, lookups and offer hints."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ from passby.protocol.i18n import gettext as _
 
 
 class Parts:
-    """What learns, and what it hears of."""
+    """Creates the components of the learning feature and registers their callbacks and tasks."""
 
     def __init__(self, service: Service) -> None:
         node, home = service.participant, Home(service.home)
@@ -98,18 +98,20 @@ class Parts:
         }
 
 
-# Hints: offers that this person may want without having asked, a few a week.
+# Hints: a few unsolicited notifications a week about offers that the user may want.
 
 HOME_THINGS_MAX: Final = 500
-"""A household has no more kinds of things that say something of it; a shop's stock says nothing."""
+"""Maximum number of inventory items used for recommendations.
+
+A household has no more items that reveal its interests, and a shop's stock reveals none.
+"""
 
 HINT_FRESH_MS: Final = 24 * 3600 * 1000
-"""An older offer was seen by others, and is found by looking."""
-# Which kinds of things this person has at home.
+"""Maximum age of an offer for a hint. Others have seen an older offer, and a search finds it."""
 
 
 class KindsAtHome:
-    """The kinds of the things that are here, looked up once."""
+    """Callable that returns the product types in the user's inventory, cached until it changes."""
 
     def __init__(self, things: OwnThings, meanings: NameClassifier) -> None:
         self._things = things
@@ -121,7 +123,7 @@ class KindsAtHome:
         self._kinds = None
 
     def __call__(self) -> frozenset[str]:
-        """Return the kinds, of the newest HOME_THINGS_MAX things."""
+        """Return the product types of the newest `HOME_THINGS_MAX` items that the user still has."""
         if self._kinds is None:
             here = deque((one for one in self._things.every() if one.is_here), HOME_THINGS_MAX)
             names = self._meanings.names
@@ -131,14 +133,15 @@ class KindsAtHome:
 
 
 class OfferHints:
-    """Tells of new offers that suit this person.
+    """Notifies the user of new offers that the recommendation model rates highly.
 
     Args:
-        node: whose market tells of offers.
-        learner: says what suits.
-        is_wanted: whether the person wants hints.
-        language: in which they are read; None is English.
-        has: gives the kinds of the things at home.
+        node: the node whose market reports new offers.
+        book: the store to which the notifications are added.
+        learner: scores each offer for the user.
+        is_wanted: returns whether the user has hints enabled.
+        language: the translation catalogue for the notifications, or None for English.
+        has: returns the product types in the user's inventory.
     """
 
     def __init__(
@@ -163,7 +166,7 @@ class OfferHints:
 
     def _see(self, lot: BookLot) -> None:
         now_ms = self._node.clock()
-        # After a start the market tells of every open lot.
+        # Check the age too, because the market reports every open listing again at startup.
         if lot.side is not Side.OFFER or lot.kind is None or lot.at_ms < now_ms - HINT_FRESH_MS:
             return
         if is_way(lot.kind) or lot.author in {*self._node.circle.own, self._node.chains.author}:
@@ -191,16 +194,16 @@ class OfferHints:
         )
 
 
-# Learns again from time to time, and answers from what was learnt the last time.
+# Periodic training, and lookups in the most recently trained models.
 
 LEARN_EVERY_S: Final = 6 * 3600
-"""What is wanted here hardly changes within a few hours."""
+"""Seconds between training runs. Local demand hardly changes within a few hours."""
 LEARN_FIRST_S: Final = 120
-"""After a start the node has better things to do."""
+"""Seconds to delay the first training run, so that it does not compete with the node's startup."""
 LEARN_WITHIN_S: Final = 900
-"""A year of a busy street takes half a minute on an idle machine."""
+"""Timeout for a training run. A busy area's year of data takes 30 seconds on an idle machine."""
 LEARN_SPREAD_S: Final = 1800
-"""Of guests on one machine not all begin at once."""
+"""Maximum random extra delay of the first training run, to stagger the guests on one machine."""
 
 log = logging.getLogger(__name__)
 _NOTHING: Final = Learned(0, 0)
@@ -208,13 +211,13 @@ _MODEL: Final = "model"
 
 
 class Learner:
-    """What this node has learnt.
+    """Trains the market models in a subprocess and answers queries from the latest results.
 
     Args:
-        home: where it is kept.
-        clock: returns Unix milliseconds.
-        own: gives the devices of this person.
-        spread_s: within so many seconds after the start it learns first.
+        home: the data directory, which holds the ledger and the trained models.
+        clock: returns the current time in Unix milliseconds.
+        own: returns the public keys of the user's own devices.
+        spread_s: the maximum random delay added to `LEARN_FIRST_S` before the first run.
     """
 
     def __init__(
@@ -231,7 +234,7 @@ class Learner:
         self._clock = clock
         self._learning = trio.Lock()
         self.on_learned = Callbacks[Callable[[], None]]()
-        """Called whenever something new was learnt."""
+        """Callbacks invoked after each successful training run."""
         self.learned = _NOTHING
         self._demand: Mapping[str, KindDemand] = {}
         self._prices: Mapping[tuple[str, str], KindPrice] = {}
@@ -242,8 +245,9 @@ class Learner:
         self._load()
 
     async def run(self) -> None:
-        """Learn every LEARN_EVERY_S, until cancelled."""
-        await trio.sleep(LEARN_FIRST_S + random.random() * self._spread_s)  # noqa: S311  # no secret
+        """Train whenever the models are older than `LEARN_EVERY_S`, until cancelled."""
+        # only jitter
+        await trio.sleep(LEARN_FIRST_S + random.random() * self._spread_s)  # noqa: S311
         while True:
             if is_due(self.learned.at_ms, self._clock()):
                 try:
@@ -253,12 +257,18 @@ class Learner:
             await trio.sleep(LEARN_EVERY_S / 12)
 
     async def learn(self) -> None:
-        """Learn now, in a process of its own; whoever asks meanwhile waits for the same."""
+        """Train the models now in a subprocess, and load the results.
+
+        A caller that arrives during a run waits for that run instead of starting another.
+
+        Raises:
+            LocalError: the subprocess failed or timed out.
+        """
         before = self._learnt
         async with self._learning:
             if self._learnt > before:
                 return
-            # -P: what happens to lie in the working folder is not imported.
+            # -P keeps the working directory off `sys.path`, so stray files there are not imported.
             named = [sys.executable, "-P", "-m", train.__name__, str(self._home.path)]
             told = [str(self._clock()), *sorted(one.hex() for one in self._own())]
             with trio.move_on_after(LEARN_WITHIN_S) as scope:
@@ -279,7 +289,7 @@ class Learner:
             tell()
 
     def _load(self) -> None:
-        """Read what the last run left; what is missing or damaged will be learnt anew."""
+        """Load the saved models. Missing or damaged files are ignored until training replaces them."""
         folder = self._home.learned_path
         try:
             learned = msgspec.json.decode((folder / train.LEARNED).read_bytes(), type=Learned)
@@ -308,31 +318,34 @@ class Learner:
 
     @property
     def chances(self) -> Chances | None:
-        """The chance that a thing goes within a day, see `price.PastSales.chances`.
+        """The daily sale probability by days left and price, as in `PastSales.chances`.
 
-        None while it tells no more than that things go at all.
+        None while the price model predicts no better than a constant probability.
         """
         return np.array(self.learned.chances) if _is_used(self.learned, "price") else None
 
     def demand(self, kind: str) -> KindDemand | None:
-        """Return how much a kind is asked for here; None where that is not known."""
+        """Return the local demand forecast for a product type, or None if there is none."""
         return self._demand.get(kind)
 
     def price(self, kind: str, coin: str) -> KindPrice | None:
-        """Return what a kind usually costs here.
+        """Return the typical local price of a product type, or None if it has too few offers.
 
         Args:
-            kind: see `geo.kinds`.
-            coin: as "EUR/H87".
+            kind: the product type. See `passby.geo.product_kinds`.
+            coin: the currency and unit, such as "EUR/H87". See `market_history.coin_of`.
         """
         return self._prices.get((kind, coin))
 
     def suits(self, kind: str, has: Collection[str] = ()) -> tuple[float, tuple[str, ...]]:
-        """Return about how likely this person wants a kind within a week, and what speaks for it.
+        """Estimate the probability that the user wants a product type within a week.
 
         Args:
-            kind: what is on offer.
-            has: the kinds of the things at home.
+            kind: the product type on offer.
+            has: the product types in the user's inventory.
+
+        Returns:
+            The probability, and the user's own product types that are the reasons for it.
         """
         number = self._numbers.get(kind)
         if number is None:
@@ -343,10 +356,13 @@ class Learner:
 
 
 def is_due(learnt_ms: int, now_ms: int) -> bool:
-    """Tell whether it is time to learn again; what was learnt in the future had a wrong clock."""
+    """Return whether models trained at `learnt_ms` are due to be retrained.
+
+    A training time in the future means that the clock was wrong, so it also counts as due.
+    """
     return not 0 <= now_ms - learnt_ms < LEARN_EVERY_S * 1000
 
 
 def _is_used(learned: Learned, question: str) -> bool:
-    """Tell whether what was learnt about a question is better than the simplest guess."""
+    """Return whether the model for a prediction task beat the baselines and is therefore used."""
     return any(one.question == question and one.used == _MODEL for one in learned.judged)

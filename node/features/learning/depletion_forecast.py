@@ -1,4 +1,4 @@
-"""When the things at home run out, by what sensors measured of them or what was written down."""
+"""Forecasts when inventory items will run out, from sensor readings or item histories."""
 
 from __future__ import annotations
 
@@ -20,33 +20,36 @@ from passby.protocol.errors import LocalError
 from passby.protocol.item_events import BEGINNINGS, LEAVING, ONWARD, Happened, LifeStep
 
 SUPPLIES_EVERY_S: Final = 6 * 3600
-"""What lasts for days is not foretold anew every minute."""
+"""Seconds between updates of the depletion forecasts. Supplies last for days, so this is enough."""
 SUPPLIES_MAX: Final = 1_000
-"""The newest things: a household has no more; a look takes a second then."""
+"""Maximum number of inventory items to forecast, newest first.
 
-# When something runs out: the day, and the band around it, from how its level fell so far.
+A household has no more than this, and an update then takes about a second.
+"""
+
+# The depletion model predicts the day on which an item runs out, with an interval around it.
 #
-# What is used in a time is taken for a gamma process: never less than nothing, with some days of
-# much use and many of little. Its speed and its unrest come from the falls between levels, the
-# last months above all; a rise is a refill, and says nothing of use.
+# Consumption is modelled as a gamma process: it is never negative, and has a few days of heavy use
+# and many of light use. The rate and variance are estimated from the drops between successive
+# levels, with recent months weighted most. A rise is a refill and is ignored.
 
 FALLS_MIN: Final = 4
-"""With fewer nothing is said: two falls may be one spilt glass."""
+"""Minimum number of drops in level needed for a forecast. Two drops could be one spilt glass."""
 USE_DAYS: Final = 60.0
-"""After so many days, what was used counts for half: habits change with the season."""
+"""Half-life in days of the weight of past consumption, since habits change with the seasons."""
 FAR_DAYS: Final = 730.0
-"""What lasts for two years runs out some day."""
+"""Maximum depletion forecast in days. Beyond two years, the exact date does not matter."""
 BAND: Final = (0.05, 0.5, 0.95)
 _STEPS: Final = 40
 _NEARLY_NORMAL: Final = 600
 
 
 class Level(NamedTuple):
-    """How much there was.
+    """The quantity of an item that remained at one point in time.
 
     Attributes:
-        day: days since any moment, with their parts.
-        left: in any unit.
+        day: the time in fractional days since an arbitrary epoch.
+        left: the remaining quantity, in any consistent unit.
     """
 
     day: float
@@ -54,9 +57,10 @@ class Level(NamedTuple):
 
 
 def _gamma_above(shape: float, x: float) -> float:
-    """Return the chance that a gamma variable of scale 1 is above `x`, within 1e-5.
+    """Return P(X > x) for a gamma variable X with the given shape and scale 1, to within 1e-5.
 
-    By the series of DLMF 8.7.1; where that is long, by the cube root of Wilson and Hilferty (1931).
+    Uses the series in DLMF 8.7.1. For large shapes, where that series is long, uses the cube-root
+    approximation of Wilson and Hilferty (1931).
     """
     if x <= 0:
         return 1.0
@@ -74,10 +78,12 @@ def _gamma_above(shape: float, x: float) -> float:
 
 
 def runs_out(levels: Sequence[Level]) -> RunsOut | None:
-    """Return when something runs out, counted from its last level; None if that cannot be told.
+    """Forecast the days until an item runs out, counted from its last recorded level.
+
+    Returns None if fewer than `FALLS_MIN` drops in level have been recorded.
 
     Args:
-        levels: in order of time.
+        levels: the item's recorded levels, oldest first.
     """
     if len(levels) <= FALLS_MIN:
         return None
@@ -91,7 +97,8 @@ def runs_out(levels: Sequence[Level]) -> RunsOut | None:
     days = float((fade * lasted).sum())
     speed = float((fade * used).sum()) / days
     unrest = float((fade * (used - speed * lasted) ** 2).sum()) / days
-    # The speed itself is only known so well, which matters the more the longer it has to last.
+    # Inflate the variance for the uncertainty of the rate itself, which matters more the further
+    # ahead we forecast.
     until = left[-1] / speed
     unrest *= 1 + until / days
     grain = max(unrest / speed, 1e-9 * speed)
@@ -111,16 +118,18 @@ def runs_out(levels: Sequence[Level]) -> RunsOut | None:
 
 log = logging.getLogger(__name__)
 _DAYS: Final = 180
-"""By more, a winter would say how the summer is."""
+"""Days of sensor history used for a forecast. With more, winter use would skew a summer forecast.
+"""
 _LEVELS: Final = frozenset({"level", "fuel", *AMOUNTS.values()})
 
 
 class Supplies:
-    """Foretells when things run out.
+    """Maintains forecasts of when each item in the inventory will run out.
 
     Args:
-        sensors: what measures them.
-        clock: returns Unix milliseconds.
+        things: the user's inventory.
+        sensors: the sensors that measure the items' levels.
+        clock: returns the current time in Unix milliseconds.
     """
 
     def __init__(self, things: OwnThings, sensors: Sensors, clock: Clock) -> None:
@@ -128,19 +137,19 @@ class Supplies:
         self._sensors = sensors
         self._clock = clock
         self._found: dict[bytes, tuple[int, RunsOut]] = {}
-        """Thing -> when that was foretold, and what."""
+        """Maps an item's ID to the time of its forecast in Unix milliseconds, and the forecast."""
         self.on_found = Callbacks[Callable[[], None]]()
-        """Called after each look."""
+        """Callbacks invoked after each update of the forecasts."""
 
     def lasts(self, thing: bytes) -> RunsOut | None:
-        """Return in how many days from now a thing is used up; None if that cannot be told."""
+        """Return the days from now until an item runs out, or None if there is no forecast."""
         if (found := self._found.get(thing)) is None:
             return None
         since = (self._clock() - found[0]) / DAY_MS
         return RunsOut(*(max(days - since, 0.0) for days in found[1]))
 
     async def run(self) -> None:
-        """Look every SUPPLIES_EVERY_S, until cancelled."""
+        """Update the forecasts every `SUPPLIES_EVERY_S` seconds, until cancelled."""
         while True:
             try:
                 await self.look()
@@ -149,7 +158,7 @@ class Supplies:
             await trio.sleep(SUPPLIES_EVERY_S)
 
     async def look(self) -> None:
-        """Foretell for all things that are here."""
+        """Recompute the forecasts for the items that the user has, and invoke `on_found`."""
         measured = {
             one.said.thing: one for one in self._sensors.every() if one.said.quantity in _LEVELS
         }
@@ -170,7 +179,8 @@ class Supplies:
 
     async def _measured(self, sensor: SensorNow, now_ms: int) -> list[Level]:
         series = await self._sensors.series(sensor.name, now_ms - _DAYS * DAY_MS, now_ms)
-        # The last value of a day, but now as it is now: a day's sum goes on until its end.
+        # Date each day's last reading at the end of that day. Today's bucket is incomplete, so it
+        # is replaced by the current reading.
         levels = [Level(one.at_s * 1000 / DAY_MS + 1, one.last) for one in series]
         today = now_ms / DAY_MS
         levels = [one for one in levels if one.day < today]
@@ -180,7 +190,7 @@ class Supplies:
 
 
 def written_levels(steps: Iterable[LifeStep]) -> list[Level]:
-    """Return how much of a thing there was after each step of its life."""
+    """Return the remaining quantity after each event in an item's history that affects it."""
     levels: list[Level] = []
     left = 0
     for step in steps:

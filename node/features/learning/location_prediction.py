@@ -1,4 +1,4 @@
-"""Where this person may be in the next hour, from positions that never leave the node."""
+"""Predicts where the user will be in the next hour, from positions that never leave the node."""
 
 from __future__ import annotations
 
@@ -21,27 +21,31 @@ from passby.node.features.sensors.registry import Sensors
 from passby.protocol.errors import LocalError
 
 PLACES_EVERY_S: Final = 3600
-"""Where somebody is changes by the hour; learning it from four weeks takes some milliseconds."""
+"""Seconds between training runs of the location model. Four weeks of data take milliseconds."""
 
-# Where somebody will be in the next hour, from their own places of before.
+# The location model is a weighted mixture of simple predictors, trained on the user's own history.
 #
-# Several habits are asked: where one goes from here, where from here at this hour, where one is
-# at this hour of such a day, and where one mostly is. Each answers with what it counted, and is
-# believed the more, the better it told the places that came. No place leaves the node.
+# The predictors count where the user went next from this cell, where they went from this cell at
+# this hour, where they were at this hour on a weekday or weekend, and where they are overall. A
+# further predictor assumes that the user stays put. Each predictor gains weight according to how
+# well it predicted the cells that followed.
 
 NEW_PLACE: Final = 0.02
-"""The chance left for a place that was never seen before, whatever the habits say."""
+"""Probability reserved for cells that the user has never visited, whatever the predictors say."""
 _NEAR_HOURS: Final = ((0, 1.0), (-1, 0.5), (1, 0.5))
-"""Who is at work at nine is likely to be there at ten."""
+"""Pairs of (hour offset, weight) that spread each observation over the adjacent hours.
+
+Someone who is at work at nine is likely to be there at ten as well.
+"""
 _WEEKEND: Final = 5
 
 
 class Stay(NamedTuple):
-    """Where somebody was in an hour.
+    """The user's location during one hour.
 
     Attributes:
-        hour: hours since 1970, on the wall clock there.
-        cell: the place.
+        hour: hours since 1970 in local wall-clock time.
+        cell: the H3 cell of the location.
     """
 
     hour: int
@@ -59,7 +63,7 @@ def _is_weekend(hour: int) -> bool:
 
 _Key = Callable[[int, int], Hashable]
 _HABITS: Final[Mapping[str, tuple[_Key, bool]]] = {
-    # name: (what is alike of a place and the hour to come, whether near hours count as well)
+    # name: (context key for the current cell and the next hour, whether adjacent hours count too)
     "from here": (lambda cell, _: cell, False),
     "from here at this hour": (lambda cell, hour: (cell, _day_hour(hour)), True),
     "at this hour": (lambda _, hour: (_is_weekend(hour), _day_hour(hour)), True),
@@ -68,7 +72,7 @@ _HABITS: Final[Mapping[str, tuple[_Key, bool]]] = {
 
 
 class Whereabouts:
-    """Learns from one stay after the other, and tells the next."""
+    """Online mixture model that predicts the user's next cell from their hourly locations."""
 
     def __init__(self) -> None:
         self._counts: dict[str, dict[Hashable, dict[int, float]]] = {
@@ -78,7 +82,7 @@ class Whereabouts:
         self._last: Stay | None = None
 
     def learn(self, stays: Iterable[Stay]) -> None:
-        """Take in stays, in order of time."""
+        """Update the model with further hourly locations, which must be in chronological order."""
         for stay in stays:
             if self._last is not None:
                 self._learn(self._last, stay)
@@ -105,9 +109,9 @@ class Whereabouts:
         return told
 
     def next(self, cell: int, hour: int) -> dict[int, float]:
-        """Return the chance of each place, for who is at `cell` now, in the hour `hour`.
+        """Return the probability of each cell at `hour`, given that the user is now in `cell`.
 
-        They add up to 1 - NEW_PLACE: the rest is for places never seen.
+        The probabilities sum to `1 - NEW_PLACE`. The remainder is for cells never visited.
         """
         told = self._told(cell, hour)
         believed = sum(self._believed[name] for name in told)
@@ -119,25 +123,25 @@ class Whereabouts:
 
 
 PLACE_RESOLUTION: Final = 7
-"""Some 5 km²: a quarter of a town."""
+"""H3 resolution of predicted locations. A cell is about 5 km², the size of a town district."""
 LIKELY: Final = 0.2
-"""A place with a smaller chance is no plan."""
+"""Minimum probability for a predicted location to be shown to the user."""
 UNSEEN_PLACES: Final = 1_000
-"""Among so many the chance of a place never seen is shared."""
+"""Assumed number of unvisited cells, which share the probability `NEW_PLACE` in the log loss."""
 MODEL, LAST, COMMONEST = "model", "last place", "commonest place"
 _HOUR_MS: Final = 3_600_000
-_EPOCH: Final = datetime(1970, 1, 1)  # noqa: DTZ001  # as a wall clock shows it
+_EPOCH: Final = datetime(1970, 1, 1)  # noqa: DTZ001 - local wall-clock time
 _JUDGED_FROM: Final = 3 / 5
 log = logging.getLogger(__name__)
 
 
 class NextPlaces:
-    """Learns where somebody goes, and says where they may be in an hour.
+    """Retrains the location model periodically and predicts where the user will be in an hour.
 
     Args:
-        sensors: know where they were.
-        clock: returns Unix milliseconds.
-        zone: of this machine.
+        sensors: the source of the user's recorded positions.
+        clock: returns the current time in Unix milliseconds.
+        zone: this machine's time zone.
     """
 
     def __init__(self, sensors: Sensors, clock: Clock, zone: tzinfo) -> None:
@@ -149,7 +153,7 @@ class NextPlaces:
         self.judged = JudgedModel("ways", "log loss", {}, "", 0)
 
     async def run(self) -> None:
-        """Learn every PLACES_EVERY_S, until cancelled."""
+        """Retrain the location model every `PLACES_EVERY_S` seconds, until cancelled."""
         while True:
             try:
                 await self.learn()
@@ -164,10 +168,10 @@ class NextPlaces:
         self._last = stays[-1] if stays else None
 
     def likely(self) -> dict[int, float]:
-        """Return the places of the next hour with their chance, the likeliest first.
+        """Return the user's likely cells in the next hour with their probabilities, highest first.
 
-        None that is left out has a chance of LIKELY. Empty while what was learnt is no better than
-        the simplest guess, or if nobody knows where the person is now.
+        Cells with a probability below `LIKELY` are omitted. The result is empty if the model does
+        not beat the baselines, or if no position is known for the current or previous hour.
         """
         hour = hour_at(self._clock(), self._zone)
         if self.judged.used != MODEL or self._last is None or hour - self._last.hour > 1:
@@ -181,13 +185,13 @@ class NextPlaces:
 
 
 def hour_at(at_ms: int, zone: tzinfo) -> int:
-    """Return the hours since 1970 on the wall clock of a zone."""
+    """Convert Unix milliseconds to whole hours since 1970 in the wall-clock time of `zone`."""
     local = datetime.fromtimestamp(at_ms / 1000, zone).replace(tzinfo=None)
     return int((local - _EPOCH).total_seconds()) // 3600
 
 
 def stays_of(track: list[Fix], zone: tzinfo) -> list[Stay]:
-    """Return where somebody was at the end of each hour that is known, in order of time."""
+    """Reduce a position track to the last known cell of each hour, in chronological order."""
     last: dict[int, Fix] = {}
     for point in sorted(track, key=lambda point: point[2]):
         last[point[2] // _HOUR_MS] = point
@@ -198,10 +202,11 @@ def stays_of(track: list[Fix], zone: tzinfo) -> list[Stay]:
 
 
 def judged_places(stays: list[Stay]) -> tuple[JudgedModel, Whereabouts]:
-    """Learn from stays, and judge that on the last two fifths of the days, each unseen until then.
+    """Train the location model on hourly locations, and return its evaluation and the model.
 
-    Beside it stand two guesses: who is here stays here, as often as they did so far; and one is
-    where one mostly is.
+    The model is scored by log loss on the last two fifths of the days, predicting each location
+    before learning from it. It is compared with two baselines. One predicts that the user stays put
+    as often as they have so far. The other predicts each cell by its overall frequency.
     """
     learnt, seen, same = Whereabouts(), Counter[int](), [1, 1]
     days = sorted({stay.hour // 24 for stay in stays})

@@ -1,7 +1,7 @@
-"""What happened on the market, as columns: who offered or asked for what, where, when, for what.
+"""The training data: a numpy table of the offers, requests and proposals in the ledger.
 
-It is read from the ledger once, and then only what is new. `before` gives what was known at a time:
-whoever learns from that cannot look ahead.
+The table is built from the ledger once and then updated incrementally. `History.before` returns
+only the events before a given time, so that a model trained on the result cannot see the future.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from passby.protocol.limits import AT_MS_MAX
 
 DAY_MS: Final = 86_400_000
 LEARN_DAYS: Final = 400
-"""A year with its seasons, and a month more to judge by."""
+"""Days of market history to train on: a year with all its seasons, plus a month for evaluation."""
 
 
 COLUMNS: Final = np.dtype(
@@ -43,36 +43,49 @@ COLUMNS: Final = np.dtype(
         ("deed", np.int8),
     ]
 )
-"""`lot`: the first bytes of the offer's id; of a proposal, of the offer that it is for. `price`: in
-the smallest coin for a base unit; NaN where none is told. `coin`: which coin, and which unit."""
+"""Row type of the market history table, with one row per market event.
+
+- `at_ms`, `until_ms`: the time of the event, and the listing's expiry (0 for a proposal).
+- `cell`: the H3 cell of the listing.
+- `lot`: the first 8 bytes of the listing's ID. For a proposal, this is the offer it refers to.
+- `price`: minor currency units per base unit, or NaN if unknown.
+- `person`, `kind`, `coin`: indexes into `History.people`, `History.kinds` and `History.coins`.
+- `deed`: the `MarketDeed` value.
+"""
 COINS_MAX: Final = 1_000
-"""There are 180 currencies, and a few units; what else somebody invents shares the last number."""
+"""Maximum number of distinct (currency, unit) pairs. Any further pairs share the last index.
+
+There are about 180 currencies and a few units, but a peer could invent more.
+"""
 _PAGE: Final = 1_000
 _PACKED: Final = 20_000
-"""Rows that wait as Python's own values, which take ten times the memory."""
+"""Rows to buffer as Python tuples before packing them into an array, which is ten times smaller."""
 _NAMES_KNOWN: Final = 50_000
-"""Names whose kind is remembered while reading, 300 bytes each; a busy year has many more."""
+"""Maximum size of the cache from listing names to product types, at about 300 bytes per name.
+
+A year in a busy area has many more distinct names than this.
+"""
 _FORMAT: Final = 3
 
 
 class MarketDeed(IntEnum):
-    """What somebody did."""
+    """The type of an event in the market history."""
 
     OFFERED = 1
     ASKED = 2
-    """For something that nobody had offered."""
+    """A request was published for something that nobody had offered."""
     TOOK = 3
-    """By a proposal for an offer."""
+    """A buyer proposed a trade for an offer."""
 
 
 class ReadChains(Protocol):
-    """What is read of the ledger."""
+    """The read-only part of the ledger interface that `History.read` needs."""
 
     def heads(self) -> Iterable[tuple[bytes, Head]]:
-        """Yield each author and the head of its chain."""
+        """Return each author's public key together with the head of their chain."""
 
     def log(self, author: bytes, before_seq: int | None, limit: int) -> list[Record]:
-        """Return records of a chain, the newest first."""
+        """Return up to `limit` of an author's records before `before_seq`, newest first."""
 
 
 class _LotPrice(msgspec.Struct, array_like=True, gc=False):
@@ -82,7 +95,7 @@ class _LotPrice(msgspec.Struct, array_like=True, gc=False):
 
 
 class _ReadLot(msgspec.Struct, gc=False):
-    """What counts here of an offer or a request: nothing else of it is read."""
+    """The fields of a listing's payload that training uses. The decoder skips all others."""
 
     name: Annotated[str, msgspec.Meta(max_length=1_000)]
     category: Annotated[str, msgspec.Meta(max_length=1_000)]
@@ -108,15 +121,16 @@ class _SavedHistory(msgspec.Struct, frozen=True):
 
 @dataclass(eq=False)
 class History:
-    """What happened, in order of time.
+    """A chronological table of market events, with lookup lists for its index columns.
 
     Attributes:
-        rows: of COLUMNS.
-        kinds: their names, by number.
-        coins: see `coin_of`; "EUR/MLT" is euro cents a millilitre; by number.
-        people: the authors, by number.
-        read_to: up to which entry each author's chain was read, by number.
-        version: of the list of names by which kinds were told.
+        rows: a structured array of dtype `COLUMNS`, sorted by time.
+        kinds: the product types, indexed by the `kind` column.
+        coins: the currency and unit pairs, indexed by the `coin` column. For example, "EUR/MLT"
+            means euro cents per millilitre. See `coin_of`.
+        people: the authors' public keys, indexed by the `person` column.
+        read_to: the sequence number up to which each chain has been read, in the order of `people`.
+        version: the version of the product name list that was used to classify the listings.
     """
 
     rows: NDArray[Any] = field(default_factory=lambda: np.empty(0, COLUMNS))
@@ -127,7 +141,7 @@ class History:
     version: str = ""
 
     def before(self, at_ms: int) -> Self:
-        """Return what had happened before a time."""
+        """Return a view of this history with only the events before `at_ms`."""
         known = self.rows[: np.searchsorted(self.rows["at_ms"], at_ms)]
         return type(self)(known, self.kinds, self.coins, self.people, self.read_to, self.version)
 
@@ -135,11 +149,11 @@ class History:
         return self.rows[np.isin(self.rows["deed"], deeds)]
 
     def read(self, chains: ReadChains, kind_of: KindOf) -> int:
-        """Take in what is new in the ledger; return how many rows that was.
+        """Add the ledger entries that have not been read yet, and return the number of new rows.
 
         Args:
-            chains: the ledger; its writer may go on meanwhile.
-            kind_of: tells the kind of (side, name, category).
+            chains: the ledger. Another process may append to it during the call.
+            kind_of: returns the product type for a listing's (side, name, category).
         """
         numbers = {author: number for number, author in enumerate(self.people)}
         reading = _DeedReader(self.kinds, self.coins, kind_of)
@@ -150,7 +164,8 @@ class History:
             if person == len(self.read_to):
                 self.people.append(author)
                 self.read_to.append(0)
-            # What came since the heads were read is for the next time, or it would count twice.
+            # Stop at the head that we saw. Newer entries are left for the next call, which would
+            # otherwise count them twice.
             before = head.seq + 1
             while before > self.read_to[person] + 1:
                 records = chains.log(author, before, _PAGE)
@@ -168,7 +183,8 @@ class History:
         packed.append(np.array(fresh, COLUMNS))
         added = sum(map(len, packed[1:]))
         if added:
-            # Piece by piece and column by column: a busy year is never there twice.
+            # Copy chunk by chunk and sort column by column, so that a large table is never in
+            # memory twice.
             self.rows, end = np.empty(len(self.rows) + added, COLUMNS), 0
             while packed:
                 start, end = end, end + len(packed[0])
@@ -180,9 +196,11 @@ class History:
         return added
 
     def forget(self, now_ms: int) -> bool:
-        """Drop what is LEARN_DAYS older than the newest deed; tell whether that was anything.
+        """Drop events over `LEARN_DAYS` older than the newest, and return whether any were dropped.
 
-        A clock that is years ahead drops nothing: what is dropped is not read again.
+        The cutoff is relative to the newest event at or before `now_ms`, not to `now_ms` itself. A
+        clock that is years ahead therefore cannot empty the table. This matters because dropped
+        events are never read again.
         """
         known = self.rows["at_ms"][self.rows["at_ms"] <= now_ms]
         if not len(known):
@@ -191,7 +209,7 @@ class History:
         if kept.all():
             return False
         self.rows = self.rows[len(kept) - kept.sum() :]
-        # The last is for what has no kind yet.
+        # Renumber the product types still in use. The extra last slot maps -1 (unknown) to -1.
         used = np.unique(self.rows["kind"][self.rows["kind"] >= 0])
         number = np.full(len(self.kinds) + 1, -1, np.int32)
         number[used] = np.arange(len(used))
@@ -200,7 +218,7 @@ class History:
         return True
 
     def _name_what_was_taken(self) -> None:
-        """Give each proposal the kind and the place of the offer that it is for."""
+        """Fill in each proposal's product type, cell and price from the offer that it refers to."""
         offers = np.flatnonzero(self.rows["deed"] == MarketDeed.OFFERED)
         if not len(offers):
             return
@@ -212,7 +230,7 @@ class History:
         for column in ("kind", "cell", "price", "coin"):
             self.rows[column][took[named]] = self.rows[column][at[named]]
 
-    # --- kept between two runs ---------------------------------------------------------
+    # --- Persistence between training runs ---
 
     def save(self, path: Path) -> None:
         said = _SavedHistory(
@@ -223,16 +241,24 @@ class History:
             np.savez(file, rows=self.rows, said=packed)
 
     def leave_in(self, path: Path) -> None:
-        """Read the rows from the file in which they are saved: the system may take that room."""
+        """Replace the in-memory rows with a memory map of the file that `save` wrote to `path`.
+
+        The operating system can then reclaim that memory. The map is copy-on-write.
+        """
         if len(self.rows):
             with zipfile.ZipFile(path) as saved:
-                # `save` packs nothing, and the rows end where the next part begins.
+                # `save` does not compress, so the rows end exactly where the next archive member
+                # begins.
                 start = saved.getinfo("said.npy").header_offset - self.rows.nbytes
             self.rows = np.asarray(np.memmap(path, COLUMNS, "c", start, len(self.rows)))
 
     @classmethod
     def load(cls, path: Path, version: str) -> Self:
-        """Return what was saved; an empty one if that is missing, damaged, or by other names."""
+        """Load a saved history, or return an empty one if the file is missing, damaged or stale.
+
+        A file is stale if it has another format, or if `version` (of the product name list)
+        differs.
+        """
         try:
             with path.open("rb") as file, np.load(file, allow_pickle=False) as found:
                 said = msgspec.msgpack.decode(found["said"].tobytes(), type=_SavedHistory)
@@ -245,7 +271,7 @@ class History:
 
 
 class _DeedReader:
-    """Makes rows of entries, and numbers the kinds and coins in them."""
+    """Converts ledger records to table rows, assigning indexes to new product types and currencies."""
 
     def __init__(self, kinds: Iterable[str], coins: Iterable[str], kind_of: KindOf) -> None:
         self.kinds = {kind: number for number, kind in enumerate(kinds)}
@@ -255,7 +281,7 @@ class _DeedReader:
         self._places: dict[int, bool] = {}
 
     def rows(self, record: Record, person: int) -> Iterable[tuple[Any, ...]]:
-        """Return what an entry says, as rows of COLUMNS."""
+        """Return the `COLUMNS` rows for a record. Only listings and proposals produce rows."""
         body = record.entry.body
         if body.type == EntryType.PROPOSE:
             return [
@@ -267,7 +293,7 @@ class _DeedReader:
         try:
             said = _read(record.payload)
         except msgspec.MsgspecError:
-            return ()  # nobody reads it anywhere else either
+            return ()  # the rest of the node ignores a malformed payload too
         if said.carriage is not None or not self._is_place(said.cell):
             return ()
         until_ms = min(int(body.facts[1]), AT_MS_MAX)
@@ -298,7 +324,10 @@ class _DeedReader:
 
 
 def coin_of(currency: str, unit: str, *, is_lent: bool = False) -> str:
-    """Return what prices are told in: those of loans say nothing of what a thing is worth."""
+    """Return the key, such as "EUR/H87", that groups prices with the same currency and unit.
+
+    Loans get a separate key, because a loan fee does not reflect the value of the goods.
+    """
     return f"{currency}/{unit}/lent" if is_lent else f"{currency}/{unit}"
 
 

@@ -1,7 +1,8 @@
-"""Which forecaster is used: the one that did best on this node's own days, and none by default.
+"""Demand forecasting models and baselines, and the test that chooses between them.
 
-Each is judged on days that it had not seen. The model must beat the best of the simple guesses by
-more than chance would have it; otherwise the guess is used, and the report says so.
+Each forecaster is evaluated on this node's own data, on days that it has not seen. The model is
+used only if it beats the best baseline by a statistically significant margin. Otherwise the
+baseline is used, and the report says so. With too little data, neither is chosen.
 """
 
 from __future__ import annotations
@@ -16,35 +17,41 @@ from typing import Final, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-# How much of each kind is asked for in a day: the model, and the simple guesses that it must beat.
+# Daily demand per product type: the model, and the baselines that it must beat.
 #
-# A forecaster takes what was counted, (days, kinds), and returns what it expects, (days + 1,
-# kinds): row t from the days before t alone, so that the last row is of the day to come. `judge`
-# checks that.
+# A forecaster takes the observed counts, of shape (days, kinds), and returns the expected counts,
+# of shape (days + 1, kinds). Row t may depend only on the days before t, so the last row is the
+# forecast for the next day. `check_blind` verifies this.
 #
-# The model takes apart what moves at different speed: how much is asked for in all (weeks), which
-# share of it each kind has (months), and how the days of the week differ (months). A kind that was
-# seldom seen borrows its share from others of its sort. How fast each forgets is mixed from SPEEDS,
-# day by day, each by how likely it made what came until then.
+# The model factors demand into components that change at different speeds: the total level (weeks),
+# each product type's share of it (months), and the weekday pattern (months). A rare product type
+# borrows its share from others in its group. The forecasts for all the half-lives in `SPEEDS` are
+# averaged, weighted each day by their likelihood on the preceding days.
 
 Counts = NDArray[np.float64]
 Forecaster = Callable[[Counts], Counts]
 
 SHARE_DAYS: Final = (30.0, 120.0, 480.0)
 LEVEL_DAYS: Final = (7.0, 14.0, 28.0, 56.0, 112.0)
-"""After so many days, what was seen counts for half."""
+"""Candidate half-lives in days for smoothing the total level of demand.
+
+`SHARE_DAYS` lists the candidates for each product type's share.
+"""
 WEEKDAY_DAYS: Final = 365.0
 SPEEDS: Final = tuple(product(SHARE_DAYS, LEVEL_DAYS))
 JUDGED_DAYS: Final = 45.0
-"""After so many days, how well a speed did counts for half."""
+"""Half-life in days of the past losses that weight the candidates in `SPEEDS`."""
 LEAST: Final = 1e-2
-"""No mean is taken for less: one sale of what was called impossible would outweigh everything."""
+"""Lower bound on an expected count, so that one supposedly impossible event cannot dominate."""
 _BORROWED: Final = 3.0
-"""A share counts as if so many had been asked for as its sort's share says."""
+"""Pseudo-count that shrinks a product type's share of demand towards the mean of its group."""
 
 
 def poisson_deviance(counted: Counts, expected: Counts) -> Counts:
-    """Return twice the log-likelihood lost against knowing each count; same shape, 0 is best."""
+    """Return the element-wise Poisson deviance of observed counts from expected counts.
+
+    This is twice the log-likelihood lost against a perfect forecast, so 0 is best.
+    """
     mean = np.maximum(expected, LEAST)
     surprise = np.where(counted > 0, counted * np.log(np.maximum(counted, 1) / mean), 0.0)
     deviance: Counts = 2 * (surprise - (counted - mean))
@@ -52,12 +59,15 @@ def poisson_deviance(counted: Counts, expected: Counts) -> Counts:
 
 
 def expected_demand(counts: Counts, sorts: NDArray[np.int64] | None = None) -> Counts:
-    """Forecast by level, share and weekday.
+    """Forecast daily demand as the product of total level, product share and weekday factor.
 
     Args:
-        counts: what was asked for, (days, kinds).
-        sorts: for each kind, the number of its sort, from 0; of those of one sort a new one borrows
-            its share. All are of one sort by default.
+        counts: the observed demand, of shape (days, kinds).
+        sorts: the group index (from 0) of each product type. A rare product type borrows its share
+            from its group. By default, all are in one group.
+
+    Returns:
+        The expected counts, of shape (days + 1, kinds). Row t uses only the days before t.
     """
     days, kinds = counts.shape
     if not kinds:
@@ -84,7 +94,7 @@ def _mixed(tried: Counts, lost: Counts) -> Counts:
 def _at_speed(
     counts: Counts, sorts: NDArray[np.int64], share_days: float, level_days: float
 ) -> Counts:
-    """Forecast with one speed of forgetting; half-lives in days."""
+    """Forecast demand with one pair of half-lives, in days, for the shares and the total level."""
     days, kinds = counts.shape
     share_fade, level_fade = 0.5 ** (1 / share_days), 0.5 ** (1 / level_days)
     week_fade = 0.5 ** (1 / WEEKDAY_DAYS)
@@ -105,7 +115,7 @@ def _at_speed(
         total = counts[day].sum()
         came, due = week_fade * came, week_fade * due
         if mean > 0:
-            # In units of an ordinary day, so that a busy month does not outweigh a calm one.
+            # Divide by the current level, so that a busy month does not outweigh a quiet one.
             came[day % 7] += total / mean
             due[day % 7] += 1
         level = level_fade * level + total / factor
@@ -114,16 +124,16 @@ def _at_speed(
     return expected
 
 
-# --- what it must beat ---------------------------------------------------------------------
+# --- Baselines ---
 
 
 def nothing(counts: Counts) -> Counts:
-    """Expect that nothing is asked for."""
+    """Baseline forecaster that always predicts zero demand."""
     return np.zeros((len(counts) + 1, counts.shape[1]))
 
 
 def average(counts: Counts) -> Counts:
-    """Expect of each kind what it had on an ordinary day so far."""
+    """Baseline forecaster that predicts each product type's mean daily count so far."""
     days = np.arange(1, len(counts) + 1)[:, None]
     expected = np.zeros((len(counts) + 1, counts.shape[1]))
     expected[1:] = counts.cumsum(axis=0) / days
@@ -131,16 +141,17 @@ def average(counts: Counts) -> Counts:
 
 
 def last_week(counts: Counts) -> Counts:
-    """Expect what was asked for on the same day a week ago."""
+    """Baseline forecaster that repeats the counts from the same weekday a week earlier."""
     expected = np.zeros((len(counts) + 1, counts.shape[1]))
     expected[7:] = counts[: max(0, len(counts) - 6)]
     return expected
 
 
 def croston(counts: Counts, smoothing: float = 0.05) -> Counts:
-    """Forecast by Croston's method with the correction of Syntetos and Boylan (2005).
+    """Forecast by Croston's method, with the bias correction of Syntetos and Boylan (2005).
 
-    The size of what is asked for and the days between are smoothed apart, on days with demand.
+    The demand size and the interval between demands are smoothed separately, and are updated only
+    on days with demand.
     """
     size, gap = np.ones(counts.shape[1]), np.ones(counts.shape[1])
     since = np.ones(counts.shape[1])
@@ -156,9 +167,9 @@ def croston(counts: Counts, smoothing: float = 0.05) -> Counts:
 
 
 def teunter(counts: Counts, smoothing: float = 0.05) -> Counts:
-    """Forecast by the method of Teunter, Syntetos and Babai (2011), known as TSB.
+    """Forecast by the TSB method of Teunter, Syntetos and Babai (2011).
 
-    The chance that something is asked for is smoothed each day, so it falls while nothing is.
+    The probability of demand is smoothed every day, so it decays while there is no demand.
     """
     size, chance = np.ones(counts.shape[1]), np.full(counts.shape[1], 0.5)
     expected = np.empty((len(counts) + 1, counts.shape[1]))
@@ -182,38 +193,39 @@ GUESSES: Final[Mapping[str, Forecaster]] = MappingProxyType(
 )
 
 
-# How far a count may lie from what is expected: quantiles and bands of a mean.
+# Prediction intervals: how far a count may lie from its expected value.
 #
-# Counts spread a little more than chance alone would have them, by a factor that is learnt from
-# what was counted: their variance is `factor` times their mean (a gamma-Poisson, or Poisson at
-# 1).
+# Real counts are overdispersed. Their variance is `factor` times their mean, where the factor is
+# estimated from past counts. This gives a gamma-Poisson distribution, or Poisson if the factor is
+# 1.
 
 FACTOR_MAX: Final = 50.0
-"""A wider band says nothing."""
+"""Upper bound on the dispersion factor (variance / mean). A wider interval would be useless."""
 FACTOR_DAYS: Final = 60.0
-"""After so many days, how far counts lay from their means counts for half."""
+"""Half-life in days of the past forecast errors that determine the dispersion factor."""
 BAND: Final = 0.9
-"""How often a band should hold what comes."""
+"""Target probability that a prediction interval contains the observed count."""
 _SURE: Final = 30.0
-"""So many counts as if they had spread by chance alone."""
+"""Pseudo-count that starts the dispersion factor at 1, the value for pure Poisson noise."""
 _FAR: Final = 12.0
-"""No quantile that is asked for lies so many standard deviations above the mean."""
+"""Standard deviations above the mean at which a quantile search stops. None needed lies beyond."""
 _NEARLY_SURE: Final = 0.999
 
 
 def spread_factors(counted: Counts, expected: Counts) -> NDArray[np.float64]:
-    """Return for each day, and the one to come, how much counts spread, from the days before.
+    """Estimate each day's dispersion factor (variance / mean) from the preceding days.
 
     Args:
-        counted: (days, kinds).
-        expected: for the same days.
+        counted: the observed counts, of shape (days, kinds).
+        expected: the forecasts for the same days.
 
     Returns:
-        (days + 1,), from 1 to FACTOR_MAX.
+        Factors from 1 to `FACTOR_MAX`, of shape (days + 1,). The last is for the next day.
     """
     mean = np.maximum(expected, LEAST)
     fade = 0.5 ** (1 / FACTOR_DAYS)
-    # Means near zero would make one lucky sale a spread of hundreds.
+    # Sum over product types before dividing. Otherwise one sale with a mean near zero would give a
+    # factor in the hundreds.
     squares = ((counted - mean) ** 2).sum(axis=1)
     means = mean.sum(axis=1)
     apart, due = _SURE, _SURE
@@ -226,23 +238,31 @@ def spread_factors(counted: Counts, expected: Counts) -> NDArray[np.float64]:
 
 
 def chance_up_to(most: Counts, mean: Counts, factor: Counts) -> Counts:
-    """Return the chance that no more than `most` come, a whole number from 0 on."""
+    """Return P(count <= `most`) for negative binomial counts with variance `factor * mean`.
+
+    `most` must hold non-negative whole numbers.
+    """
     return _count_up(most, np.inf, mean, factor)[1]
 
 
 def quantile(share: Counts | float, mean: Counts, factor: Counts) -> Counts:
-    """Return the least count that is not passed with a chance of `share`; shape of `mean`."""
+    """Return the smallest count whose cumulative probability is at least `share`.
+
+    Counts are negative binomial with variance `factor * mean`. The arguments are broadcast
+    together.
+    """
     return _count_up(np.inf, share, mean, factor)[0]
 
 
 def _count_up(
     most: Counts | float, share: Counts | float, mean: Counts, factor: Counts
 ) -> tuple[Counts, Counts]:
-    """Add the chances of 0, 1, 2, ... until `most` or `share` is reached; return count and sum.
+    """Sum the probabilities of 0, 1, 2, ... until the count is `most` or the sum reaches `share`.
 
-    Counts are negative binomial with a variance of `factor` times the mean, Poisson's at a factor
-    of 1: P(k + 1) = P(k) * (mean + k * (factor - 1)) / (factor * (k + 1)). It is kept as a
-    logarithm, since P(0) is too small for a float from a mean of 750 on.
+    Returns the final counts and the cumulative probabilities. Counts are negative binomial with a
+    variance of `factor` times the mean, or Poisson if the factor is 1: P(k + 1) = P(k) * (mean + k
+    * (factor - 1)) / (factor * (k + 1)). P(k) is tracked as a logarithm, because P(0) underflows
+    for a mean of 750 or more.
     """
     given = np.broadcast_arrays(most, share, np.maximum(mean, LEAST), np.maximum(factor, 1 + 1e-12))
     most, share, mean, factor = (one.astype(float).ravel() for one in given)
@@ -260,9 +280,10 @@ def _count_up(
 
 
 def band(mean: Counts, factor: Counts) -> tuple[Counts, Counts]:
-    """Return the least and the most that are to be expected.
+    """Return the lower and upper ends of the prediction interval for a count.
 
-    Whole numbers seldom give a band of just BAND: it is the one that comes closest.
+    Whole numbers rarely give a coverage of exactly `BAND`, so the upper end is chosen to come
+    closest.
     """
     low = quantile((1 - BAND) / 2, mean, factor)
     left_out = np.where(low > 0, chance_up_to(np.maximum(low - 1, 0), mean, factor), 0)
@@ -273,30 +294,30 @@ def band(mean: Counts, factor: Counts) -> tuple[Counts, Counts]:
 
 
 DAYS_MIN: Final = 56
-"""Eight weeks: with fewer, no difference between days of the week can be told from chance."""
+"""Minimum days of data for choosing a forecaster. Weekday effects need eight weeks to show."""
 WARM_UP: Final = 1 / 3
-"""This part of the days is only learnt from."""
+"""Fraction of the days, at the start of the data, that is used for training but not scored."""
 SURE_BY: Final = 2.0
-"""Standard errors by which the model must be better: chance alone does it once in 40 times."""
+"""Standard errors by which a model must beat the best baseline. Luck does so 1 time in 40."""
 HIGH: Final = 0.9
-"""The quantile that is judged: how much to have, so as to be out of it one day in ten."""
+"""Quantile scored by the pinball loss: the stock that would run out on one day in ten."""
 CASES_MIN: Final = 50
-"""With fewer, a handful of people or days decides."""
+"""Minimum number of test cases for choosing a model. With fewer, a few people or days decide."""
 _CUTS: Final = 3
 
 
 class LeakError(AssertionError):
-    """A forecast depends on days after its own."""
+    """A forecast depends on data from the day that it predicts, or from later days."""
 
 
 @dataclass(frozen=True, slots=True)
 class Score:
-    """How a forecaster did on days that it had not seen.
+    """A forecaster's accuracy on days that it had not seen.
 
     Attributes:
-        deviance: twice the log-likelihood lost a count, Poisson; less is better.
-        bias: what was expected too much, of all that came; 0.05 is 5 %.
-        daily: the deviance of each day.
+        deviance: the mean Poisson deviance per count. Lower is better.
+        bias: the total forecast's excess relative to the observed total. 0.05 means 5% too high.
+        daily: the mean deviance of each day.
     """
 
     deviance: float
@@ -305,11 +326,11 @@ class Score:
 
 
 class SpreadScore(NamedTuple):
-    """How well the spread of counts was told.
+    """The accuracy of a forecaster's quantiles and prediction intervals.
 
     Attributes:
-        pinball: the loss of the HIGH quantile; less is better.
-        held: the share of counts within their band.
+        pinball: the pinball loss of the `HIGH` quantile. Lower is better.
+        held: the fraction of counts that fell within their prediction interval.
     """
 
     pinball: float
@@ -318,12 +339,12 @@ class SpreadScore(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """Who did how well, and who is used.
+    """The result of comparing a demand model with its baselines.
 
     Attributes:
-        scores: by name, the model's as well.
-        used: the name of the best; None where there are too few days to say.
-        better_by: standard errors by which the model was better than the best guess.
+        scores: the score of each forecaster by name, including the model.
+        used: the name of the chosen forecaster, or None if there is too little data.
+        better_by: the number of standard errors by which the model beat the best baseline.
     """
 
     scores: Mapping[str, Score]
@@ -332,10 +353,13 @@ class Comparison:
 
 
 def check_blind(forecaster: Forecaster, counts: Counts) -> Counts:
-    """Return all forecasts; none may look ahead: each must be the same without the days after it.
+    """Run a forecaster, check that it does not look ahead, and return its forecasts.
+
+    At a few sample days, the forecast must stay the same when the data from that day onwards is
+    removed.
 
     Raises:
-        LeakError: one is not.
+        LeakError: a forecast changed.
     """
     whole = forecaster(counts)
     for cut in range(1, _CUTS + 1):
@@ -346,7 +370,7 @@ def check_blind(forecaster: Forecaster, counts: Counts) -> Counts:
 
 
 def scored(forecaster: Forecaster, counts: Counts) -> Score:
-    """Judge a forecaster on the days after the warm-up."""
+    """Return a forecaster's deviance and bias on the days after the warm-up period."""
     expected = check_blind(forecaster, counts)
     start = int(len(counts) * WARM_UP)
     came, mean = counts[start:], expected[start:-1]
@@ -359,7 +383,7 @@ def scored(forecaster: Forecaster, counts: Counts) -> Score:
 
 
 def spread_scored(forecaster: Forecaster, counts: Counts) -> SpreadScore:
-    """Judge how well a forecaster tells how far counts may lie from their means."""
+    """Score a forecaster's prediction intervals on the days after the warm-up period."""
     expected = forecaster(counts)[:-1]
     factors = spread_factors(counts, expected)[:-1, None]
     start = int(len(counts) * WARM_UP)
@@ -375,13 +399,15 @@ def spread_scored(forecaster: Forecaster, counts: Counts) -> SpreadScore:
 def judged(
     model: str, forecaster: Forecaster, guesses: Mapping[str, Forecaster], counts: Counts
 ) -> Comparison:
-    """Judge a model beside simple guesses, and say who is used.
+    """Score a demand model and its baselines, and choose the forecaster to use.
+
+    The model is chosen only if it beats the best baseline by `SURE_BY` standard errors.
 
     Args:
-        model: its name.
+        model: the model's name.
         forecaster: the model.
-        guesses: by name.
-        counts: (days, kinds).
+        guesses: the baseline forecasters by name.
+        counts: the observed demand, of shape (days, kinds).
     """
     if len(counts) < DAYS_MIN or not counts.any():
         return Comparison({}, None, 0.0)
@@ -392,18 +418,20 @@ def judged(
 
 
 def better_by(gains: NDArray[np.float64]) -> float:
-    """Return by how many standard errors the mean gain is above zero."""
+    """Return the mean of `gains` divided by its standard error, or 0 if that is undefined."""
     error = float(gains.std(ddof=1)) / math.sqrt(len(gains)) if len(gains) > 1 else 0.0
     return float(gains.mean()) / error if error > 0 else 0.0
 
 
 def chosen(model: str, guess: str, gains: NDArray[np.float64]) -> str:
-    """Return who is used: the model only if it is surely better; "" where few cases were judged.
+    """Return `model` if it is significantly better than the baseline, and otherwise `guess`.
+
+    Returns "" if there are fewer than `CASES_MIN` test cases.
 
     Args:
-        model: its name.
-        guess: that of the best simple guess.
-        gains: by how much the model was better in each case.
+        model: the model's name.
+        guess: the name of the best baseline.
+        gains: the model's improvement over the baseline in each test case.
     """
     if len(gains) < CASES_MIN:
         return ""

@@ -1,4 +1,4 @@
-"""What is wanted here, what may suit this person, and how well the node foretells both."""
+"""Web pages and UI slots that show demand forecasts, recommendations and model evaluations."""
 
 from __future__ import annotations
 
@@ -29,16 +29,16 @@ from passby.protocol.i18n import gettext_plural
 
 _MORE_IS_BETTER: Final = "recall"
 _SUITED_SHOWN: Final = 3
-"""Offers that may suit, above all others: more would push those off the screen."""
+"""Number of recommended offers shown above the others. More would push those off the screen."""
 _WANTED_SHOWN: Final = 12
-"""Kinds that are wanted: who has none of the first ten reads no further."""
+"""Number of in-demand product types on the demand page. Few people read past the first ten."""
 _WANTED_BESIDE: Final = 5
-"""Kinds that are named beside the form: one line on a phone."""
+"""Number of in-demand product types named beside the offer form: one line on a phone."""
 _DAY_MS: Final = 24 * 3600 * 1000
 
 
 async def _suited(visit: RequestContext) -> list[dict[str, Any]]:
-    """Return offers that may suit this person, as things to show, each with its reason."""
+    """Return template data for the top recommended offers, each with the reason for it."""
     found = await visit.node.feature(LearningFeature).suited()
     return [
         {
@@ -50,7 +50,7 @@ async def _suited(visit: RequestContext) -> list[dict[str, Any]]:
 
 
 async def wanted(visit: RequestContext) -> Response:
-    """Show what was learnt from the neighbourhood."""
+    """Render the page with local demand, recommended offers and the models' evaluations."""
     learned = await visit.node.feature(LearningFeature).report()
     asked = [{"cell": cell, "times": often} for cell, often in learned["cells"].items()]
     return await visit.page(
@@ -58,7 +58,7 @@ async def wanted(visit: RequestContext) -> Response:
         wanted=[
             {
                 "name": one["name"],
-                # Of a German name the other capitals stay.
+                # Not `capitalize()`, which would lowercase the other nouns in a German name.
                 "title": one["name"][:1].upper() + one["name"][1:],
                 "words": wanted_words(one),
             }
@@ -74,7 +74,7 @@ async def wanted(visit: RequestContext) -> Response:
 
 
 async def again(visit: RequestContext) -> Response:
-    """Learn now, and show what came of it."""
+    """Retrain the models now and redirect to the demand page."""
     await visit.node.feature(LearningFeature).learn()
     return visit.go("/wanted")
 
@@ -84,7 +84,7 @@ def _asked_times(number: int) -> str:
 
 
 def _judged(model: JudgedAnswer) -> dict[str, Any]:
-    """Return how a model did, as bars: the longest is the best."""
+    """Return bar chart data for a model and its baselines. The best has the longest bar."""
     is_more = model["measure"] == _MORE_IS_BETTER
     results = model["results"]
     best = max(results.values(), default=0) if is_more else min(results.values(), default=0)
@@ -108,7 +108,7 @@ def _share(part: float, whole: float) -> float:
 
 
 async def _near(visit: RequestContext) -> Markup:
-    """Show where this person may be in an hour, and what may suit them."""
+    """Render the slot with offers where the user may be in an hour, and recommended offers."""
     places = (await visit.node.feature(LearningFeature).next_hour())["places"]
     passing = [one for one in places if one["offers"]]
     return visit.piece("beside_near", passing=passing, suited=await _suited(visit))
@@ -119,14 +119,14 @@ async def _below_near(visit: RequestContext) -> Markup:
 
 
 async def _asked_for(visit: RequestContext) -> Markup:
-    """Show what is asked for most around here, to who has not said yet what there is."""
+    """Render the most requested product types beside the name field of the offer form."""
     learned = await visit.node.feature(LearningFeature).report()
     found = [one["name"] for one in learned["wanted"][:_WANTED_BESIDE]]
     return visit.piece("beside_offer_name", wanted=found)
 
 
 async def _worth(visit: RequestContext, lot: dict[str, Any] | None) -> Markup:
-    """Show who wants such a thing here, and what to ask for it, as far as the node has learnt."""
+    """Render the demand and price advice for a draft offer beside the form's price field."""
     return visit.piece(
         "beside_offer_price", advice=[] if lot is None else await _advice(visit, lot)
     )
@@ -142,7 +142,7 @@ async def _advice(visit: RequestContext, lot: dict[str, Any]) -> list[str]:
             days=days,
             per_amount=lot["amount"],
         )
-    except LocalError:  # the form does not wait for advice
+    except LocalError:  # the form works without advice
         return []
     found = [wanted_words(about["wanted"])] if about["wanted"] else []
     if about["price"] and not lot.get("lent_s"):
@@ -156,7 +156,7 @@ PATHS: Final[list[Path]] = [("GET", "/wanted", wanted), ("POST", "/wanted", agai
 
 
 async def _lasts(visit: RequestContext, thing: dict[str, Any]) -> Markup:
-    """Show when a thing is used up."""
+    """Render the forecast of when an inventory item will run out."""
     days = thing.get("lasts") if thing["is_here"] else None
     return visit.piece("lasts", lasts=lasts_words(RunsOut(*days)) if days else "")
 
