@@ -58,15 +58,15 @@ class Parts:
     def __init__(self, service: Service) -> None:
         node, home = service.participant, Home(service.home)
         clock = node.clock
-        meanings, sensing = node.market.meanings, service.feature(SensorsFeature)
+        classifier, sensors_feature = node.market.meanings, service.feature(SensorsFeature)
         self.learner = Learner(home, clock, lambda: node.circle.own)
-        keeping = service.feature(ItemsFeature)
-        self.kinds_at_home = KindsAtHome(keeping.things, meanings)
-        self.next_places = NextPlaces(sensing.sensors, clock, local_zone())
+        items_feature = service.feature(ItemsFeature)
+        self.kinds_at_home = KindsAtHome(items_feature.things, classifier)
+        self.next_places = NextPlaces(sensors_feature.sensors, clock, local_zone())
         self.searches = searches = OwnSearches(
             home.searched_path,
             node.identity.key,
-            meanings,
+            classifier,
             listed_categories,
             clock,
             os.urandom,
@@ -79,9 +79,9 @@ class Parts:
             clock,
             node.peer_identities.of,
         )
-        self.supplies = supplies = Supplies(keeping.things, sensing.sensors, clock)
-        keeping.lasts = sensing.drafts.lasts = supplies.lasts
-        supplies.on_found(sensing.drafts.look)
+        self.supplies = supplies = Supplies(items_feature.things, sensors_feature.sensors, clock)
+        items_feature.lasts = sensors_feature.drafts.lasts = supplies.lasts
+        supplies.on_found(sensors_feature.drafts.look)
         OfferHints(
             node,
             service.notices,
@@ -115,20 +115,22 @@ class KindsAtHome:
 
     def __init__(self, things: OwnThings, meanings: NameClassifier) -> None:
         self._things = things
-        self._meanings = meanings
+        self._classifier = meanings
         self._kinds: frozenset[str] | None = None
-        things.on_changed(self._forget)
+        things.on_changed(self._invalidate)
 
-    def _forget(self, _thing: OwnThing) -> None:
+    def _invalidate(self, _thing: OwnThing) -> None:
         self._kinds = None
 
     def __call__(self) -> frozenset[str]:
         """Return the product types of the newest `HOME_THINGS_MAX` items that the user still has."""
         if self._kinds is None:
-            here = deque((one for one in self._things.every() if one.is_here), HOME_THINGS_MAX)
-            names = self._meanings.names
-            found = (names.meaning(one.life.product.name).thing for one in here if one.life.product)
-            self._kinds = frozenset(kind for kind in found if kind is not None)
+            items = deque((item for item in self._things.every() if item.is_here), HOME_THINGS_MAX)
+            names = self._classifier.names
+            kinds = (
+                names.meaning(item.life.product.name).thing for item in items if item.life.product
+            )
+            self._kinds = frozenset(kind for kind in kinds if kind is not None)
         return self._kinds
 
 
@@ -153,44 +155,44 @@ class OfferHints:
         language: Catalogue | None,
         has: Callable[[], frozenset[str]],
     ) -> None:
-        self._has = has
+        self._owned_kinds = has
         self._node = node
         self._book = book
         self._learner = learner
-        self._is_wanted = is_wanted
+        self._hints_enabled = is_wanted
         self._language = language
         self._hints = Hints(
-            [one.at_ms / DAY_MS for one in reversed(book.latest()) if one.kind == "hint"]
+            [notice.at_ms / DAY_MS for notice in reversed(book.latest()) if notice.kind == "hint"]
         )
-        node.market.on_lot(self._see)
+        node.market.on_lot(self._on_listing)
 
-    def _see(self, lot: BookLot) -> None:
+    def _on_listing(self, lot: BookLot) -> None:
         now_ms = self._node.clock()
         # Check the age too, because the market reports every open listing again at startup.
         if lot.side is not Side.OFFER or lot.kind is None or lot.at_ms < now_ms - HINT_FRESH_MS:
             return
         if is_way(lot.kind) or lot.author in {*self._node.circle.own, self._node.chains.author}:
             return
-        first = first_id(self._node.chains, lot.id)
-        named = notice_id("hint", first)
-        if self._book.knows(named) or not self._is_wanted():
+        original_id = first_id(self._node.chains, lot.id)
+        hint_id = notice_id("hint", original_id)
+        if self._book.knows(hint_id) or not self._hints_enabled():
             return
-        chance, because = self._learner.suits(lot.kind, self._has())
-        if not self._hints.is_worth(chance, now_ms / DAY_MS, lot.kind):
+        probability, reason_kinds = self._learner.suits(lot.kind, self._owned_kinds())
+        if not self._hints.is_worth(probability, now_ms / DAY_MS, lot.kind):
             return
         with use_catalogue(self._language):
-            told: Reasons = {
-                "because": list(map(kind_words, because)),
-                "is_habit": because == (lot.kind,),
+            reasons: Reasons = {
+                "because": list(map(kind_words, reason_kinds)),
+                "is_habit": reason_kinds == (lot.kind,),
             }
             text = _(
                 "{who} offers {thing}. {why}",
                 who=self._node.names.shown(lot.author),
                 thing=thing_called(self._node, lot.id),
-                why=reason_words(told),
+                why=reason_words(reasons),
             )
         self._book.add(
-            Notice(named, "hint", shortened(text), now_ms, lot.author.hex(), first.hex())
+            Notice(hint_id, "hint", shortened(text), now_ms, lot.author.hex(), original_id.hex())
         )
 
 
@@ -206,7 +208,7 @@ LEARN_SPREAD_S: Final = 1800
 """Maximum random extra delay of the first training run, to stagger the guests on one machine."""
 
 log = logging.getLogger(__name__)
-_NOTHING: Final = Learned(0, 0)
+_UNTRAINED: Final = Learned(0, 0)
 _MODEL: Final = "model"
 
 
@@ -227,20 +229,20 @@ class Learner:
         own: Callable[[], Collection[bytes]] = frozenset,
         spread_s: float = LEARN_SPREAD_S,
     ) -> None:
-        self._own = own
-        self._learnt = 0
+        self._own_devices = own
+        self._completed_runs = 0
         self._spread_s = spread_s
         self._home = home
         self._clock = clock
-        self._learning = trio.Lock()
+        self._training_lock = trio.Lock()
         self.on_learned = Callbacks[Callable[[], None]]()
         """Callbacks invoked after each successful training run."""
-        self.learned = _NOTHING
+        self.learned = _UNTRAINED
         self._demand: Mapping[str, KindDemand] = {}
         self._prices: Mapping[tuple[str, str], KindPrice] = {}
         self._together: Together | None = None
         self._names: list[str] = []
-        self._numbers: dict[str, int] = {}
+        self._kind_indexes: dict[str, int] = {}
         self._habits = HomeHabits()
         self._load()
 
@@ -264,29 +266,32 @@ class Learner:
         Raises:
             LocalError: the subprocess failed or timed out.
         """
-        before = self._learnt
-        async with self._learning:
-            if self._learnt > before:
+        runs_before = self._completed_runs
+        async with self._training_lock:
+            if self._completed_runs > runs_before:
                 return
             # -P keeps the working directory off `sys.path`, so stray files there are not imported.
-            named = [sys.executable, "-P", "-m", train.__name__, str(self._home.path)]
-            told = [str(self._clock()), *sorted(one.hex() for one in self._own())]
+            command = [sys.executable, "-P", "-m", train.__name__, str(self._home.path)]
+            arguments = [
+                str(self._clock()),
+                *sorted(device.hex() for device in self._own_devices()),
+            ]
             with trio.move_on_after(LEARN_WITHIN_S) as scope:
-                done = await trio.run_process(
-                    [*named, *told],
+                process = await trio.run_process(
+                    [*command, *arguments],
                     check=False,
                     capture_stderr=True,
                     env=installation.child_environment(),
                 )
             if scope.cancelled_caught:
                 raise LocalError("Learning took too long.", "See whether the machine is busy.")
-            if done.returncode:
-                last = done.stderr.decode(errors="replace").strip().splitlines()[-1:]
-                raise LocalError("Nothing could be learnt.", "".join(last)[:500])
+            if process.returncode:
+                last_line = process.stderr.decode(errors="replace").strip().splitlines()[-1:]
+                raise LocalError("Nothing could be learnt.", "".join(last_line)[:500])
             await trio.to_thread.run_sync(self._load)
-            self._learnt += 1
-        for tell in self.on_learned:
-            tell()
+            self._completed_runs += 1
+        for callback in self.on_learned:
+            callback()
 
     def _load(self) -> None:
         """Load the saved models. Missing or damaged files are ignored until training replaces them."""
@@ -295,10 +300,10 @@ class Learner:
             learned = msgspec.json.decode((folder / train.LEARNED).read_bytes(), type=Learned)
             with (
                 (folder / train.TOGETHER).open("rb") as file,
-                np.load(file, allow_pickle=False) as found,
+                np.load(file, allow_pickle=False) as archive,
             ):
-                names = msgspec.json.decode(found["names"].tobytes(), type=list[str])
-                weights = found["weights"].reshape(len(names), len(names))
+                names = msgspec.json.decode(archive["names"].tobytes(), type=list[str])
+                weights = archive["weights"].reshape(len(names), len(names))
         except FileNotFoundError:
             return
         except (*DAMAGED_ZIP, KeyError, msgspec.MsgspecError) as error:
@@ -306,14 +311,14 @@ class Learner:
             return
         numbers = {name: number for number, name in enumerate(names)}
         habits = HomeHabits()
-        for deed in learned.own:
-            habits.got(numbers.setdefault(deed.kind, len(numbers)), deed.day)
-        self._demand = {one.kind: one for one in learned.demand}
-        self._prices = {(one.kind, one.coin): one for one in learned.prices}
+        for event in learned.own:
+            habits.got(numbers.setdefault(event.kind, len(numbers)), event.day)
+        self._demand = {demand.kind: demand for demand in learned.demand}
+        self._prices = {(price.kind, price.coin): price for price in learned.prices}
         self._together = (
             Together(np.arange(len(names)), weights) if _is_used(learned, "advice") else None
         )
-        self._numbers, self._names, self._habits = numbers, list(numbers), habits
+        self._kind_indexes, self._names, self._habits = numbers, list(numbers), habits
         self.learned = learned
 
     @property
@@ -347,12 +352,14 @@ class Learner:
         Returns:
             The probability, and the user's own product types that are the reasons for it.
         """
-        number = self._numbers.get(kind)
-        if number is None:
+        kind_index = self._kind_indexes.get(kind)
+        if kind_index is None:
             return 0.0, ()
-        own = {self._numbers[one] for one in has if one in self._numbers}
-        found: Suits = self._habits.suits(number, self._clock() / DAY_MS, self._together, own)
-        return found.chance, tuple(self._names[one] for one in found.because)
+        owned = {
+            self._kind_indexes[owned_kind] for owned_kind in has if owned_kind in self._kind_indexes
+        }
+        score: Suits = self._habits.suits(kind_index, self._clock() / DAY_MS, self._together, owned)
+        return score.chance, tuple(self._names[reason] for reason in score.because)
 
 
 def is_due(learnt_ms: int, now_ms: int) -> bool:
@@ -365,4 +372,7 @@ def is_due(learnt_ms: int, now_ms: int) -> bool:
 
 def _is_used(learned: Learned, question: str) -> bool:
     """Return whether the model for a prediction task beat the baselines and is therefore used."""
-    return any(one.question == question and one.used == _MODEL for one in learned.judged)
+    return any(
+        evaluation.question == question and evaluation.used == _MODEL
+        for evaluation in learned.judged
+    )

@@ -40,8 +40,8 @@ USE_DAYS: Final = 60.0
 FAR_DAYS: Final = 730.0
 """Maximum depletion forecast in days. Beyond two years, the exact date does not matter."""
 BAND: Final = (0.05, 0.5, 0.95)
-_STEPS: Final = 40
-_NEARLY_NORMAL: Final = 600
+_BISECTION_STEPS: Final = 40
+_LARGE_SHAPE: Final = 600
 
 
 class Level(NamedTuple):
@@ -64,7 +64,7 @@ def _gamma_above(shape: float, x: float) -> float:
     """
     if x <= 0:
         return 1.0
-    if shape > _NEARLY_NORMAL:
+    if shape > _LARGE_SHAPE:
         return math.erfc((math.cbrt(x / shape) - 1 + 1 / (9 * shape)) * math.sqrt(4.5 * shape)) / 2
     if x > shape + 10 * math.sqrt(shape) + 30:
         return 0.0
@@ -88,39 +88,39 @@ def runs_out(levels: Sequence[Level]) -> RunsOut | None:
     if len(levels) <= FALLS_MIN:
         return None
     day, left = np.array(levels, float).T
-    lasted, used = np.diff(day), -np.diff(left)
-    is_fall = (used >= 0) & (lasted > 0)
-    lasted, used, ended = lasted[is_fall], used[is_fall], day[1:][is_fall]
+    durations, used = np.diff(day), -np.diff(left)
+    is_fall = (used >= 0) & (durations > 0)
+    durations, used, end_days = durations[is_fall], used[is_fall], day[1:][is_fall]
     if (used > 0).sum() < FALLS_MIN:
         return None
-    fade = 0.5 ** ((day[-1] - ended) / USE_DAYS)
-    days = float((fade * lasted).sum())
-    speed = float((fade * used).sum()) / days
-    unrest = float((fade * (used - speed * lasted) ** 2).sum()) / days
+    weights = 0.5 ** ((day[-1] - end_days) / USE_DAYS)
+    days = float((weights * durations).sum())
+    rate = float((weights * used).sum()) / days
+    variance = float((weights * (used - rate * durations) ** 2).sum()) / days
     # Inflate the variance for the uncertainty of the rate itself, which matters more the further
     # ahead we forecast.
-    until = left[-1] / speed
-    unrest *= 1 + until / days
-    grain = max(unrest / speed, 1e-9 * speed)
+    days_left = left[-1] / rate
+    variance *= 1 + days_left / days
+    scale = max(variance / rate, 1e-9 * rate)
 
-    def day_of(chance: float) -> float:
-        soon, far = 0.0, FAR_DAYS
-        for _ in range(_STEPS):
-            middle = (soon + far) / 2
-            if _gamma_above(max(speed * middle / grain, 1e-12), left[-1] / grain) < chance:
-                soon = middle
+    def quantile_day(probability: float) -> float:
+        lower, upper = 0.0, FAR_DAYS
+        for _ in range(_BISECTION_STEPS):
+            middle = (lower + upper) / 2
+            if _gamma_above(max(rate * middle / scale, 1e-12), left[-1] / scale) < probability:
+                lower = middle
             else:
-                far = middle
-        return far
+                upper = middle
+        return upper
 
-    return RunsOut(*(day_of(chance) for chance in BAND))
+    return RunsOut(*(quantile_day(probability) for probability in BAND))
 
 
 log = logging.getLogger(__name__)
-_DAYS: Final = 180
+_SENSOR_HISTORY_DAYS: Final = 180
 """Days of sensor history used for a forecast. With more, winter use would skew a summer forecast.
 """
-_LEVELS: Final = frozenset({"level", "fuel", *AMOUNTS.values()})
+_LEVEL_QUANTITIES: Final = frozenset({"level", "fuel", *AMOUNTS.values()})
 
 
 class Supplies:
@@ -136,17 +136,17 @@ class Supplies:
         self._things = things
         self._sensors = sensors
         self._clock = clock
-        self._found: dict[bytes, tuple[int, RunsOut]] = {}
+        self._forecasts: dict[bytes, tuple[int, RunsOut]] = {}
         """Maps an item's ID to the time of its forecast in Unix milliseconds, and the forecast."""
         self.on_found = Callbacks[Callable[[], None]]()
         """Callbacks invoked after each update of the forecasts."""
 
     def lasts(self, thing: bytes) -> RunsOut | None:
         """Return the days from now until an item runs out, or None if there is no forecast."""
-        if (found := self._found.get(thing)) is None:
+        if (forecast := self._forecasts.get(thing)) is None:
             return None
-        since = (self._clock() - found[0]) / DAY_MS
-        return RunsOut(*(max(days - since, 0.0) for days in found[1]))
+        elapsed_days = (self._clock() - forecast[0]) / DAY_MS
+        return RunsOut(*(max(days - elapsed_days, 0.0) for days in forecast[1]))
 
     async def run(self) -> None:
         """Update the forecasts every `SUPPLIES_EVERY_S` seconds, until cancelled."""
@@ -159,31 +159,36 @@ class Supplies:
 
     async def look(self) -> None:
         """Recompute the forecasts for the items that the user has, and invoke `on_found`."""
-        measured = {
-            one.said.thing: one for one in self._sensors.every() if one.said.quantity in _LEVELS
+        sensors_by_item = {
+            level_sensor.said.thing: level_sensor
+            for level_sensor in self._sensors.every()
+            if level_sensor.said.quantity in _LEVEL_QUANTITIES
         }
         now_ms = self._clock()
-        here = [one for one in self._things.every() if one.is_here][-SUPPLIES_MAX:]
-        by_hand = [one for one in here if one.id not in measured]
-        written = await self._things.over_lives(
-            by_hand, lambda lives: [(thing.id, written_levels(steps)) for thing, steps in lives]
+        items = [item for item in self._things.every() if item.is_here][-SUPPLIES_MAX:]
+        unmeasured = [item for item in items if item.id not in sensors_by_item]
+        recorded = await self._things.over_lives(
+            unmeasured,
+            lambda histories: [(thing.id, written_levels(steps)) for thing, steps in histories],
         )
-        levels = dict(written)
-        for thing in here:
-            if (sensor := measured.get(thing.id)) is not None:
-                levels[thing.id] = await self._measured(sensor, now_ms)
-        found = await trio.to_thread.run_sync(lambda: _foretold(here, levels, now_ms))
-        self._found = {thing: (now_ms, days) for thing, days in found}
-        for tell in self.on_found:
-            tell()
+        levels = dict(recorded)
+        for thing in items:
+            if (sensor := sensors_by_item.get(thing.id)) is not None:
+                levels[thing.id] = await self._sensor_levels(sensor, now_ms)
+        forecasts = await trio.to_thread.run_sync(lambda: _forecast_items(items, levels, now_ms))
+        self._forecasts = {thing: (now_ms, days) for thing, days in forecasts}
+        for callback in self.on_found:
+            callback()
 
-    async def _measured(self, sensor: SensorNow, now_ms: int) -> list[Level]:
-        series = await self._sensors.series(sensor.name, now_ms - _DAYS * DAY_MS, now_ms)
+    async def _sensor_levels(self, sensor: SensorNow, now_ms: int) -> list[Level]:
+        series = await self._sensors.series(
+            sensor.name, now_ms - _SENSOR_HISTORY_DAYS * DAY_MS, now_ms
+        )
         # Date each day's last reading at the end of that day. Today's bucket is incomplete, so it
         # is replaced by the current reading.
-        levels = [Level(one.at_s * 1000 / DAY_MS + 1, one.last) for one in series]
+        levels = [Level(bucket.at_s * 1000 / DAY_MS + 1, bucket.last) for bucket in series]
         today = now_ms / DAY_MS
-        levels = [one for one in levels if one.day < today]
+        levels = [level for level in levels if level.day < today]
         if sensor.steady is None or sensor.is_stale:
             return levels
         return [*levels, Level(today, sensor.steady)]
@@ -192,28 +197,28 @@ class Supplies:
 def written_levels(steps: Iterable[LifeStep]) -> list[Level]:
     """Return the remaining quantity after each event in an item's history that affects it."""
     levels: list[Level] = []
-    left = 0
+    remaining = 0
     for step in steps:
         event = step.event
         if event.kind in BEGINNINGS | ONWARD:
-            left = event.amount
+            remaining = event.amount
         elif event.kind in LEAVING:
-            left -= event.amount
+            remaining -= event.amount
         elif event.kind is Happened.MERGED:
-            left += event.amount
+            remaining += event.amount
         else:
             continue
-        levels.append(Level(event.at_ms / DAY_MS, left))
+        levels.append(Level(event.at_ms / DAY_MS, remaining))
     return levels
 
 
-def _foretold(
+def _forecast_items(
     things: Sequence[OwnThing], levels: dict[bytes, list[Level]], now_ms: int
 ) -> list[tuple[bytes, RunsOut]]:
-    found = []
+    forecasts = []
     for thing in things:
-        known = levels.get(thing.id, [])
-        if (days := runs_out(known)) is not None:
-            since = now_ms / DAY_MS - known[-1].day
-            found.append((thing.id, RunsOut(*(max(day - since, 0.0) for day in days))))
-    return found
+        item_levels = levels.get(thing.id, [])
+        if (days := runs_out(item_levels)) is not None:
+            elapsed_days = now_ms / DAY_MS - item_levels[-1].day
+            forecasts.append((thing.id, RunsOut(*(max(day - elapsed_days, 0.0) for day in days))))
+    return forecasts

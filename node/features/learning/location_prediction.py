@@ -37,7 +37,7 @@ _NEAR_HOURS: Final = ((0, 1.0), (-1, 0.5), (1, 0.5))
 
 Someone who is at work at nine is likely to be there at ten as well.
 """
-_WEEKEND: Final = 5
+_SATURDAY: Final = 5
 
 
 class Stay(NamedTuple):
@@ -52,21 +52,21 @@ class Stay(NamedTuple):
     cell: int
 
 
-def _day_hour(hour: int) -> int:
+def _hour_of_day(hour: int) -> int:
     return hour % 24
 
 
 def _is_weekend(hour: int) -> bool:
     # 1 January 1970 was a Thursday.
-    return (hour // 24 + 3) % 7 >= _WEEKEND
+    return (hour // 24 + 3) % 7 >= _SATURDAY
 
 
-_Key = Callable[[int, int], Hashable]
-_HABITS: Final[Mapping[str, tuple[_Key, bool]]] = {
+_ContextKey = Callable[[int, int], Hashable]
+_PREDICTORS: Final[Mapping[str, tuple[_ContextKey, bool]]] = {
     # name: (context key for the current cell and the next hour, whether adjacent hours count too)
     "from here": (lambda cell, _: cell, False),
-    "from here at this hour": (lambda cell, hour: (cell, _day_hour(hour)), True),
-    "at this hour": (lambda _, hour: (_is_weekend(hour), _day_hour(hour)), True),
+    "from here at this hour": (lambda cell, hour: (cell, _hour_of_day(hour)), True),
+    "at this hour": (lambda _, hour: (_is_weekend(hour), _hour_of_day(hour)), True),
     "mostly": (lambda _, __: None, False),
 }
 
@@ -76,50 +76,52 @@ class Whereabouts:
 
     def __init__(self) -> None:
         self._counts: dict[str, dict[Hashable, dict[int, float]]] = {
-            name: defaultdict(lambda: defaultdict(float)) for name in _HABITS
+            name: defaultdict(lambda: defaultdict(float)) for name in _PREDICTORS
         }
-        self._believed = dict.fromkeys((*_HABITS, "stay"), 1.0)
+        self._weights = dict.fromkeys((*_PREDICTORS, "stay"), 1.0)
         self._last: Stay | None = None
 
     def learn(self, stays: Iterable[Stay]) -> None:
         """Update the model with further hourly locations, which must be in chronological order."""
         for stay in stays:
             if self._last is not None:
-                self._learn(self._last, stay)
+                self._update(self._last, stay)
             self._last = stay
 
-    def _learn(self, before: Stay, stay: Stay) -> None:
-        told = self._told(before.cell, stay.hour)
-        total = sum(self._believed[name] * told[name].get(stay.cell, 0.0) for name in told)
+    def _update(self, previous: Stay, stay: Stay) -> None:
+        predictions = self._predictions(previous.cell, stay.hour)
+        total = sum(
+            self._weights[name] * predictions[name].get(stay.cell, 0.0) for name in predictions
+        )
         if total > 0:
-            for name, chances in told.items():
-                share = self._believed[name] * chances.get(stay.cell, 0.0) / total
-                self._believed[name] += share
-        for name, (key, near) in _HABITS.items():
-            for later, weight in _NEAR_HOURS if near else _NEAR_HOURS[:1]:
-                self._counts[name][key(before.cell, stay.hour + later)][stay.cell] += weight
+            for name, probabilities in predictions.items():
+                responsibility = self._weights[name] * probabilities.get(stay.cell, 0.0) / total
+                self._weights[name] += responsibility
+        for name, (key, smooth) in _PREDICTORS.items():
+            for offset, weight in _NEAR_HOURS if smooth else _NEAR_HOURS[:1]:
+                self._counts[name][key(previous.cell, stay.hour + offset)][stay.cell] += weight
 
-    def _told(self, cell: int, hour: int) -> dict[str, dict[int, float]]:
-        told: dict[str, dict[int, float]] = {"stay": {cell: 1.0}}
-        for name, (key, _) in _HABITS.items():
+    def _predictions(self, cell: int, hour: int) -> dict[str, dict[int, float]]:
+        predictions: dict[str, dict[int, float]] = {"stay": {cell: 1.0}}
+        for name, (key, _) in _PREDICTORS.items():
             counts = self._counts[name].get(key(cell, hour))
             if counts:
                 total = sum(counts.values())
-                told[name] = {place: count / total for place, count in counts.items()}
-        return told
+                predictions[name] = {place: count / total for place, count in counts.items()}
+        return predictions
 
     def next(self, cell: int, hour: int) -> dict[int, float]:
         """Return the probability of each cell at `hour`, given that the user is now in `cell`.
 
         The probabilities sum to `1 - NEW_PLACE`. The remainder is for cells never visited.
         """
-        told = self._told(cell, hour)
-        believed = sum(self._believed[name] for name in told)
-        found: dict[int, float] = defaultdict(float)
-        for name, chances in told.items():
-            for place, chance in chances.items():
-                found[place] += (1 - NEW_PLACE) * chance * self._believed[name] / believed
-        return dict(found)
+        predictions = self._predictions(cell, hour)
+        total_weight = sum(self._weights[name] for name in predictions)
+        mixture: dict[int, float] = defaultdict(float)
+        for name, probabilities in predictions.items():
+            for place, probability in probabilities.items():
+                mixture[place] += (1 - NEW_PLACE) * probability * self._weights[name] / total_weight
+        return dict(mixture)
 
 
 PLACE_RESOLUTION: Final = 7
@@ -131,7 +133,7 @@ UNSEEN_PLACES: Final = 1_000
 MODEL, LAST, COMMONEST = "model", "last place", "commonest place"
 _HOUR_MS: Final = 3_600_000
 _EPOCH: Final = datetime(1970, 1, 1)  # noqa: DTZ001 - local wall-clock time
-_JUDGED_FROM: Final = 3 / 5
+_TEST_SPLIT: Final = 3 / 5
 log = logging.getLogger(__name__)
 
 
@@ -148,7 +150,7 @@ class NextPlaces:
         self._sensors = sensors
         self._clock = clock
         self._zone = zone
-        self._learnt = Whereabouts()
+        self._model = Whereabouts()
         self._last: Stay | None = None
         self.judged = JudgedModel("ways", "log loss", {}, "", 0)
 
@@ -164,7 +166,7 @@ class NextPlaces:
     async def learn(self) -> None:
         tracks = await self._sensors.tracks()
         stays = stays_of([point for track in tracks for point in track], self._zone)
-        self.judged, self._learnt = await trio.to_thread.run_sync(judged_places, stays)
+        self.judged, self._model = await trio.to_thread.run_sync(judged_places, stays)
         self._last = stays[-1] if stays else None
 
     def likely(self) -> dict[int, float]:
@@ -176,11 +178,11 @@ class NextPlaces:
         hour = hour_at(self._clock(), self._zone)
         if self.judged.used != MODEL or self._last is None or hour - self._last.hour > 1:
             return {}
-        told = self._learnt.next(self._last.cell, hour + 1)
+        probabilities = self._model.next(self._last.cell, hour + 1)
         return {
-            cell: chance
-            for cell, chance in sorted(told.items(), key=lambda one: -one[1])
-            if chance >= LIKELY
+            cell: probability
+            for cell, probability in sorted(probabilities.items(), key=lambda pair: -pair[1])
+            if probability >= LIKELY
         }
 
 
@@ -192,12 +194,12 @@ def hour_at(at_ms: int, zone: tzinfo) -> int:
 
 def stays_of(track: list[Fix], zone: tzinfo) -> list[Stay]:
     """Reduce a position track to the last known cell of each hour, in chronological order."""
-    last: dict[int, Fix] = {}
+    last_fix_by_hour: dict[int, Fix] = {}
     for point in sorted(track, key=lambda point: point[2]):
-        last[point[2] // _HOUR_MS] = point
+        last_fix_by_hour[point[2] // _HOUR_MS] = point
     return [
-        Stay(hour_at(at_ms, zone), parent_at(cell_at(north, east), PLACE_RESOLUTION))
-        for north, east, at_ms in last.values()
+        Stay(hour_at(at_ms, zone), parent_at(cell_at(latitude, longitude), PLACE_RESOLUTION))
+        for latitude, longitude, at_ms in last_fix_by_hour.values()
     ]
 
 
@@ -208,29 +210,35 @@ def judged_places(stays: list[Stay]) -> tuple[JudgedModel, Whereabouts]:
     before learning from it. It is compared with two baselines. One predicts that the user stays put
     as often as they have so far. The other predicts each cell by its overall frequency.
     """
-    learnt, seen, same = Whereabouts(), Counter[int](), [1, 1]
+    model, visits, stay_and_move_counts = Whereabouts(), Counter[int](), [1, 1]
     days = sorted({stay.hour // 24 for stay in stays})
-    lost: dict[str, list[float]] = {MODEL: [], LAST: [], COMMONEST: []}
-    learnt.learn(stays[:1])
-    for before, stay in pairwise(stays):
-        if stay.hour // 24 >= days[int(len(days) * _JUDGED_FROM)]:
-            often = seen[stay.cell] / max(seen.total(), 1)
-            stays_put = same[0] / sum(same)
-            guess = stays_put if stay.cell == before.cell else (1 - stays_put) * often
-            lost[MODEL].append(_nats(learnt.next(before.cell, stay.hour).get(stay.cell, 0.0)))
-            lost[LAST].append(_nats((1 - NEW_PLACE) * guess))
-            lost[COMMONEST].append(_nats((1 - NEW_PLACE) * often))
-        learnt.learn([stay])
-        seen[stay.cell] += 1
-        same[stay.cell != before.cell] += 1
-    if not lost[MODEL]:
-        return JudgedModel("ways", "log loss", {}, "", 0), learnt
-    results = {name: round(float(np.mean(each)), 3) for name, each in lost.items()}
-    best = min((LAST, COMMONEST), key=results.__getitem__)
-    gains = np.array(lost[best]) - np.array(lost[MODEL])
-    used = chosen(MODEL, best, gains)
-    return JudgedModel("ways", "log loss", results, used, len(gains)), learnt
+    losses: dict[str, list[float]] = {MODEL: [], LAST: [], COMMONEST: []}
+    model.learn(stays[:1])
+    for previous, stay in pairwise(stays):
+        if stay.hour // 24 >= days[int(len(days) * _TEST_SPLIT)]:
+            frequency = visits[stay.cell] / max(visits.total(), 1)
+            stay_probability = stay_and_move_counts[0] / sum(stay_and_move_counts)
+            baseline_probability = (
+                stay_probability
+                if stay.cell == previous.cell
+                else (1 - stay_probability) * frequency
+            )
+            losses[MODEL].append(
+                _log_loss(model.next(previous.cell, stay.hour).get(stay.cell, 0.0))
+            )
+            losses[LAST].append(_log_loss((1 - NEW_PLACE) * baseline_probability))
+            losses[COMMONEST].append(_log_loss((1 - NEW_PLACE) * frequency))
+        model.learn([stay])
+        visits[stay.cell] += 1
+        stay_and_move_counts[stay.cell != previous.cell] += 1
+    if not losses[MODEL]:
+        return JudgedModel("ways", "log loss", {}, "", 0), model
+    results = {name: round(float(np.mean(values)), 3) for name, values in losses.items()}
+    best_baseline = min((LAST, COMMONEST), key=results.__getitem__)
+    gains = np.array(losses[best_baseline]) - np.array(losses[MODEL])
+    used = chosen(MODEL, best_baseline, gains)
+    return JudgedModel("ways", "log loss", results, used, len(gains)), model
 
 
-def _nats(chance: float) -> float:
-    return -float(np.log(max(chance, NEW_PLACE / UNSEEN_PLACES)))
+def _log_loss(probability: float) -> float:
+    return -float(np.log(max(probability, NEW_PLACE / UNSEEN_PLACES)))

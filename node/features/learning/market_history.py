@@ -57,10 +57,10 @@ COINS_MAX: Final = 1_000
 
 There are about 180 currencies and a few units, but a peer could invent more.
 """
-_PAGE: Final = 1_000
-_PACKED: Final = 20_000
+_RECORDS_PER_READ: Final = 1_000
+_PENDING_ROWS_MAX: Final = 20_000
 """Rows to buffer as Python tuples before packing them into an array, which is ten times smaller."""
-_NAMES_KNOWN: Final = 50_000
+_KIND_CACHE_MAX: Final = 50_000
 """Maximum size of the cache from listing names to product types, at about 300 bytes per name.
 
 A year in a busy area has many more distinct names than this.
@@ -94,7 +94,7 @@ class _LotPrice(msgspec.Struct, array_like=True, gc=False):
     currency: str
 
 
-class _ReadLot(msgspec.Struct, gc=False):
+class _ListingFields(msgspec.Struct, gc=False):
     """The fields of a listing's payload that training uses. The decoder skips all others."""
 
     name: Annotated[str, msgspec.Meta(max_length=1_000)]
@@ -106,7 +106,7 @@ class _ReadLot(msgspec.Struct, gc=False):
     lent_s: int | None = None
 
 
-_read = msgspec.msgpack.Decoder(_ReadLot).decode
+_decode_listing = msgspec.msgpack.Decoder(_ListingFields).decode
 KindOf = Callable[[Side, str, str], str]
 
 
@@ -142,8 +142,8 @@ class History:
 
     def before(self, at_ms: int) -> Self:
         """Return a view of this history with only the events before `at_ms`."""
-        known = self.rows[: np.searchsorted(self.rows["at_ms"], at_ms)]
-        return type(self)(known, self.kinds, self.coins, self.people, self.read_to, self.version)
+        earlier = self.rows[: np.searchsorted(self.rows["at_ms"], at_ms)]
+        return type(self)(earlier, self.kinds, self.coins, self.people, self.read_to, self.version)
 
     def of(self, *deeds: MarketDeed) -> NDArray[Any]:
         return self.rows[np.isin(self.rows["deed"], deeds)]
@@ -155,44 +155,44 @@ class History:
             chains: the ledger. Another process may append to it during the call.
             kind_of: returns the product type for a listing's (side, name, category).
         """
-        numbers = {author: number for number, author in enumerate(self.people)}
-        reading = _DeedReader(self.kinds, self.coins, kind_of)
-        fresh: list[tuple[Any, ...]] = []
-        packed = [self.rows]
+        person_indexes = {author: number for number, author in enumerate(self.people)}
+        reader = _RowBuilder(self.kinds, self.coins, kind_of)
+        pending: list[tuple[Any, ...]] = []
+        chunks = [self.rows]
         for author, head in chains.heads():
-            person = numbers.setdefault(author, len(numbers))
+            person = person_indexes.setdefault(author, len(person_indexes))
             if person == len(self.read_to):
                 self.people.append(author)
                 self.read_to.append(0)
             # Stop at the head that we saw. Newer entries are left for the next call, which would
             # otherwise count them twice.
-            before = head.seq + 1
-            while before > self.read_to[person] + 1:
-                records = chains.log(author, before, _PAGE)
+            before_seq = head.seq + 1
+            while before_seq > self.read_to[person] + 1:
+                records = chains.log(author, before_seq, _RECORDS_PER_READ)
                 if not records:
                     break
                 for record in records:
                     if record.entry.seq > self.read_to[person]:
-                        fresh += reading.rows(record, person)
-                before = records[-1].entry.seq
-                if len(fresh) >= _PACKED:
-                    packed.append(np.array(fresh, COLUMNS))
-                    fresh.clear()
+                        pending += reader.rows(record, person)
+                before_seq = records[-1].entry.seq
+                if len(pending) >= _PENDING_ROWS_MAX:
+                    chunks.append(np.array(pending, COLUMNS))
+                    pending.clear()
             self.read_to[person] = head.seq
-        self.kinds, self.coins = list(reading.kinds), list(reading.coins)[:COINS_MAX]
-        packed.append(np.array(fresh, COLUMNS))
-        added = sum(map(len, packed[1:]))
+        self.kinds, self.coins = list(reader.kinds), list(reader.coins)[:COINS_MAX]
+        chunks.append(np.array(pending, COLUMNS))
+        added = sum(map(len, chunks[1:]))
         if added:
             # Copy chunk by chunk and sort column by column, so that a large table is never in
             # memory twice.
             self.rows, end = np.empty(len(self.rows) + added, COLUMNS), 0
-            while packed:
-                start, end = end, end + len(packed[0])
-                self.rows[start:end] = packed.pop(0)
+            while chunks:
+                start, end = end, end + len(chunks[0])
+                self.rows[start:end] = chunks.pop(0)
             order = np.argsort(self.rows["at_ms"], kind="stable")
             for column in COLUMNS.names or ():
                 self.rows[column] = self.rows[column][order]
-            self._name_what_was_taken()
+            self._link_proposals()
         return added
 
     def forget(self, now_ms: int) -> bool:
@@ -202,41 +202,43 @@ class History:
         clock that is years ahead therefore cannot empty the table. This matters because dropped
         events are never read again.
         """
-        known = self.rows["at_ms"][self.rows["at_ms"] <= now_ms]
-        if not len(known):
+        past_times = self.rows["at_ms"][self.rows["at_ms"] <= now_ms]
+        if not len(past_times):
             return False
-        kept = self.rows["at_ms"] >= known.max() - LEARN_DAYS * DAY_MS
-        if kept.all():
+        is_recent = self.rows["at_ms"] >= past_times.max() - LEARN_DAYS * DAY_MS
+        if is_recent.all():
             return False
-        self.rows = self.rows[len(kept) - kept.sum() :]
+        self.rows = self.rows[len(is_recent) - is_recent.sum() :]
         # Renumber the product types still in use. The extra last slot maps -1 (unknown) to -1.
-        used = np.unique(self.rows["kind"][self.rows["kind"] >= 0])
-        number = np.full(len(self.kinds) + 1, -1, np.int32)
-        number[used] = np.arange(len(used))
-        self.rows["kind"] = number[self.rows["kind"]]
-        self.kinds = [self.kinds[at] for at in used.tolist()]
+        used_kinds = np.unique(self.rows["kind"][self.rows["kind"] >= 0])
+        new_indexes = np.full(len(self.kinds) + 1, -1, np.int32)
+        new_indexes[used_kinds] = np.arange(len(used_kinds))
+        self.rows["kind"] = new_indexes[self.rows["kind"]]
+        self.kinds = [self.kinds[index] for index in used_kinds.tolist()]
         return True
 
-    def _name_what_was_taken(self) -> None:
+    def _link_proposals(self) -> None:
         """Fill in each proposal's product type, cell and price from the offer that it refers to."""
         offers = np.flatnonzero(self.rows["deed"] == MarketDeed.OFFERED)
         if not len(offers):
             return
         offers = offers[np.argsort(self.rows["lot"][offers], kind="stable")]
-        took = np.flatnonzero((self.rows["deed"] == MarketDeed.TOOK) & (self.rows["kind"] < 0))
-        lots = self.rows["lot"][took]
-        at = offers[np.minimum(np.searchsorted(self.rows["lot"][offers], lots), len(offers) - 1)]
-        named = self.rows["lot"][at] == lots
+        proposals = np.flatnonzero((self.rows["deed"] == MarketDeed.TOOK) & (self.rows["kind"] < 0))
+        lots = self.rows["lot"][proposals]
+        offer_rows = offers[
+            np.minimum(np.searchsorted(self.rows["lot"][offers], lots), len(offers) - 1)
+        ]
+        has_offer = self.rows["lot"][offer_rows] == lots
         for column in ("kind", "cell", "price", "coin"):
-            self.rows[column][took[named]] = self.rows[column][at[named]]
+            self.rows[column][proposals[has_offer]] = self.rows[column][offer_rows[has_offer]]
 
     # --- Persistence between training runs ---
 
     def save(self, path: Path) -> None:
-        said = _SavedHistory(
+        metadata = _SavedHistory(
             _FORMAT, self.kinds, self.coins, self.people, self.read_to, self.version
         )
-        packed = np.frombuffer(msgspec.msgpack.encode(said), np.uint8)
+        packed = np.frombuffer(msgspec.msgpack.encode(metadata), np.uint8)
         with path.open("wb") as file:
             np.savez(file, rows=self.rows, said=packed)
 
@@ -246,10 +248,10 @@ class History:
         The operating system can then reclaim that memory. The map is copy-on-write.
         """
         if len(self.rows):
-            with zipfile.ZipFile(path) as saved:
+            with zipfile.ZipFile(path) as archive:
                 # `save` does not compress, so the rows end exactly where the next archive member
                 # begins.
-                start = saved.getinfo("said.npy").header_offset - self.rows.nbytes
+                start = archive.getinfo("said.npy").header_offset - self.rows.nbytes
             self.rows = np.asarray(np.memmap(path, COLUMNS, "c", start, len(self.rows)))
 
     @classmethod
@@ -260,66 +262,67 @@ class History:
         differs.
         """
         try:
-            with path.open("rb") as file, np.load(file, allow_pickle=False) as found:
-                said = msgspec.msgpack.decode(found["said"].tobytes(), type=_SavedHistory)
-                rows = found["rows"]
+            with path.open("rb") as file, np.load(file, allow_pickle=False) as archive:
+                metadata = msgspec.msgpack.decode(archive["said"].tobytes(), type=_SavedHistory)
+                rows = archive["rows"]
         except (FileNotFoundError, KeyError, ValueError, zipfile.BadZipFile, *DAMAGED_ZIP):
             return cls(version=version)
-        if said.format != _FORMAT or said.version != version or rows.dtype != COLUMNS:
+        if metadata.format != _FORMAT or metadata.version != version or rows.dtype != COLUMNS:
             return cls(version=version)
-        return cls(rows, said.kinds, said.coins, said.people, said.read_to, version)
+        return cls(rows, metadata.kinds, metadata.coins, metadata.people, metadata.read_to, version)
 
 
-class _DeedReader:
+class _RowBuilder:
     """Converts ledger records to table rows, assigning indexes to new product types and currencies."""
 
     def __init__(self, kinds: Iterable[str], coins: Iterable[str], kind_of: KindOf) -> None:
         self.kinds = {kind: number for number, kind in enumerate(kinds)}
         self.coins = {coin: number for number, coin in enumerate(coins)}
         self._kind_of = kind_of
-        self._known: dict[tuple[Side, str, str], int] = {}
-        self._places: dict[int, bool] = {}
+        self._kind_cache: dict[tuple[Side, str, str], int] = {}
+        self._valid_cells: dict[int, bool] = {}
 
     def rows(self, record: Record, person: int) -> Iterable[tuple[Any, ...]]:
         """Return the `COLUMNS` rows for a record. Only listings and proposals produce rows."""
         body = record.entry.body
         if body.type == EntryType.PROPOSE:
             return [
-                (body.at_ms, 0, 0, _first8(lot), np.nan, person, -1, -1, _TOOK) for lot in body.refs
+                (body.at_ms, 0, 0, _id_prefix(lot), np.nan, person, -1, -1, _TOOK)
+                for lot in body.refs
             ]
-        deed, side = _LISTED.get(body.type, (0, Side.OFFER))
+        deed, side = _LISTING_TYPES.get(body.type, (0, Side.OFFER))
         if not deed or record.payload is None:
             return ()
         try:
-            said = _read(record.payload)
+            listing = _decode_listing(record.payload)
         except msgspec.MsgspecError:
             return ()  # the rest of the node ignores a malformed payload too
-        if said.carriage is not None or not self._is_place(said.cell):
+        if listing.carriage is not None or not self._is_valid_cell(listing.cell):
             return ()
         until_ms = min(int(body.facts[1]), AT_MS_MAX)
-        price = said.price.minor / max(said.price.per_amount, 1)
-        kind, coin = self._kind(side, said), self._coin(said)
-        lot = _first8(record.entry.id)
-        return ((body.at_ms, until_ms, said.cell, lot, price, person, kind, coin, deed),)
+        price = listing.price.minor / max(listing.price.per_amount, 1)
+        kind, coin = self._kind_index(side, listing), self._coin_index(listing)
+        lot = _id_prefix(record.entry.id)
+        return ((body.at_ms, until_ms, listing.cell, lot, price, person, kind, coin, deed),)
 
-    def _is_place(self, cell: int) -> bool:
-        found = self._places.get(cell)
-        if found is None:
-            found = self._places[cell] = is_peer_cell(cell)
-        return found
+    def _is_valid_cell(self, cell: int) -> bool:
+        is_valid = self._valid_cells.get(cell)
+        if is_valid is None:
+            is_valid = self._valid_cells[cell] = is_peer_cell(cell)
+        return is_valid
 
-    def _kind(self, side: Side, said: _ReadLot) -> int:
-        asked = side, said.name, said.category
-        number = self._known.get(asked)
-        if number is None:
-            if len(self._known) >= _NAMES_KNOWN:
-                self._known.clear()
-            number = self.kinds.setdefault(self._kind_of(*asked), len(self.kinds))
-            self._known[asked] = number
-        return number
+    def _kind_index(self, side: Side, listing: _ListingFields) -> int:
+        key = side, listing.name, listing.category
+        index = self._kind_cache.get(key)
+        if index is None:
+            if len(self._kind_cache) >= _KIND_CACHE_MAX:
+                self._kind_cache.clear()
+            index = self.kinds.setdefault(self._kind_of(*key), len(self.kinds))
+            self._kind_cache[key] = index
+        return index
 
-    def _coin(self, said: _ReadLot) -> int:
-        coin = coin_of(said.price.currency, said.unit, is_lent=said.lent_s is not None)
+    def _coin_index(self, listing: _ListingFields) -> int:
+        coin = coin_of(listing.price.currency, listing.unit, is_lent=listing.lent_s is not None)
         return min(self.coins.setdefault(coin, len(self.coins)), COINS_MAX - 1)
 
 
@@ -332,11 +335,11 @@ def coin_of(currency: str, unit: str, *, is_lent: bool = False) -> str:
 
 
 _TOOK: Final = int(MarketDeed.TOOK)
-_LISTED: Final[Mapping[int, tuple[int, Side]]] = {
+_LISTING_TYPES: Final[Mapping[int, tuple[int, Side]]] = {
     EntryType.OFFER: (int(MarketDeed.OFFERED), Side.OFFER),
     EntryType.REQUEST: (int(MarketDeed.ASKED), Side.REQUEST),
 }
 
 
-def _first8(entry_id: bytes) -> int:
+def _id_prefix(entry_id: bytes) -> int:
     return int.from_bytes(entry_id[:8], "big")

@@ -43,7 +43,7 @@ JUDGED_DAYS: Final = 45.0
 """Half-life in days of the past losses that weight the candidates in `SPEEDS`."""
 LEAST: Final = 1e-2
 """Lower bound on an expected count, so that one supposedly impossible event cannot dominate."""
-_BORROWED: Final = 3.0
+_GROUP_PRIOR_COUNT: Final = 3.0
 """Pseudo-count that shrinks a product type's share of demand towards the mean of its group."""
 
 
@@ -72,55 +72,58 @@ def expected_demand(counts: Counts, sorts: NDArray[np.int64] | None = None) -> C
     days, kinds = counts.shape
     if not kinds:
         return np.zeros((days + 1, 0))
-    of = np.zeros(kinds, np.int64) if sorts is None else sorts
-    tried = np.empty((len(SPEEDS), days + 1, kinds))
-    for at, speed in enumerate(SPEEDS):
-        tried[at] = _at_speed(counts, of, *speed)
-    fade = 0.5 ** (1 / JUDGED_DAYS)
-    lost, best = np.zeros(len(SPEEDS)), np.empty((days + 1, kinds))
+    groups = np.zeros(kinds, np.int64) if sorts is None else sorts
+    candidates = np.empty((len(SPEEDS), days + 1, kinds))
+    for index, half_lives in enumerate(SPEEDS):
+        candidates[index] = _forecast_with_half_lives(counts, groups, *half_lives)
+    decay = 0.5 ** (1 / JUDGED_DAYS)
+    losses, forecast = np.zeros(len(SPEEDS)), np.empty((days + 1, kinds))
     for day in range(days):
-        best[day] = _mixed(tried[:, day], lost)
-        lost = fade * lost + poisson_deviance(counts[day], tried[:, day]).sum(axis=1)
-    best[days] = _mixed(tried[:, days], lost)
-    return best
+        forecast[day] = _weighted_average(candidates[:, day], losses)
+        losses = decay * losses + poisson_deviance(counts[day], candidates[:, day]).sum(axis=1)
+    forecast[days] = _weighted_average(candidates[:, days], losses)
+    return forecast
 
 
-def _mixed(tried: Counts, lost: Counts) -> Counts:
-    likely = np.exp((lost.min() - lost) / 2)
-    mixed: Counts = likely @ tried / likely.sum()
+def _weighted_average(candidates: Counts, losses: Counts) -> Counts:
+    likelihoods = np.exp((losses.min() - losses) / 2)
+    mixed: Counts = likelihoods @ candidates / likelihoods.sum()
     return mixed
 
 
-def _at_speed(
-    counts: Counts, sorts: NDArray[np.int64], share_days: float, level_days: float
+def _forecast_with_half_lives(
+    counts: Counts, groups: NDArray[np.int64], share_days: float, level_days: float
 ) -> Counts:
     """Forecast demand with one pair of half-lives, in days, for the shares and the total level."""
     days, kinds = counts.shape
-    share_fade, level_fade = 0.5 ** (1 / share_days), 0.5 ** (1 / level_days)
-    week_fade = 0.5 ** (1 / WEEKDAY_DAYS)
-    of_sort = np.bincount(sorts)
-    seen = np.zeros(kinds)
+    share_decay, level_decay = 0.5 ** (1 / share_days), 0.5 ** (1 / level_days)
+    weekday_decay = 0.5 ** (1 / WEEKDAY_DAYS)
+    group_sizes = np.bincount(groups)
+    smoothed_counts = np.zeros(kinds)
     level, weight = 0.0, 0.0
-    came, due = np.ones(7), np.ones(7)
+    weekday_totals, weekday_weights = np.ones(7), np.ones(7)
     expected = np.empty((days + 1, kinds))
     for day in range(days + 1):
-        factors = came / due
+        factors = weekday_totals / weekday_weights
         factor = factors[day % 7] * 7 / factors.sum()
-        borrowed = (np.bincount(sorts, seen) + 1)[sorts] / of_sort[sorts]
-        share = seen + _BORROWED * borrowed / borrowed.mean()
+        group_means = (np.bincount(groups, smoothed_counts) + 1)[groups] / group_sizes[groups]
+        share = smoothed_counts + _GROUP_PRIOR_COUNT * group_means / group_means.mean()
         mean = level / weight if weight else 0.0
         expected[day] = share / share.sum() * mean * factor
         if day == days:
             break
         total = counts[day].sum()
-        came, due = week_fade * came, week_fade * due
+        weekday_totals, weekday_weights = (
+            weekday_decay * weekday_totals,
+            weekday_decay * weekday_weights,
+        )
         if mean > 0:
             # Divide by the current level, so that a busy month does not outweigh a quiet one.
-            came[day % 7] += total / mean
-            due[day % 7] += 1
-        level = level_fade * level + total / factor
-        weight = level_fade * weight + 1
-        seen = share_fade * seen + counts[day]
+            weekday_totals[day % 7] += total / mean
+            weekday_weights[day % 7] += 1
+        level = level_decay * level + total / factor
+        weight = level_decay * weight + 1
+        smoothed_counts = share_decay * smoothed_counts + counts[day]
     return expected
 
 
@@ -154,14 +157,14 @@ def croston(counts: Counts, smoothing: float = 0.05) -> Counts:
     on days with demand.
     """
     size, gap = np.ones(counts.shape[1]), np.ones(counts.shape[1])
-    since = np.ones(counts.shape[1])
+    days_since_demand = np.ones(counts.shape[1])
     expected = np.empty((len(counts) + 1, counts.shape[1]))
-    for day, came in enumerate(counts):
+    for day, observed in enumerate(counts):
         expected[day] = (1 - smoothing / 2) * size / gap
-        asked = came > 0
-        size = np.where(asked, size + smoothing * (came - size), size)
-        gap = np.where(asked, gap + smoothing * (since - gap), gap)
-        since = np.where(asked, 1, since + 1)
+        has_demand = observed > 0
+        size = np.where(has_demand, size + smoothing * (observed - size), size)
+        gap = np.where(has_demand, gap + smoothing * (days_since_demand - gap), gap)
+        days_since_demand = np.where(has_demand, 1, days_since_demand + 1)
     expected[len(counts)] = (1 - smoothing / 2) * size / gap
     return expected
 
@@ -171,14 +174,14 @@ def teunter(counts: Counts, smoothing: float = 0.05) -> Counts:
 
     The probability of demand is smoothed every day, so it decays while there is no demand.
     """
-    size, chance = np.ones(counts.shape[1]), np.full(counts.shape[1], 0.5)
+    size, probability = np.ones(counts.shape[1]), np.full(counts.shape[1], 0.5)
     expected = np.empty((len(counts) + 1, counts.shape[1]))
-    for day, came in enumerate(counts):
-        expected[day] = chance * size
-        asked = came > 0
-        chance = chance + smoothing * (asked - chance)
-        size = np.where(asked, size + smoothing * (came - size), size)
-    expected[len(counts)] = chance * size
+    for day, observed in enumerate(counts):
+        expected[day] = probability * size
+        has_demand = observed > 0
+        probability = probability + smoothing * (has_demand - probability)
+        size = np.where(has_demand, size + smoothing * (observed - size), size)
+    expected[len(counts)] = probability * size
     return expected
 
 
@@ -205,11 +208,11 @@ FACTOR_DAYS: Final = 60.0
 """Half-life in days of the past forecast errors that determine the dispersion factor."""
 BAND: Final = 0.9
 """Target probability that a prediction interval contains the observed count."""
-_SURE: Final = 30.0
+_DISPERSION_PRIOR_COUNT: Final = 30.0
 """Pseudo-count that starts the dispersion factor at 1, the value for pure Poisson noise."""
-_FAR: Final = 12.0
+_SEARCH_DEVIATIONS_MAX: Final = 12.0
 """Standard deviations above the mean at which a quantile search stops. None needed lies beyond."""
-_NEARLY_SURE: Final = 0.999
+_QUANTILE_MAX: Final = 0.999
 
 
 def spread_factors(counted: Counts, expected: Counts) -> NDArray[np.float64]:
@@ -223,18 +226,21 @@ def spread_factors(counted: Counts, expected: Counts) -> NDArray[np.float64]:
         Factors from 1 to `FACTOR_MAX`, of shape (days + 1,). The last is for the next day.
     """
     mean = np.maximum(expected, LEAST)
-    fade = 0.5 ** (1 / FACTOR_DAYS)
+    decay = 0.5 ** (1 / FACTOR_DAYS)
     # Sum over product types before dividing. Otherwise one sale with a mean near zero would give a
     # factor in the hundreds.
     squares = ((counted - mean) ** 2).sum(axis=1)
     means = mean.sum(axis=1)
-    apart, due = _SURE, _SURE
-    found = np.empty(len(counted) + 1)
+    squared_error, total_mean = _DISPERSION_PRIOR_COUNT, _DISPERSION_PRIOR_COUNT
+    factors = np.empty(len(counted) + 1)
     for day in range(len(counted)):
-        found[day] = apart / due
-        apart, due = fade * apart + squares[day], fade * due + means[day]
-    found[-1] = apart / due
-    return np.clip(found, 1, FACTOR_MAX)
+        factors[day] = squared_error / total_mean
+        squared_error, total_mean = (
+            decay * squared_error + squares[day],
+            decay * total_mean + means[day],
+        )
+    factors[-1] = squared_error / total_mean
+    return np.clip(factors, 1, FACTOR_MAX)
 
 
 def chance_up_to(most: Counts, mean: Counts, factor: Counts) -> Counts:
@@ -242,7 +248,7 @@ def chance_up_to(most: Counts, mean: Counts, factor: Counts) -> Counts:
 
     `most` must hold non-negative whole numbers.
     """
-    return _count_up(most, np.inf, mean, factor)[1]
+    return _accumulate_distribution(most, np.inf, mean, factor)[1]
 
 
 def quantile(share: Counts | float, mean: Counts, factor: Counts) -> Counts:
@@ -251,10 +257,10 @@ def quantile(share: Counts | float, mean: Counts, factor: Counts) -> Counts:
     Counts are negative binomial with variance `factor * mean`. The arguments are broadcast
     together.
     """
-    return _count_up(np.inf, share, mean, factor)[0]
+    return _accumulate_distribution(np.inf, share, mean, factor)[0]
 
 
-def _count_up(
+def _accumulate_distribution(
     most: Counts | float, share: Counts | float, mean: Counts, factor: Counts
 ) -> tuple[Counts, Counts]:
     """Sum the probabilities of 0, 1, 2, ... until the count is `most` or the sum reaches `share`.
@@ -264,19 +270,28 @@ def _count_up(
     * (factor - 1)) / (factor * (k + 1)). P(k) is tracked as a logarithm, because P(0) underflows
     for a mean of 750 or more.
     """
-    given = np.broadcast_arrays(most, share, np.maximum(mean, LEAST), np.maximum(factor, 1 + 1e-12))
-    most, share, mean, factor = (one.astype(float).ravel() for one in given)
-    most = np.minimum(most, mean + _FAR * np.sqrt(factor * np.maximum(mean, 1)) + _FAR * factor)
-    last = -mean * np.log(factor) / (factor - 1)
-    counts, chances = np.zeros(len(mean)), np.exp(last)
-    going, count = np.arange(len(mean)), 0
-    while len(going := going[(count < most[going]) & (chances[going] < share[going])]):
-        wide = factor[going]
-        last[going] += np.log((mean[going] + count * (wide - 1)) / (wide * (count + 1)))
-        chances[going] += np.exp(last[going])
+    broadcast = np.broadcast_arrays(
+        most, share, np.maximum(mean, LEAST), np.maximum(factor, 1 + 1e-12)
+    )
+    most, share, mean, factor = (array.astype(float).ravel() for array in broadcast)
+    most = np.minimum(
+        most,
+        mean
+        + _SEARCH_DEVIATIONS_MAX * np.sqrt(factor * np.maximum(mean, 1))
+        + _SEARCH_DEVIATIONS_MAX * factor,
+    )
+    log_probability = -mean * np.log(factor) / (factor - 1)
+    counts, cumulative = np.zeros(len(mean)), np.exp(log_probability)
+    active, count = np.arange(len(mean)), 0
+    while len(active := active[(count < most[active]) & (cumulative[active] < share[active])]):
+        dispersion = factor[active]
+        log_probability[active] += np.log(
+            (mean[active] + count * (dispersion - 1)) / (dispersion * (count + 1))
+        )
+        cumulative[active] += np.exp(log_probability[active])
         count += 1
-        counts[going] = count
-    return counts.reshape(given[0].shape), np.minimum(chances, 1).reshape(given[0].shape)
+        counts[active] = count
+    return counts.reshape(broadcast[0].shape), np.minimum(cumulative, 1).reshape(broadcast[0].shape)
 
 
 def band(mean: Counts, factor: Counts) -> tuple[Counts, Counts]:
@@ -286,11 +301,11 @@ def band(mean: Counts, factor: Counts) -> tuple[Counts, Counts]:
     closest.
     """
     low = quantile((1 - BAND) / 2, mean, factor)
-    left_out = np.where(low > 0, chance_up_to(np.maximum(low - 1, 0), mean, factor), 0)
-    high = quantile(np.minimum(left_out + BAND, _NEARLY_SURE), mean, factor)
-    over = chance_up_to(high, mean, factor) - left_out - BAND
-    under = left_out + BAND - chance_up_to(np.maximum(high - 1, 0), mean, factor)
-    return low, np.where((high > low) & (under < over), high - 1, high)
+    lower_tail = np.where(low > 0, chance_up_to(np.maximum(low - 1, 0), mean, factor), 0)
+    high = quantile(np.minimum(lower_tail + BAND, _QUANTILE_MAX), mean, factor)
+    excess_coverage = chance_up_to(high, mean, factor) - lower_tail - BAND
+    missing_coverage = lower_tail + BAND - chance_up_to(np.maximum(high - 1, 0), mean, factor)
+    return low, np.where((high > low) & (missing_coverage < excess_coverage), high - 1, high)
 
 
 DAYS_MIN: Final = 56
@@ -303,7 +318,7 @@ HIGH: Final = 0.9
 """Quantile scored by the pinball loss: the stock that would run out on one day in ten."""
 CASES_MIN: Final = 50
 """Minimum number of test cases for choosing a model. With fewer, a few people or days decide."""
-_CUTS: Final = 3
+_LEAK_CHECKS: Final = 3
 
 
 class LeakError(AssertionError):
@@ -361,23 +376,23 @@ def check_blind(forecaster: Forecaster, counts: Counts) -> Counts:
     Raises:
         LeakError: a forecast changed.
     """
-    whole = forecaster(counts)
-    for cut in range(1, _CUTS + 1):
-        day = len(counts) * cut // (_CUTS + 1)
-        if not np.allclose(forecaster(counts[:day])[day], whole[day]):
+    forecasts = forecaster(counts)
+    for cut in range(1, _LEAK_CHECKS + 1):
+        day = len(counts) * cut // (_LEAK_CHECKS + 1)
+        if not np.allclose(forecaster(counts[:day])[day], forecasts[day]):
             raise LeakError(f"the forecast of day {day} changes with what came later")
-    return whole
+    return forecasts
 
 
 def scored(forecaster: Forecaster, counts: Counts) -> Score:
     """Return a forecaster's deviance and bias on the days after the warm-up period."""
     expected = check_blind(forecaster, counts)
     start = int(len(counts) * WARM_UP)
-    came, mean = counts[start:], expected[start:-1]
-    daily = poisson_deviance(came, mean).mean(axis=1)
+    observed, mean = counts[start:], expected[start:-1]
+    daily = poisson_deviance(observed, mean).mean(axis=1)
     return Score(
         deviance=float(daily.mean()),
-        bias=float(mean.sum() / came.sum() - 1) if came.any() else 0.0,
+        bias=float(mean.sum() / observed.sum() - 1) if observed.any() else 0.0,
         daily=daily,
     )
 
@@ -387,12 +402,12 @@ def spread_scored(forecaster: Forecaster, counts: Counts) -> SpreadScore:
     expected = forecaster(counts)[:-1]
     factors = spread_factors(counts, expected)[:-1, None]
     start = int(len(counts) * WARM_UP)
-    came, mean, factor = counts[start:], expected[start:], factors[start:]
+    observed, mean, factor = counts[start:], expected[start:], factors[start:]
     low, high = band(mean, factor)
-    over = came - quantile(HIGH, mean, factor)
+    error = observed - quantile(HIGH, mean, factor)
     return SpreadScore(
-        pinball=float(np.maximum(HIGH * over, (HIGH - 1) * over).mean()),
-        held=float(((came >= low) & (came <= high)).mean()),
+        pinball=float(np.maximum(HIGH * error, (HIGH - 1) * error).mean()),
+        held=float(((observed >= low) & (observed <= high)).mean()),
     )
 
 
@@ -411,10 +426,13 @@ def judged(
     """
     if len(counts) < DAYS_MIN or not counts.any():
         return Comparison({}, None, 0.0)
-    scores = {name: scored(one, counts) for name, one in {model: forecaster, **guesses}.items()}
-    best = min(guesses, key=lambda name: scores[name].deviance)
-    gained = better_by(scores[best].daily - scores[model].daily)
-    return Comparison(scores, model if gained >= SURE_BY else best, gained)
+    scores = {
+        name: scored(candidate, counts)
+        for name, candidate in {model: forecaster, **guesses}.items()
+    }
+    best_baseline = min(guesses, key=lambda name: scores[name].deviance)
+    margin = better_by(scores[best_baseline].daily - scores[model].daily)
+    return Comparison(scores, model if margin >= SURE_BY else best_baseline, margin)
 
 
 def better_by(gains: NDArray[np.float64]) -> float:

@@ -28,47 +28,47 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 
 _MORE_IS_BETTER: Final = "recall"
-_SUITED_SHOWN: Final = 3
+_RECOMMENDATIONS_SHOWN: Final = 3
 """Number of recommended offers shown above the others. More would push those off the screen."""
-_WANTED_SHOWN: Final = 12
+_FORECASTS_SHOWN: Final = 12
 """Number of in-demand product types on the demand page. Few people read past the first ten."""
-_WANTED_BESIDE: Final = 5
+_FORECASTS_BESIDE_FORM: Final = 5
 """Number of in-demand product types named beside the offer form: one line on a phone."""
 _DAY_MS: Final = 24 * 3600 * 1000
 
 
-async def _suited(visit: RequestContext) -> list[dict[str, Any]]:
+async def _recommendations(visit: RequestContext) -> list[dict[str, Any]]:
     """Return template data for the top recommended offers, each with the reason for it."""
-    found = await visit.node.feature(LearningFeature).suited()
+    recommendations = await visit.node.feature(LearningFeature).suited()
     return [
         {
-            "thing": thing_view(one["lot"], visit.now_ms, visit.zone),
-            "because": reason_words(one),
+            "thing": thing_view(offer["lot"], visit.now_ms, visit.zone),
+            "because": reason_words(offer),
         }
-        for one in found["offers"][:_SUITED_SHOWN]
+        for offer in recommendations["offers"][:_RECOMMENDATIONS_SHOWN]
     ]
 
 
 async def wanted(visit: RequestContext) -> Response:
     """Render the page with local demand, recommended offers and the models' evaluations."""
-    learned = await visit.node.feature(LearningFeature).report()
-    asked = [{"cell": cell, "times": often} for cell, often in learned["cells"].items()]
+    report = await visit.node.feature(LearningFeature).report()
+    requests_by_cell = [{"cell": cell, "times": count} for cell, count in report["cells"].items()]
     return await visit.page(
         "wanted",
         wanted=[
             {
-                "name": one["name"],
+                "name": forecast["name"],
                 # Not `capitalize()`, which would lowercase the other nouns in a German name.
-                "title": one["name"][:1].upper() + one["name"][1:],
-                "words": wanted_words(one),
+                "title": forecast["name"][:1].upper() + forecast["name"][1:],
+                "words": wanted_words(forecast),
             }
-            for one in learned["wanted"][:_WANTED_SHOWN]
+            for forecast in report["wanted"][:_FORECASTS_SHOWN]
         ],
-        suited=await _suited(visit),
-        map=await map_view(visit, None, asked, _asked_times),
-        models=[_judged(one) for one in learned["models"]],
-        learnt=formatting.moment(learned["at_ms"], visit.now_ms, visit.zone)
-        if learned["at_ms"]
+        suited=await _recommendations(visit),
+        map=await map_view(visit, None, requests_by_cell, _request_count_label),
+        models=[_evaluation_chart(evaluation) for evaluation in report["models"]],
+        learnt=formatting.moment(report["at_ms"], visit.now_ms, visit.zone)
+        if report["at_ms"]
         else "",
     )
 
@@ -79,16 +79,18 @@ async def again(visit: RequestContext) -> Response:
     return visit.go("/wanted")
 
 
-def _asked_times(number: int) -> str:
+def _request_count_label(number: int) -> str:
     return gettext_plural(number, "asked for once", "asked for {number} times")
 
 
-def _judged(model: JudgedAnswer) -> dict[str, Any]:
+def _evaluation_chart(model: JudgedAnswer) -> dict[str, Any]:
     """Return bar chart data for a model and its baselines. The best has the longest bar."""
-    is_more = model["measure"] == _MORE_IS_BETTER
+    higher_is_better = model["measure"] == _MORE_IS_BETTER
     results = model["results"]
-    best = max(results.values(), default=0) if is_more else min(results.values(), default=0)
-    order = sorted(results.items(), key=lambda one: -one[1] if is_more else one[1])
+    best = (
+        max(results.values(), default=0) if higher_is_better else min(results.values(), default=0)
+    )
+    ranked = sorted(results.items(), key=lambda pair: -pair[1] if higher_is_better else pair[1])
     return {
         "question": _(QUESTIONS[model["question"]]),
         "used": model["used"],
@@ -96,43 +98,47 @@ def _judged(model: JudgedAnswer) -> dict[str, Any]:
             {
                 "name": _(MODELS[name]),
                 "is_used": name == model["used"],
-                "part": round(100 * (_share(result, best) if is_more else _share(best, result))),
+                "part": round(
+                    100 * (_ratio(score, best) if higher_is_better else _ratio(best, score))
+                ),
             }
-            for name, result in order
+            for name, score in ranked
         ],
     }
 
 
-def _share(part: float, whole: float) -> float:
+def _ratio(part: float, whole: float) -> float:
     return part / whole if whole else 1.0
 
 
-async def _near(visit: RequestContext) -> Markup:
+async def _near_slot(visit: RequestContext) -> Markup:
     """Render the slot with offers where the user may be in an hour, and recommended offers."""
     places = (await visit.node.feature(LearningFeature).next_hour())["places"]
-    passing = [one for one in places if one["offers"]]
-    return visit.piece("beside_near", passing=passing, suited=await _suited(visit))
-
-
-async def _below_near(visit: RequestContext) -> Markup:
-    return visit.piece("below_near")
-
-
-async def _asked_for(visit: RequestContext) -> Markup:
-    """Render the most requested product types beside the name field of the offer form."""
-    learned = await visit.node.feature(LearningFeature).report()
-    found = [one["name"] for one in learned["wanted"][:_WANTED_BESIDE]]
-    return visit.piece("beside_offer_name", wanted=found)
-
-
-async def _worth(visit: RequestContext, lot: dict[str, Any] | None) -> Markup:
-    """Render the demand and price advice for a draft offer beside the form's price field."""
+    places_with_offers = [place for place in places if place["offers"]]
     return visit.piece(
-        "beside_offer_price", advice=[] if lot is None else await _advice(visit, lot)
+        "beside_near", passing=places_with_offers, suited=await _recommendations(visit)
     )
 
 
-async def _advice(visit: RequestContext, lot: dict[str, Any]) -> list[str]:
+async def _near_end_slot(visit: RequestContext) -> Markup:
+    return visit.piece("below_near")
+
+
+async def _offer_name_slot(visit: RequestContext) -> Markup:
+    """Render the most requested product types beside the name field of the offer form."""
+    report = await visit.node.feature(LearningFeature).report()
+    names = [forecast["name"] for forecast in report["wanted"][:_FORECASTS_BESIDE_FORM]]
+    return visit.piece("beside_offer_name", wanted=names)
+
+
+async def _offer_price_slot(visit: RequestContext, lot: dict[str, Any] | None) -> Markup:
+    """Render the demand and price advice for a draft offer beside the form's price field."""
+    return visit.piece(
+        "beside_offer_price", advice=[] if lot is None else await _price_advice(visit, lot)
+    )
+
+
+async def _price_advice(visit: RequestContext, lot: dict[str, Any]) -> list[str]:
     until_ms = lot.get("until_ms") or visit.now_ms + LISTED_FOR_S * 1000
     days = min(max((until_ms - visit.now_ms) // _DAY_MS, 1), 366)
     try:
@@ -144,27 +150,27 @@ async def _advice(visit: RequestContext, lot: dict[str, Any]) -> list[str]:
         )
     except LocalError:  # the form works without advice
         return []
-    found = [wanted_words(about["wanted"])] if about["wanted"] else []
+    sentences = [wanted_words(about["wanted"])] if about["wanted"] else []
     if about["price"] and not lot.get("lent_s"):
-        found += price_words(about["price"], about["currency"], days, formatting.money)
+        sentences += price_words(about["price"], about["currency"], days, formatting.money)
     if about["gift_goes"] is not None and lot["price"]["minor"]:
-        found.append(gift_words(about["gift_goes"]))
-    return found
+        sentences.append(gift_words(about["gift_goes"]))
+    return sentences
 
 
 PATHS: Final[list[Path]] = [("GET", "/wanted", wanted), ("POST", "/wanted", again)]
 
 
-async def _lasts(visit: RequestContext, thing: dict[str, Any]) -> Markup:
+async def _depletion_slot(visit: RequestContext, thing: dict[str, Any]) -> Markup:
     """Render the forecast of when an inventory item will run out."""
     days = thing.get("lasts") if thing["is_here"] else None
     return visit.piece("lasts", lasts=lasts_words(RunsOut(*days)) if days else "")
 
 
 SLOTS: Final[Slots] = {
-    "thing-left": _lasts,
-    "near": _near,
-    "near-end": _below_near,
-    "offer-name": _asked_for,
-    "offer-price": _worth,
+    "thing-left": _depletion_slot,
+    "near": _near_slot,
+    "near-end": _near_end_slot,
+    "offer-name": _offer_name_slot,
+    "offer-price": _offer_price_slot,
 }
