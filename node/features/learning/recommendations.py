@@ -1,9 +1,10 @@
-"""What somebody might want, by what they have and ask for, each with its reason.
+"""Models for recommending offers, choosing which ones to notify about, and planning prices.
 
-Learnt is which kinds go together: a ridge regression of each kind on all others, over who asked for
-what, as in "Embarrassingly Shallow Autoencoders" (Steck, 2019). It is solved by people instead of
-kinds, of whom a neighbourhood has fewer. The table says nothing of single people, and a node looks
-up there what its own person has: that never leaves it.
+The recommender learns which product types ("kinds") the same people request. It is a ridge
+regression of each product type on all the others, as in "Embarrassingly Shallow Autoencoders"
+(Steck, 2019). The system is solved in its dual form, over people, because a neighbourhood has fewer
+people than product types. The resulting table describes no individual. Each node looks up its own
+user's items in the table locally, so that information never leaves the node.
 """
 
 from __future__ import annotations
@@ -18,42 +19,52 @@ import numpy as np
 from numpy.typing import NDArray
 
 ADVICE_KINDS_MAX: Final = 2_000
-"""A table of 16 MB; in a neighbourhood more kinds are seldom asked for by three people each."""
+"""Maximum number of product types in the recommender, which gives a weight table of 16 MB.
+
+A neighbourhood rarely has more types that at least three people have requested.
+"""
 ADVICE_PEOPLE_MAX: Final = 2_000
-"""The newest: the time to learn grows with their cube, and is 3 s for as many."""
+"""Maximum number of people to train the recommender on, taking the most recently active.
+
+Training time grows with the cube of this number, and is 3 seconds at the limit.
+"""
 ADVICE_PEOPLE_MIN: Final = 3
-"""What fewer people asked for says more of them than of the thing."""
+"""Minimum number of people who must request a product type for the recommender to include it.
+
+With fewer, the data says more about those people than about the product.
+"""
 REASONS_MAX: Final = 3
-"""More reasons convince nobody."""
+"""Maximum number of reasons given for a recommendation. More would not be more convincing."""
 
 
-# Which offers a person is told of, unasked: those that suit best, and few.
+# Hints: choosing the few best offers to notify the user about, unprompted.
 #
-# A home has habits, as eggs every other week, and is like other homes: both speak for an offer.
-# How much must speak for it follows from what else came lately, so that HINTS_A_WEEK are the best
-# of a week, and not its first.
+# An offer scores well if it matches a household's habits, such as eggs every other week, or if
+# similar households want it. The threshold adapts to the scores of recent offers, so that the
+# `HINTS_A_WEEK` hints go to the best offers of a week and not to the first ones.
 
 HINTS_A_WEEK: Final = 3
-"""More, and people turn them off."""
+"""Maximum number of unsolicited offer notifications per week. With more, people turn them off."""
 WEEK_DAYS: Final = 7.0
 HABIT_DAYS: Final = 90.0
-"""After so many days, what a home got counts for half."""
+"""Half-life in days of the weight of a past acquisition in a household's habits."""
 _REMEMBERED_DAYS: Final = 28.0
 _REMEMBERED_MAX: Final = 2_000
-"""Offers whose worth is remembered, to tell what is good here; a busy street has 70 a day."""
+"""Maximum number of recent offer scores kept to set the hint threshold. Busy areas add 70 a day."""
 _SOON: Final = 0.5
-"""Who got one is served for about half of the time until the next."""
+"""Fraction of the usual interval between purchases for which a household stays supplied."""
 _ALIKE: Final = 0.07
-"""How often a week somebody wants what goes best with all they have."""
+"""Weekly probability that a user wants a product type that has a full recommender score of 1."""
 
 
 @dataclass(frozen=True, slots=True)
 class Suits:
-    """How much an offer suits a home.
+    """The score of a product type for one household, with the reasons for it.
 
     Attributes:
-        chance: about how likely it is wanted within a week.
-        because: the kinds that speak for it; its own kind for a habit.
+        chance: the rough probability that the household wants the product within a week.
+        because: the indexes of the product types behind the score. If the score comes from a habit,
+            this is just the scored type itself.
     """
 
     chance: float
@@ -61,7 +72,7 @@ class Suits:
 
 
 class HomeHabits:
-    """What a home got, and how often."""
+    """Tracks how often and how recently a household has acquired each product type."""
 
     def __init__(self) -> None:
         self._often: dict[int, float] = {}
@@ -69,26 +80,26 @@ class HomeHabits:
         self._since: float | None = None
 
     def got(self, kind: int, day: float) -> None:
-        """Note that the home got one, by a trade, a purchase or a wish fulfilled."""
+        """Record that the household acquired or requested product type `kind` on `day`."""
         self._often[kind] = 1 + self._often.get(kind, 0.0) * _faded(day - self._last.get(kind, day))
         self._last[kind] = day
         self._since = day if self._since is None else min(self._since, day)
 
     @property
     def kinds(self) -> Mapping[int, float]:
-        """What the home has had, and on which day the last time."""
+        """The last day on which the household acquired each product type, by type index."""
         return self._last
 
     def suits(
         self, kind: int, day: float, together: Together | None, has: Collection[int] = ()
     ) -> Suits:
-        """Return how much an offer of a kind suits the home.
+        """Score a product type by the household's habits or, if it is new, by the recommender.
 
         Args:
-            kind: what is on offer.
-            day: on which.
-            together: what goes together; None where that tells nothing.
-            has: things of the home that it did not get here.
+            kind: the index of the product type on offer.
+            day: the current time in days.
+            together: the recommender, or None if it is no better than its baseline.
+            has: further product types that the household owns but did not acquire through passby.
         """
         if kind in self._last and self._since is not None:
             gone = max(day - self._last[kind], 0.0)
@@ -99,7 +110,7 @@ class HomeHabits:
         if together is None:
             return Suits(0.0, ())
         if kind in has:
-            return Suits(0.0, ())  # who has a ladder needs no other
+            return Suits(0.0, ())  # the owner of a ladder needs no second one
         score, because = together.speaks_for(kind, {*self._last, *has})
         return Suits(_ALIKE * min(max(score, 0.0), 1.0), because)
 
@@ -109,10 +120,10 @@ def _faded(days: float) -> float:
 
 
 class Hints:
-    """Chooses what a person is told of.
+    """Decides which offers trigger a notification, allowing only the best `HINTS_A_WEEK`.
 
     Args:
-        told: the days on which there were hints before, the last one last.
+        told: the times of earlier hints in days, oldest first.
     """
 
     def __init__(self, told: Iterable[float] = ()) -> None:
@@ -121,12 +132,14 @@ class Hints:
         self._kinds: deque[tuple[float, str]] = deque(maxlen=HINTS_A_WEEK)
 
     def is_worth(self, chance: float, day: float, kind: str = "") -> bool:
-        """Tell whether the person is told of an offer; each is asked about once.
+        """Return whether to notify the user of an offer, and record the decision.
+
+        Call this once per offer, because each call adds to the scores that set the threshold.
 
         Args:
-            chance: as `Suits.chance`.
-            day: now, in days.
-            kind: what is on offer: of one kind there is one hint a week. "" is like no other.
+            chance: the offer's score, as in `Suits.chance`.
+            day: the current time in days.
+            kind: the product type. Each type gets at most one hint a week, but "" is exempt.
         """
         if any(one == kind != "" and day - told < WEEK_DAYS for told, one in self._kinds):
             return False
@@ -144,25 +157,25 @@ class Hints:
         return True
 
     def _is_enough(self, day: float) -> bool:
-        # Told in the future is told by a wrong clock.
+        # Ignore hints dated in the future, which come from a wrong clock.
         return sum(0 <= day - told < WEEK_DAYS for told in self._told) == HINTS_A_WEEK
 
 
 Table = NDArray[np.float32]
 _BLOCK: Final = 250
-"""Rows that are solved at a time."""
+"""Number of rows per block in the blockwise Gauss-Jordan solver."""
 _STIFFNESS: Final = 0.5
-"""The ridge, as a share of the people: with fewer, less is believed of any pair."""
+"""Strength of the ridge penalty, as a fraction of the number of people in the training data."""
 
 
 @dataclass(frozen=True, slots=True)
 class SuggestedKind:
-    """What somebody might want.
+    """A product type that the recommender suggests for a user.
 
     Attributes:
-        kind: its number.
-        score: only for the order.
-        because: the kinds that speak for it, of what the person has, the strongest first.
+        kind: the index of the product type.
+        score: the recommender's score, which is meaningful only for ranking.
+        because: the user's own product types that contribute to the score, strongest first.
     """
 
     kind: int
@@ -172,18 +185,19 @@ class SuggestedKind:
 
 @dataclass(frozen=True, slots=True)
 class Together:
-    """Which kinds go together.
+    """The trained recommender: a matrix of how strongly each product type predicts another.
 
     Attributes:
-        kinds: the numbers of those that are known, in order.
-        weights: (kinds, kinds): how much having the first speaks for wanting the second.
+        kinds: the sorted indexes of the product types in the matrix.
+        weights: a square matrix. Element (i, j) is how much having `kinds[i]` raises the score of
+            `kinds[j]`.
     """
 
     kinds: NDArray[np.int64]
     weights: NDArray[np.floating[Any]]
 
     def suggest(self, has: Collection[int], most: int) -> list[SuggestedKind]:
-        """Return what goes best with what a person has, at most `most`, none of it theirs."""
+        """Return up to `most` product types that best match those in `has`, excluding `has`."""
         own = np.flatnonzero(np.isin(self.kinds, np.fromiter(has, np.int64, len(has))))
         if not len(own):
             return []
@@ -200,9 +214,10 @@ class Together:
         return found
 
     def speaks_for(self, kind: int, has: Collection[int]) -> tuple[float, tuple[int, ...]]:
-        """Return how much what a person has speaks for wanting a kind, and which of it does most.
+        """Return the score of `kind` for a user who has the types in `has`, and the top reasons.
 
-        0 for what is not known; near 1 where others who have the same nearly all want it.
+        The score is 0 for an unknown product type. It is near 1 if almost everyone with the same
+        items wants `kind`. The reasons are the types in `has` that contribute most.
         """
         at = int(np.searchsorted(self.kinds, kind))
         if at == len(self.kinds) or self.kinds[at] != kind:
@@ -218,11 +233,11 @@ Numbers = Sequence[int] | NDArray[np.integer[Any]]
 
 
 def learn_together(people: Numbers, kinds: Numbers) -> Together:
-    """Learn from who asked for what.
+    """Train the recommender on a chronological list of (person, product type) requests.
 
     Args:
-        people: the number of a person, from 0, for each time that somebody asked, in order of time.
-        kinds: what for, from 0; of the same length.
+        people: the index (from 0) of the person who made each request.
+        kinds: the index (from 0) of the product type of each request. Same length as `people`.
     """
     if not len(people):
         return Together(np.empty(0, np.int64), np.empty((0, 0), np.float32))
@@ -233,7 +248,8 @@ def learn_together(people: Numbers, kinds: Numbers) -> Together:
     shared[np.diag_indices(len(table))] += _STIFFNESS * len(table)
     solved = _solve(shared, table.copy())
     del shared
-    # A kind must not explain itself: what is left of it without it scales the others up.
+    # A product type must not predict itself. Rescale each column to make up for its diagonal
+    # weight, which is set to zero below.
     solved /= 1 - np.einsum("ij,ij->j", table, solved)
     weights: Table = table.T @ solved
     np.fill_diagonal(weights, 0)
@@ -241,13 +257,16 @@ def learn_together(people: Numbers, kinds: Numbers) -> Together:
 
 
 def _who_asked(who: NDArray[np.int64], what: NDArray[np.int64]) -> tuple[NDArray[np.int64], Table]:
-    """Return the kinds that are learnt, and (people, these kinds): 1 where somebody asked."""
+    """Return the product types to train on, and a 0/1 matrix of who requested each of them.
+
+    The matrix has one row per person and one column per returned product type.
+    """
     last = np.full(who.max() + 1, -1)
     last[who] = np.arange(len(who))
     is_heard = np.zeros(len(last), bool)
     is_heard[np.argsort(-last, kind="stable")[:ADVICE_PEOPLE_MAX]] = True
     heard = is_heard[who]
-    # Each pair as one number: a year of a busy street has half a million.
+    # Encode each (person, type) pair as one integer. A busy year has half a million pairs.
     size = int(what.max()) + 1
     asker, asked = np.divmod(np.unique(who[heard] * size + what[heard]), size)
     by_kind = np.bincount(asked)
@@ -261,9 +280,10 @@ def _who_asked(who: NDArray[np.int64], what: NDArray[np.int64]) -> tuple[NDArray
 
 
 def _solve(square: Table, sides: Table) -> Table:
-    """Return `sides`, overwritten by x of `square @ x = sides`; `square` is positive definite.
+    """Solve `square @ x = sides` for a positive definite `square`, and return x.
 
-    Gauss-Jordan by blocks, in place: numpy's solver takes five copies of twice the size.
+    Uses blockwise Gauss-Jordan elimination in place, overwriting both arguments. numpy's solver
+    would make five copies of twice the size.
     """
     blocks = [slice(start, start + _BLOCK) for start in range(0, len(square), _BLOCK)]
     for rows in blocks:
@@ -277,42 +297,50 @@ def _solve(square: Table, sides: Table) -> Table:
 
 
 def popular(kinds: Numbers, has: Collection[int], most: int) -> list[int]:
-    """Return what most is asked for, and not theirs: the simple guess that advice must beat."""
+    """Return up to `most` of the most requested product types that are not in `has`.
+
+    This is the baseline that the recommender must beat.
+    """
     counts = np.bincount(np.asarray(kinds, np.int64)) if len(kinds) else np.empty(0)
     order = np.argsort(-counts, kind="stable")
     return [int(kind) for kind in order[: most + len(has)] if kind not in has][:most]
 
 
-# What to ask for a thing that expires, day by day, and the chance that it goes.
+# Price planning: the price to ask each day for an offer that expires, and its chance of selling.
 #
-# Learnt is the chance that a thing goes within a day, by its price and by the days it has left.
-# Prices are shares of what such things usually cost, so that all kinds teach one table. The plan is
-# found from its end: on the last day the best price is the one with the most to expect, and before
-# it each day weighs a sale now against what the days after are worth.
+# The model is a table of the probability of selling within a day, by price and by days left. Prices
+# are fractions of the usual price of the product type, so all types share one table. The plan is
+# computed by backward induction. On the last day, the best price maximises the expected revenue.
+# Each earlier day weighs a sale now against the expected revenue of the remaining days.
 
 Chances = NDArray[np.float64]
 
 SHARES: Final = np.array([0, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 1.0, 1.15, 1.3, 1.5])
-"""Prices that are looked at, of the usual one; the first is a gift."""
+"""The price levels of the sale model, as fractions of the usual price. The first is a gift."""
 STAGES: Final = (2, 6)
-"""Up to so many days left, buyers see a thing as about to go, or as one to use soon."""
+"""Upper bounds in days left of the sale model's stages: "about to expire" and "use soon".
+
+Offers with more days left are in a third stage.
+"""
 _GUESS: Final = 0.6 * np.exp(-2.2 * SHARES)
-"""The chance a day before anything was seen: a gift goes today or tomorrow, the usual price in two
-weeks."""
+"""Prior probability of selling within a day at each price level in `SHARES`.
+
+A gift goes today or tomorrow, and an offer at the usual price takes two weeks.
+"""
 _GUESS_DAYS: Final = 6.0
-"""The guess counts as if a thing had been on offer for so many days at each price."""
+"""Weight of the prior sale probability, in equivalent days of observation per price level."""
 _SHARED_DAYS: Final = 12.0
-"""What the other stages say counts for so many days."""
+"""Weight, in days of observation, of the all-stage sale probability in each stage's estimate."""
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What to ask.
+    """A day-by-day price schedule for an offer that expires.
 
     Attributes:
-        shares: of the usual price, for each day from today.
-        worth: what is to be expected, as a share of the usual price.
-        goes: the chance that it finds somebody in time.
+        shares: the price for each day from today, as a fraction of the usual price.
+        worth: the expected revenue, as a fraction of the usual price.
+        goes: the probability of selling before the offer expires.
     """
 
     shares: tuple[float, ...]
@@ -322,38 +350,39 @@ class Plan:
 
 @dataclass(eq=False)
 class PastSales:
-    """What happened to things on offer, day by day.
+    """Counts of days on offer and of sales, from which sale probabilities are estimated.
 
     Attributes:
-        offered: days on offer, by stage and price.
-        gone: those on which the thing went.
+        offered: the number of days that offers were open, by stage and price level.
+        gone: the number of those days on which the offer sold.
     """
 
     offered: Chances = field(default_factory=lambda: np.zeros((len(STAGES) + 1, len(SHARES))))
     gone: Chances = field(default_factory=lambda: np.zeros((len(STAGES) + 1, len(SHARES))))
 
     def note(self, days_left: int, share: float, *, gone: bool) -> None:
-        """Take in one day on which a thing was on offer, as `note_days`."""
+        """Record one day on which an offer was open. See `note_days` for the arguments."""
         self.note_days(np.array([days_left]), np.array([share]), np.array([gone]))
 
     def note_days(
         self, days_left: NDArray[Any], shares: NDArray[Any], gone: NDArray[np.bool_]
     ) -> None:
-        """Take in days on which things were on offer.
+        """Record days on which offers were open, with one array element per offer and day.
 
         Args:
-            days_left: before each expires, that day included.
-            shares: its price, of the usual one.
-            gone: whether it went on that day.
+            days_left: the days until the offer expires, including that day.
+            shares: the offer's price as a fraction of the usual price.
+            gone: whether the offer sold on that day.
         """
         at = places(days_left, shares)
         np.add.at(self.offered, at, 1)
         np.add.at(self.gone, at, gone)
 
     def chances(self) -> Chances:
-        """Return the chance that a thing goes within a day, (stages, prices).
+        """Return the probability of selling within a day, of shape (stages, price levels).
 
-        At a lower price it is never smaller: who pays two euro pays one.
+        The probability never rises with the price, since anyone who would pay two euros would also
+        pay one.
         """
         all_offered, all_gone = self.offered.sum(axis=0), self.gone.sum(axis=0)
         shared = _falling(
@@ -370,7 +399,7 @@ class PastSales:
 
 
 def places(days_left: NDArray[Any], shares: NDArray[Any]) -> tuple[NDArray[Any], NDArray[Any]]:
-    """Return where in a table of chances days and prices stand: the price that is nearest."""
+    """Return the (stage, nearest price level) indexes into a table of sale probabilities."""
     between = (SHARES[1:] + SHARES[:-1]) / 2
     return np.searchsorted(STAGES, days_left), np.searchsorted(between, shares)
 
@@ -380,7 +409,7 @@ def _stage(days_left: int) -> int:
 
 
 def _falling(chance: Chances, weight: Chances) -> Chances:
-    """Return the nearest chances that never rise, by weighted squares (pool adjacent violators)."""
+    """Return the weighted least-squares non-increasing fit, by pooling adjacent violators."""
     pools: list[tuple[float, float, int]] = []
     for one, heavy in zip(chance.tolist(), weight.tolist(), strict=True):
         total, weighs, size = one * heavy, heavy, 1
@@ -392,12 +421,12 @@ def _falling(chance: Chances, weight: Chances) -> Chances:
 
 
 def plan(chances: Chances, days: int, least: float = 0.0) -> Plan:
-    """Return the best price for each day.
+    """Return the daily price schedule that maximises an offer's expected revenue.
 
     Args:
-        chances: as `PastSales.chances`.
-        days: left, today included; one at least.
-        least: no price below this share of the usual one.
+        chances: the sale probabilities from `PastSales.chances`.
+        days: the days until the offer expires, including today. Must be at least 1.
+        least: the minimum price, as a fraction of the usual price.
     """
     may = min(least, float(SHARES[-1])) <= SHARES
     worth, goes = 0.0, 0.0
@@ -405,7 +434,7 @@ def plan(chances: Chances, days: int, least: float = 0.0) -> Plan:
     for left in range(1, days + 1):
         chance = chances[_stage(left)]
         value = np.where(may, chance * SHARES + (1 - chance) * worth, -np.inf)
-        # Of two as good ones the lower: then it is used, and not thrown away.
+        # A tie goes to the lower price, so that the goods are more likely used than thrown away.
         at = int(value.argmax())
         worth, goes = float(value[at]), float(chance[at] + (1 - chance[at]) * goes)
         shares.append(float(SHARES[at]))
@@ -413,7 +442,10 @@ def plan(chances: Chances, days: int, least: float = 0.0) -> Plan:
 
 
 def goes_within(chances: Chances, share: float, days: int) -> float:
-    """Return the chance that a thing goes in so many days if its price stays the same."""
+    """Return the probability that an offer sells in its last `days` days at a constant price.
+
+    `share` is the price as a fraction of the usual price. `chances` is from `PastSales.chances`.
+    """
     at = int(np.abs(SHARES - share).argmin())
     stays = np.prod([1 - chances[_stage(left)][at] for left in range(1, days + 1)])
     return float(1 - stays)

@@ -1,4 +1,4 @@
-"""What was learnt, as the sentences that people read, in the terminal and on the pages."""
+"""Formats forecasts and recommendations as translated sentences for the CLI and the web UI."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ QUESTIONS: Final = lines_of(_TABLES["questions"])
 
 
 def wanted_words(wanted: WantedKind) -> str:
-    """Return how much a kind is asked for here; `wanted` as the API answers."""
+    """Describe in a sentence or two how often a product type is requested locally."""
     if wanted["week"] >= 1:
         times = gettext_plural(
             round(wanted["week"]), "about once a week", "about {number} times a week"
@@ -51,13 +51,13 @@ def price_words(
     days: int,
     money: Callable[[int, str], str] = show_money,
 ) -> list[str]:
-    """Return what to ask for a thing, and the chance that it goes.
+    """Return sentences about the typical price of a product and its probability of selling.
 
     Args:
-        price: as the API answers.
-        currency: of it.
-        days: for how long it can be had.
-        money: writes (minor, currency) for people.
+        price: the price suggestion from the API.
+        currency: the currency of the prices.
+        days: how many days the offer will be open.
+        money: formats (amount in minor units, currency) for display.
     """
     usual, low, high, *falling = (
         money(minor, currency)
@@ -103,14 +103,14 @@ def price_words(
 
 
 def gift_words(chance: float) -> str:
-    """Return how soon a gift goes."""
+    """Return a sentence about the probability that a free offer is taken today."""
     if chance >= _LIKELY:
         return _("As a gift it would be gone today.")
     return _("As a gift it goes today with a chance of {chance} %.", chance=_percent(chance))
 
 
 def reason_words(offer: Reasons) -> str:
-    """Return why an offer may suit; `offer` as the API answers."""
+    """Return a sentence that explains why an offer is recommended to the user."""
     if offer["is_habit"]:
         return _("You get one now and then.")
     return _("Who has {things} often asks for it.", things=_(" and ").join(offer["because"][:2]))
@@ -120,13 +120,16 @@ _LIKELY: Final = 0.75
 
 
 def _percent(chance: float) -> int:
-    """Return whole per cent: of a chance nothing finer is known, and nothing is sure."""
+    """Round a probability to a whole percentage from 1 to 99.
+
+    The estimates are no more precise than that, and are never certain.
+    """
     return min(max(round(chance * 100), 1), 99)
 
 
-# What a kind is called in the language that is spoken.
-
-
 def kind_words(kind: str) -> str:
-    """Return "cordless drill" for "tools/cordless-drill", "Akkubohrschrauber" in German."""
+    """Return the display name of a product type in the current language.
+
+    For example, "tools/cordless-drill" is "cordless drill", or "Akkubohrschrauber" in German.
+    """
     return called(kind, current_language().split("-")[0]) or name_of(kind)

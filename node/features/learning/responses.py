@@ -1,4 +1,4 @@
-"""What is answered of what was learnt."""
+"""Response types of the predictions API (see docs/reference/api/predictions.md)."""
 
 from __future__ import annotations
 
@@ -8,7 +8,12 @@ from passby.node.parsing.json_value import Json
 
 
 class WantedKind(TypedDict):
-    """How much a kind is asked for here: times a week, between what, by how many people."""
+    """The local demand forecast for one product type.
+
+    `week` is the expected number of requests next week, and `low` and `high` bound its 90%
+    interval. `people` counts the requesters of the last four weeks. `weekday` is the peak day
+    (Monday is 0), or None if no day stands out.
+    """
 
     kind: str
     name: str
@@ -20,7 +25,7 @@ class WantedKind(TypedDict):
 
 
 class JudgedAnswer(TypedDict):
-    """How a model did beside the simplest guesses, and which of them is used."""
+    """The scores of a model and its baselines on one prediction task, and which one is used."""
 
     question: str
     measure: str
@@ -30,7 +35,7 @@ class JudgedAnswer(TypedDict):
 
 
 class Learnt(TypedDict):
-    """What was learnt, and how each model did beside the simplest guesses."""
+    """The training report: demand forecasts, and each model's evaluation against its baselines."""
 
     at_ms: int | None
     deeds: int
@@ -41,7 +46,11 @@ class Learnt(TypedDict):
 
 
 class UsualPrice(TypedDict):
-    """What one costs, and the chance that it goes at that price, or at a falling one."""
+    """A price suggestion: the typical price and range, and the probabilities of selling.
+
+    `goes` is the probability of selling at the typical price. `falling_goes` is the probability
+    with the day-by-day prices in `falling_minor`.
+    """
 
     usual_minor: int
     low_minor: int
@@ -54,7 +63,7 @@ class UsualPrice(TypedDict):
 
 
 class AboutKind(TypedDict):
-    """What is known of a kind of thing."""
+    """The expected demand and the price suggestion for one product type."""
 
     kind: str
     currency: str
@@ -66,27 +75,31 @@ class AboutKind(TypedDict):
 
 
 class Reasons(TypedDict):
-    """What of the person's own speaks for an offer."""
+    """The reasons for a recommendation.
+
+    `because` names the user's own product types that led to it. `is_habit` is true if the only
+    reason is that the user has acquired this product type before.
+    """
 
     because: list[str]
     is_habit: bool
 
 
 class SuitedOffer(Reasons):
-    """An offer that may suit, and why."""
+    """A recommended offer, with the estimated probability that the user wants it and the reasons."""
 
     lot: Json
     chance: float
 
 
 class Suited(TypedDict):
-    """Open offers that the person may want."""
+    """The open offers recommended to the user, best first."""
 
     offers: list[SuitedOffer]
 
 
 class NextPlace(TypedDict):
-    """Where the person may be in an hour, and what is on offer there."""
+    """A place where the user may be in an hour, with its probability and the offers near it."""
 
     cell: str
     near: str
@@ -95,6 +108,6 @@ class NextPlace(TypedDict):
 
 
 class NextHour(TypedDict):
-    """Where the person may be in an hour."""
+    """The places where the user is likely to be in an hour."""
 
     places: list[NextPlace]

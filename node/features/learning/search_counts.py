@@ -1,8 +1,12 @@
-"""What neighbours looked for in the last season: asked of each once, and pooled.
+"""Counts the user's searches by category, and pools noised counts with peers.
 
-asker     nothing
-answerer  what `encode_searches` says of its last season, behind its length; nothing if it has
-not counted one, or does not tell
+Counts are reported per *season*, a fixed period of twelve weeks. A node polls each peer for its
+report on the previous season, over `SEARCHES_PROTOCOL`:
+
+    request   empty
+    response  a uvarint length, then the report from `encode_searches`
+
+The length is zero if the peer has no report for that season or does not share its counts.
 """
 
 from __future__ import annotations
@@ -31,29 +35,32 @@ from passby.protocol.keys import KEY_BYTES, SIGNATURE_BYTES, SigningKey, verify
 from passby.protocol.limits import SEARCH_CATEGORIES_MAX, SEARCH_COUNT_MAX, SEARCHES_MAX
 
 POOL_ASKED_EVERY_S: Final = 12 * 3600
-"""A season lasts twelve weeks: whoever is missed today is asked tomorrow."""
+"""Seconds between polls of peers for search counts. A season is long, so misses can wait."""
 POOL_HOMES_MAX: Final = 500
-"""Those that came last: more say nothing new of an ordinary home."""
-POOL_HOMES_MIN: Final = 5
-"""Of fewer the noise tells more than the homes."""
+"""Maximum number of nodes' search reports to store. More would not improve the estimate.
 
-# What a home has looked for in a season, by category, as it tells its neighbours.
+The reports that were received first are dropped first.
+"""
+POOL_HOMES_MIN: Final = 5
+"""Minimum number of search reports needed for an estimate. With fewer, the noise dominates."""
+
+# Wire format of a node's search report for one season:
 #
 #     signature[64] ‖ 0x01 'P' 'S' '1' ‖ msgpack [author, season u16, [[category, count], ...]]
 #
-# `count` was cut off and has noise on it before it is signed, so it may be below zero. Categories
-# are in order, each once. A season has SEASON_DAYS days and is numbered from 1970.
+# `count` is capped and noised before signing, so it can be negative. Categories are sorted and
+# unique. A season lasts `SEASON_DAYS` days, and seasons are numbered from 1970.
 
 PREFIX: Final = b"\x01PS1"
 SEASON_DAYS: Final = 84
-"""Twelve weeks: a shorter time would need as much noise for fewer counts."""
+"""Days in one reporting period. A shorter one would need the same noise for smaller counts."""
 _SEASON_MS: Final = SEASON_DAYS * 86_400_000
 _CATEGORY_MAX: Final = 64
 
 
 @dataclass(frozen=True, slots=True)
 class HomeSearches:
-    """What a home says of a season."""
+    """One node's search report: its noised search counts per category for one season."""
 
     author: bytes
     season: int
@@ -61,19 +68,23 @@ class HomeSearches:
 
 
 def season_at(at_ms: int) -> int:
-    """Return the number of the season in which a moment lies."""
+    """Return the number of the season (twelve-week reporting period) that contains `at_ms`."""
     return at_ms // _SEASON_MS
 
 
 def encode_searches(key: SigningKey, season: int, counts: Mapping[str, int]) -> bytes:
-    """Return what a home says, signed."""
+    """Encode and sign a search report. The counts must already be noised."""
     said: list[Value] = [[category, counts[category]] for category in sorted(counts)]
     packed = PREFIX + encode([key.public, season, said])
     return key.sign(packed) + packed
 
 
 def parse_searches(data: bytes) -> HomeSearches:
-    """Read what a home says."""
+    """Parse a peer's search report and verify its signature.
+
+    Raises:
+        RemoteError: the report is malformed or its signature is invalid.
+    """
     signed = data[SIGNATURE_BYTES:]
     if len(data) > SEARCHES_MAX or not signed.startswith(PREFIX):
         raise RemoteError(Code.MALFORMED, "no searches of a season")
@@ -108,38 +119,41 @@ def _counted(said: Value) -> tuple[str, int]:
 
 log = logging.getLogger(__name__)
 
-# What neighbours look for, pooled without telling what anybody looked for.
+# Differential privacy and robust pooling of search counts.
 #
-# Each node counts at home what its person searches, misses and runs out of, by category. Once a
-# season it gives its neighbours these counts, cut off at COUNT_CAP and with noise on each: one
-# search more or less changes the chance of what is seen by a factor of e at most (differential
-# privacy with epsilon 1, by the two-sided geometric mechanism of Ghosh, Roughgarden and
-# Sundararajan, 2012).
+# Each node counts its user's searches by category. Once per season, it caps the counts at
+# `COUNT_CAP` and adds noise to each before sharing them. One search more or fewer changes the
+# probability of any report by at most a factor of e. This is differential privacy with epsilon 1,
+# using the two-sided geometric mechanism of Ghosh, Roughgarden and Sundararajan (2012).
 #
-# Who lies can only lie up to the cap. A node that says much of everything is left out, and so is
-# a count far from what all others say of that category.
+# Clipping limits the influence of a dishonest peer. Pooling also discards reports with high counts
+# in many categories, and single counts that are far from the other reports for their category.
 
 Reports = NDArray[np.int64]
 
 COUNT_CAP: Final = 24
-"""Twice a week; who looks more often for the same is one person all the same."""
+"""Cap on a category's search count per season, which equals two searches a week.
+
+Someone who searches more often is still only one person.
+"""
 EPSILON: Final = 1.0
 _NOISE_VARIANCE: Final = 2 * np.exp(-EPSILON) / (1 - np.exp(-EPSILON)) ** 2
 _MUCH: Final = 0.6 * COUNT_CAP
 _OF_EVERYTHING: Final = 1 / 3
 _FAR: Final = 4.0
-"""Standard deviations from what others say."""
+"""Standard deviations from the pooled mean beyond which a reported count is discarded."""
 _UNLIKE: Final = 1.0
-"""Homes differ in what they want by as much as their mean."""
+"""Assumed standard deviation of true search counts between households, relative to their mean."""
 _ROUNDS: Final = 4
 
 
 def noised(counts: Reports, dice: np.random.Generator) -> Reports:
-    """Return counts as neighbours may see them.
+    """Cap search counts and add two-sided geometric noise, so that they can be shared.
 
     Args:
-        counts: of a season, by category.
-        dice: must be seeded by the system's chance: whoever can guess it takes the noise off.
+        counts: the search counts of one season, by category.
+        dice: the random generator. Seed it from the operating system's entropy, because anyone who
+            can guess the seed can remove the noise.
     """
     stop = 1 - np.exp(-EPSILON)
     noise = dice.geometric(stop, counts.shape) - dice.geometric(stop, counts.shape)
@@ -148,10 +162,11 @@ def noised(counts: Reports, dice: np.random.Generator) -> Reports:
 
 
 def pooled(reports: Reports) -> NDArray[np.float64]:
-    """Return what an ordinary home looks for in a season, by category.
+    """Return a robust estimate of a typical household's searches per season in each category.
 
     Args:
-        reports: (homes, categories), as `noised` makes them; any number may stand there.
+        reports: noised counts of shape (nodes, categories). They are untrusted, so any value may
+            occur.
     """
     said = np.clip(reports, -COUNT_CAP, 2 * COUNT_CAP).astype(float)
     said = said[(said > _MUCH).mean(axis=1) < _OF_EVERYTHING]
@@ -166,11 +181,11 @@ def pooled(reports: Reports) -> NDArray[np.float64]:
     return ordinary
 
 
-# What this person looks for, counted by category and season; it is told only with noise on it.
+# The user's own search counts, which leave the node only with noise added.
 
 
 class _KeptSearches(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Attributes: the season of now with its counts; the last one, signed, as it is told."""
+    """Stored state: the current season, its exact counts, and the previous season's signed report."""
 
     season: int = 0
     counts: dict[str, int] = {}
@@ -178,14 +193,15 @@ class _KeptSearches(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class OwnSearches:
-    """Counts searches.
+    """Counts the user's searches by category and produces one noised report per season.
 
     Args:
-        path: the private file; None keeps them in memory.
-        key: signs what is told.
-        categories: gives those that are counted.
-        clock: returns Unix milliseconds.
-        draw: gives so many random bytes.
+        path: the private file that stores the counts, or None to keep them in memory.
+        key: the device key that signs the reports.
+        meanings: maps the text of a search to a category.
+        categories: returns the top-level categories that are counted.
+        clock: returns the current time in Unix milliseconds.
+        draw: returns the given number of random bytes, which seed the noise.
     """
 
     def __init__(
@@ -205,7 +221,7 @@ class OwnSearches:
         self._draw = draw
 
     def note(self, text: str) -> None:
-        """Count a search; one that cannot be kept is lost."""
+        """Count a search under its top-level category. If saving fails, the search is lost."""
         category = self._meanings.category(text).partition(SEPARATOR)[0]
         if category == OTHER or category not in self._categories():
             return
@@ -215,19 +231,23 @@ class OwnSearches:
 
     @property
     def counts(self) -> dict[str, int]:
-        """What was looked for in this season."""
+        """The user's exact search counts per category in the current season."""
         return self._now().counts
 
     def told(self) -> bytes:
-        """Return what neighbours are told of the last season; b"" for nothing.
+        """Return the signed, noised report on the previous season, or b"" if there is none.
 
-        It is the same whoever asks, and however often: whoever could ask again for other noise
-        would take it off.
+        Every call in a season returns the same report. A peer that could get fresh noise by asking
+        again could average the noise away.
         """
         return self._now().told
 
     def _now(self) -> _KeptSearches:
-        """Return what is kept; at the end of a season its counts get their noise, and go."""
+        """Return the stored state, first starting a new season if the stored one has ended.
+
+        The counts of the season that just ended become a noised report, and the exact counts are
+        discarded.
+        """
         kept, season = self._file.read(), season_at(self._clock())
         if kept.season == season:
             return kept
@@ -255,19 +275,19 @@ SEARCHES_PROTOCOL: Final = "/passby/searches/1"
 class _KeptHomes(msgspec.Struct, frozen=True, omit_defaults=True):
     season: int = 0
     homes: dict[str, dict[str, int]] = {}
-    """Author, hex -> its counts by category."""
+    """Maps each author's public key, in hex, to their reported search counts per category."""
 
 
 class SearchPool:
-    """Tells neighbours what was looked for here, and asks them.
+    """Serves this node's search report to peers, and collects and pools their reports.
 
     Args:
-        path: the private file of what they said; None keeps it in memory.
-        network: carries the streams; its handler is set at once.
-        told: gives what this home says, b"" for nothing.
-        clock: returns Unix milliseconds.
-        author_of: returns whose node a neighbour has proven to be: it speaks for that home alone,
-            and not for ever new ones.
+        path: the private file that stores peers' reports, or None to keep them in memory.
+        network: the network, on which the protocol handler is registered immediately.
+        told: returns this node's report, or b"" if there is none to share.
+        clock: returns the current time in Unix milliseconds.
+        author_of: returns the device key that a peer has proven to own. Only a report signed by
+            that key is accepted, so one peer cannot submit reports under many keys.
     """
 
     def __init__(
@@ -290,7 +310,7 @@ class SearchPool:
         await stream.send_all(encode_uvarint(len(said)) + said)
 
     async def run(self) -> None:
-        """Ask neighbours now and then, until cancelled."""
+        """Poll peers for their reports every `POOL_ASKED_EVERY_S` seconds, until cancelled."""
         while True:
             await trio.sleep(POOL_ASKED_EVERY_S)
             await self.ask()
@@ -327,9 +347,9 @@ class SearchPool:
         return kept.homes if kept.season == season else {}
 
     def wanted(self) -> dict[str, float]:
-        """Return how often an ordinary home looked for each category in the last season.
+        """Return a typical household's number of searches per category in the previous season.
 
-        Empty while fewer than POOL_HOMES_MIN have said so.
+        The result is empty while there are fewer than `POOL_HOMES_MIN` reports.
         """
         homes = list(self._of(season_at(self._clock()) - 1).values())
         if len(homes) < POOL_HOMES_MIN:

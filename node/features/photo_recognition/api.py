@@ -1,4 +1,4 @@
-"""Photos: what one shows, by a model that runs on this machine and is fetched when it is wanted."""
+"""API for recognising items in photos, with a local model that is downloaded on request."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class PhotoRecognitionFeature(NodeFeature):
-    """Names what own photos show."""
+    """Feature that suggests names for the items in the user's photos, and manages its model."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.photo_recognition.model_manager import PhotoModel
@@ -24,18 +24,20 @@ class PhotoRecognitionFeature(NodeFeature):
 
     @route("GET /v1/photo-model")
     async def model(self) -> ModelState:
-        """Tell whether the model that names photos is here."""
+        """Return whether the photo recognition model is installed, and the download progress."""
         return self._model.state()
 
     @route("POST /v1/photo-model")
-    async def want(self, wanted: bool = True) -> ModelState:  # noqa: FBT001, FBT002  # a question of the API
-        """Begin to fetch the model from the Hugging Face hub; or delete it."""
+    # set by keyword from the API
+    async def want(self, wanted: bool = True) -> ModelState:  # noqa: FBT001, FBT002
+        """Start downloading the model from the Hugging Face hub, or delete it if not `wanted`."""
         self._model.want(wanted=wanted)
         return self._model.state()
 
     @route("GET /v1/pictures/{id}/names")
-    async def names(self, id: str, several: bool = False) -> PhotoNames:  # noqa: FBT001, FBT002  # the same
-        """Return three names for what a photo shows; with `several`, one for each thing in it."""
+    # set by keyword from the API
+    async def names(self, id: str, several: bool = False) -> PhotoNames:  # noqa: FBT001, FBT002
+        """Suggest up to three names for the item in a photo, or one per item with `several`."""
         looks = self._looking()
         return (
             {"names": await looks.several(id), "gtin": None} if several else await looks.names(id)
@@ -43,7 +45,11 @@ class PhotoRecognitionFeature(NodeFeature):
 
     @route("GET /v1/pictures/{id}/mine")
     async def mine(self, id: str) -> LikeThings:
-        """Return which things at home a photo may show; ask again while photos are `left`."""
+        """Return the inventory items that a photo may show.
+
+        Each call analyses only a few new inventory photos. Repeat it until `left` in the response
+        is 0.
+        """
         return await self._looking().mine(id)
 
     def _looking(self) -> Looks:

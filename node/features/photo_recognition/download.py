@@ -1,12 +1,14 @@
-"""Fetches the model from the Hugging Face hub: a program that the node starts, and that ends.
+"""The subprocess that downloads the photo recognition model from the Hugging Face hub.
 
     python -m passby.node.features.photo_recognition.download FILE
 
-Of the hub's file only its head and the half for photos are asked for. They grow in FILE.part, and a
-later run goes on where one was cut off. Once their checksum is right they become FILE, with a byte
-for each weight. The hub learns this machine's address; no token is sent.
+Only two byte ranges of the hub's safetensors file are requested: the header and the vision encoder.
+They are appended to a `.part` file next to FILE, so a later run can resume an interrupted download.
+Once the checksum matches, the weight matrices are quantised to one byte per weight and written to
+FILE. The hub sees this machine's IP address. No access token is sent.
 
-Source: https://huggingface.co/docs/huggingface_hub/package_reference/environment_variables
+The environment variables that configure the download are described at
+https://huggingface.co/docs/huggingface_hub/package_reference/environment_variables
 """
 
 from __future__ import annotations
@@ -30,12 +32,14 @@ from passby.node.features.photo_recognition.limits import HUB_SILENT_S, Failed
 
 
 class HubFile(NamedTuple):
-    """A safetensors file at the hub.
+    """A safetensors file on the Hugging Face hub, and the byte ranges that we download from it.
 
     Attributes:
-        name, revision: of its model.
-        head_end, half_at, size: where its head ends, the half for photos begins, and it ends.
-        sha256: of head and half, hex.
+        name, revision: the model's repository and commit.
+        head_end: the offset at which the header ends.
+        half_at: the offset at which the vision encoder's weights begin.
+        size: the size of the whole file, where those weights end.
+        sha256: the hash of the header followed by the vision encoder's weights, in hex.
     """
 
     name: str
@@ -47,7 +51,7 @@ class HubFile(NamedTuple):
 
     @property
     def fetched(self) -> int:
-        """Bytes of head and half."""
+        """The total number of bytes to download: the header plus the vision encoder's weights."""
         return self.head_end + self.size - self.half_at
 
 
@@ -63,19 +67,20 @@ _PIECE: Final = 2**20
 
 
 class FetchError(Exception):
-    """The model has not come; its argument is one of `Failed`."""
+    """The model download failed. The exception's argument is the `Failed` exit code."""
 
 
 def fetch(file: Path, source: HubFile = HUB) -> None:
-    """Have the model in `file`, whole or not at all.
+    """Download the model and create `file` atomically. Does nothing if `file` already exists.
 
     Raises:
-        FetchError: it has not come.
+        FetchError: the download, its checksum or writing to disk failed.
     """
     try:
         for folder in (file.parent.parent, file.parent):
             folder.mkdir(0o700, parents=True, exist_ok=True)
-        # That of a node which was killed may still run. The files come and go; their folder stays.
+        # A download started by a node that was killed may still be running, so take a lock. Lock
+        # the directory, because the files in it are replaced.
         turn = os.open(file.parent, os.O_RDONLY)
         try:
             fcntl.flock(turn, fcntl.LOCK_EX)
@@ -103,7 +108,7 @@ def _fetch(file: Path, source: HubFile) -> None:
                 raise FetchError(Failed.CHECKSUM)
         _make_small(part, source.head_end, new)
         new.replace(file)
-    except OSError:  # the ledger lives on this disk, too, and needs the room back
+    except OSError:  # free the space, because the ledger is on the same disk
         new.unlink(missing_ok=True)
         part.unlink(missing_ok=True)
         raise
@@ -111,7 +116,7 @@ def _fetch(file: Path, source: HubFile) -> None:
 
 
 def _pieces(source: HubFile, begin: int, end: int) -> Iterator[bytes]:
-    """Yield the bytes of the hub's file from `begin` up to `end`."""
+    """Download and yield the bytes of the hub's file from offset `begin` up to `end`."""
     told = os.environ.get
     if told("HF_HUB_OFFLINE", "").upper() in {"1", "ON", "YES", "TRUE"}:
         raise FetchError(Failed.OFFLINE)
@@ -119,17 +124,19 @@ def _pieces(source: HubFile, begin: int, end: int) -> Iterator[bytes]:
     address = f"{hub}/{source.name}/resolve/{source.revision}/model.safetensors"
     silent_s = told("HF_HUB_DOWNLOAD_TIMEOUT", "")
     try:
-        # It heeds SSL_CERT_FILE and SSL_CERT_DIR, as urlopen does HTTPS_PROXY and NO_PROXY.
+        # The default context honours SSL_CERT_FILE and SSL_CERT_DIR, and `urlopen` honours
+        # HTTPS_PROXY and NO_PROXY.
         trusted = ssl.create_default_context(
             cafile=told("REQUESTS_CA_BUNDLE") or told("CURL_CA_BUNDLE")
         )
         headers = {"Range": f"bytes={begin}-{end - 1}", "User-Agent": "passby"}
-        asked = Request(address, headers=headers)  # noqa: S310 - the person's own setting
+        asked = Request(address, headers=headers)  # noqa: S310 - the URL is the user's own setting
         timeout = int(silent_s) if silent_s.isdigit() else HUB_SILENT_S
-        with urlopen(asked, timeout=timeout, context=trusted) as answer:  # noqa: S310 - the same
-            if answer.headers.get_content_type() == "text/html":  # a proxy's page would spoil all
+        with urlopen(asked, timeout=timeout, context=trusted) as answer:  # noqa: S310 - as above
+            # A proxy's HTML page would corrupt the partial download.
+            if answer.headers.get_content_type() == "text/html":
                 raise FetchError(Failed.REFUSED)
-            # A mirror may know no ranges, and send all.
+            # A mirror may ignore the Range header and send the whole file.
             at = begin if answer.status == HTTPStatus.PARTIAL_CONTENT else 0
             while at < end and (piece := answer.read(min(_PIECE, end - at))):
                 yield piece[max(begin - at, 0) :]
@@ -145,7 +152,10 @@ def _pieces(source: HubFile, begin: int, end: int) -> Iterator[bytes]:
 
 
 def _make_small(part: Path, head_end: int, new: Path) -> None:
-    """Write the weights as `Siglip` takes them; the file is on the disk when this returns."""
+    """Quantise the downloaded weight matrices to int8, and write them to `new` for `Siglip`.
+
+    The file has been synced to disk when this returns.
+    """
     import numpy as np
 
     from passby.node.features.photo_recognition.image_encoder import tensors

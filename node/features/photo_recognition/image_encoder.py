@@ -1,7 +1,7 @@
-"""The network that turns a photo into a vector, in numpy: SigLIP, base size, patches of 16.
+"""A numpy implementation of the SigLIP image encoder (base size, 16-pixel patches).
 
-The vector of a photo lies near that of the words which describe it, and near those of other photos
-of the same thing.
+The encoder maps a photo to an embedding vector. That vector lies close to the embeddings of texts
+that describe the photo, and to those of other photos of the same object.
 
 Source: Zhai, Mustafa, Kolesnikov and Beyer, "Sigmoid Loss for Language Image Pre-Training", 2023.
 """
@@ -18,32 +18,32 @@ from numpy.typing import NDArray
 Floats = NDArray[np.float32]
 
 SIDE: Final = 224
-"""Pixels of the square into which a photo is squeezed."""
+"""Side length in pixels of the square to which a photo is resized for the encoder."""
 _PATCH: Final = 16
 _HEADS: Final = 12
 
 
 class Siglip:
-    """One half of the model, that for photos or that for words.
+    """One of SigLIP's two transformer encoders, for either images or text.
 
     Args:
-        weights: by the names that the hub has, without that of the half. A matrix may be whole
-            numbers, with a factor for each row under its name and ".scale". Each is read when it is
-            needed, so that only one is in memory.
+        weights: the tensors by their names on the hub, without the "vision_model." or "text_model."
+            prefix. A matrix may be quantised to integers, with its per-row scale stored under its
+            name plus ".scale". Each tensor is read on demand, so only one needs to be in memory.
     """
 
     def __init__(self, weights: Mapping[str, Floats]) -> None:
         self._weights = weights
 
     def __getitem__(self, name: str) -> Floats:
-        """Return the weights of this name."""
+        """Return the named tensor as float32, dequantising it if necessary."""
         found = self._weights[name].astype(np.float32, copy=False)
         if f"{name}.scale" in self._weights:
             found *= self._weights[f"{name}.scale"]
         return found
 
     def vectors(self, pixels: NDArray[np.uint8]) -> Floats:
-        """Return (photos, 768), each of length 1, for (photos, SIDE, SIDE, 3) in RGB."""
+        """Embed RGB images of shape (photos, SIDE, SIDE, 3) as unit vectors, (photos, 768)."""
         number, rows = len(pixels), SIDE // _PATCH
         cut = pixels.reshape(number, rows, _PATCH, rows, _PATCH, 3).transpose(0, 1, 3, 5, 2, 4)
         x = cut.reshape(number, rows * rows, -1).astype(np.float32) / 127.5 - 1
@@ -51,7 +51,7 @@ class Siglip:
         x = self.norm(
             self.encoded(x + self["embeddings.position_embedding.weight"]), "post_layernorm."
         )
-        # One learnt question, the probe, gathers from all patches.
+        # Attention pooling: one learnt query, the probe, attends to all patches.
         asked, _, _ = np.split(self.linear(self["head.probe"], "head.attention.in_proj_"), 3, -1)
         _, keys, values = np.split(self.linear(x, "head.attention.in_proj_"), 3, -1)
         x = self.linear(_attended(asked, keys, values), "head.attention.out_proj.")
@@ -59,7 +59,11 @@ class Siglip:
         return unit(x[:, 0])
 
     def encoded(self, x: Floats, times: Floats | float = 1) -> Floats:
-        """Return (inputs, tokens, 768) after all layers; a token counts so many `times`."""
+        """Run `x`, of shape (inputs, tokens, 768), through all the transformer layers.
+
+        `times` multiplies each token's attention weight, so that one token can stand in for several
+        identical ones.
+        """
         layers = (f"encoder.layers.{number}." for number in count())
         for layer in takewhile(lambda one: f"{one}mlp.fc1.bias" in self._weights, layers):
             y = self.norm(x, f"{layer}layer_norm1.")
@@ -71,21 +75,21 @@ class Siglip:
         return x
 
     def linear(self, x: Floats, name: str) -> Floats:
-        """Return `x` times the matrix of this name, plus its bias."""
+        """Apply the linear layer whose weight and bias tensors have the prefix `name`."""
         matrix = self[f"{name}weight"]
         found = x.reshape(-1, x.shape[-1]) @ matrix.reshape(len(matrix), -1).T
         found += self[f"{name}bias"]
         return found.reshape(*x.shape[:-1], -1)
 
     def norm(self, x: Floats, name: str) -> Floats:
-        """Return the layer norm of `x`."""
+        """Apply the layer normalisation whose weight and bias tensors have the prefix `name`."""
         x = x - x.mean(-1, keepdims=True)
         x /= np.sqrt((x * x).mean(-1, keepdims=True) + 1e-6)
         return x * self[f"{name}weight"] + self[f"{name}bias"]
 
     def _mlp(self, x: Floats, name: str) -> Floats:
         x = self.linear(x, f"{name}fc1.")
-        for row in x.reshape(-1, 1, x.shape[-1]):  # GELU, in pieces that stay in the cache
+        for row in x.reshape(-1, 1, x.shape[-1]):  # GELU, row by row to stay in the CPU cache
             row[:] *= 0.5 + 0.5 * np.tanh(row * (0.7978846 + 0.0356774 * row * row))
         return self.linear(x, f"{name}fc2.")
 
@@ -101,7 +105,7 @@ def _attended(asked: Floats, keys: Floats, values: Floats, times: Floats | float
 
 
 def unit(vectors: Floats) -> Floats:
-    """Return each row at length 1."""
+    """Return the vectors scaled to unit length along the last axis."""
     found: Floats = vectors / np.linalg.norm(vectors, axis=-1, keepdims=True)
     return found
 
@@ -109,12 +113,12 @@ def unit(vectors: Floats) -> Floats:
 def tensors(
     head: Mapping[str, Mapping[str, list[int]]], data: NDArray[np.uint8], half: str
 ) -> dict[str, Floats]:
-    """Return one half of a safetensors file of 32-bit numbers.
+    """Return one encoder's float32 tensors from a safetensors file, by name without the prefix.
 
     Args:
-        head: its JSON.
-        data: its end, which has all of that half.
-        half: "vision_model." or "text_model.".
+        head: the file's parsed JSON header.
+        data: the tail of the file, which must contain all of that encoder's tensors.
+        half: the encoder's name prefix, "vision_model." or "text_model.".
     """
     places = {name: one for name, one in head.items() if "data_offsets" in one}
     missing = max(one["data_offsets"][1] for one in places.values()) - len(data)
