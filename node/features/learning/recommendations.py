@@ -48,12 +48,12 @@ HINTS_A_WEEK: Final = 3
 WEEK_DAYS: Final = 7.0
 HABIT_DAYS: Final = 90.0
 """Half-life in days of the weight of a past acquisition in a household's habits."""
-_REMEMBERED_DAYS: Final = 28.0
-_REMEMBERED_MAX: Final = 2_000
+_SCORE_WINDOW_DAYS: Final = 28.0
+_RECENT_SCORES_MAX: Final = 2_000
 """Maximum number of recent offer scores kept to set the hint threshold. Busy areas add 70 a day."""
-_SOON: Final = 0.5
+_SUPPLIED_FRACTION: Final = 0.5
 """Fraction of the usual interval between purchases for which a household stays supplied."""
-_ALIKE: Final = 0.07
+_FULL_SCORE_PROBABILITY: Final = 0.07
 """Weekly probability that a user wants a product type that has a full recommender score of 1."""
 
 
@@ -75,20 +75,22 @@ class HomeHabits:
     """Tracks how often and how recently a household has acquired each product type."""
 
     def __init__(self) -> None:
-        self._often: dict[int, float] = {}
-        self._last: dict[int, float] = {}
-        self._since: float | None = None
+        self._decayed_counts: dict[int, float] = {}
+        self._last_day: dict[int, float] = {}
+        self._first_day: float | None = None
 
     def got(self, kind: int, day: float) -> None:
         """Record that the household acquired or requested product type `kind` on `day`."""
-        self._often[kind] = 1 + self._often.get(kind, 0.0) * _faded(day - self._last.get(kind, day))
-        self._last[kind] = day
-        self._since = day if self._since is None else min(self._since, day)
+        self._decayed_counts[kind] = 1 + self._decayed_counts.get(kind, 0.0) * _decay(
+            day - self._last_day.get(kind, day)
+        )
+        self._last_day[kind] = day
+        self._first_day = day if self._first_day is None else min(self._first_day, day)
 
     @property
     def kinds(self) -> Mapping[int, float]:
         """The last day on which the household acquired each product type, by type index."""
-        return self._last
+        return self._last_day
 
     def suits(
         self, kind: int, day: float, together: Together | None, has: Collection[int] = ()
@@ -101,21 +103,25 @@ class HomeHabits:
             together: the recommender, or None if it is no better than its baseline.
             has: further product types that the household owns but did not acquire through passby.
         """
-        if kind in self._last and self._since is not None:
-            gone = max(day - self._last[kind], 0.0)
-            seen_days = min(day - self._since, HABIT_DAYS / math.log(2)) + WEEK_DAYS
-            weekly = self._often[kind] * _faded(gone) * WEEK_DAYS / seen_days
-            served = math.exp(-gone * weekly / (WEEK_DAYS * _SOON))
-            return Suits((1 - math.exp(-weekly)) * (1 - served), (kind,))
+        if kind in self._last_day and self._first_day is not None:
+            days_since_last = max(day - self._last_day[kind], 0.0)
+            observed_days = min(day - self._first_day, HABIT_DAYS / math.log(2)) + WEEK_DAYS
+            weekly_rate = (
+                self._decayed_counts[kind] * _decay(days_since_last) * WEEK_DAYS / observed_days
+            )
+            still_supplied = math.exp(
+                -days_since_last * weekly_rate / (WEEK_DAYS * _SUPPLIED_FRACTION)
+            )
+            return Suits((1 - math.exp(-weekly_rate)) * (1 - still_supplied), (kind,))
         if together is None:
             return Suits(0.0, ())
         if kind in has:
             return Suits(0.0, ())  # the owner of a ladder needs no second one
-        score, because = together.speaks_for(kind, {*self._last, *has})
-        return Suits(_ALIKE * min(max(score, 0.0), 1.0), because)
+        score, reasons = together.speaks_for(kind, {*self._last_day, *has})
+        return Suits(_FULL_SCORE_PROBABILITY * min(max(score, 0.0), 1.0), reasons)
 
 
-def _faded(days: float) -> float:
+def _decay(days: float) -> float:
     return math.exp2(-max(days, 0.0) / HABIT_DAYS)
 
 
@@ -127,9 +133,9 @@ class Hints:
     """
 
     def __init__(self, told: Iterable[float] = ()) -> None:
-        self._seen: deque[tuple[float, float]] = deque(maxlen=_REMEMBERED_MAX)
-        self._told: deque[float] = deque(told, HINTS_A_WEEK)
-        self._kinds: deque[tuple[float, str]] = deque(maxlen=HINTS_A_WEEK)
+        self._recent_scores: deque[tuple[float, float]] = deque(maxlen=_RECENT_SCORES_MAX)
+        self._hint_days: deque[float] = deque(told, HINTS_A_WEEK)
+        self._hinted_kinds: deque[tuple[float, str]] = deque(maxlen=HINTS_A_WEEK)
 
     def is_worth(self, chance: float, day: float, kind: str = "") -> bool:
         """Return whether to notify the user of an offer, and record the decision.
@@ -141,30 +147,35 @@ class Hints:
             day: the current time in days.
             kind: the product type. Each type gets at most one hint a week, but "" is exempt.
         """
-        if any(one == kind != "" and day - told < WEEK_DAYS for told, one in self._kinds):
+        if any(
+            hinted_kind == kind != "" and day - hinted_day < WEEK_DAYS
+            for hinted_day, hinted_kind in self._hinted_kinds
+        ):
             return False
-        while self._seen and self._seen[0][0] < day - _REMEMBERED_DAYS:
-            self._seen.popleft()
-        self._seen.append((day, chance))
-        if chance <= 0 or self._is_enough(day):
+        while self._recent_scores and self._recent_scores[0][0] < day - _SCORE_WINDOW_DAYS:
+            self._recent_scores.popleft()
+        self._recent_scores.append((day, chance))
+        if chance <= 0 or self._weekly_limit_reached(day):
             return False
-        weeks = max(day - self._seen[0][0], WEEK_DAYS) / WEEK_DAYS
-        better = sum(other > chance for _, other in self._seen)
-        if better >= HINTS_A_WEEK * weeks:
+        weeks = max(day - self._recent_scores[0][0], WEEK_DAYS) / WEEK_DAYS
+        better_offers = sum(other_score > chance for _, other_score in self._recent_scores)
+        if better_offers >= HINTS_A_WEEK * weeks:
             return False
-        self._told.append(day)
-        self._kinds.append((day, kind))
+        self._hint_days.append(day)
+        self._hinted_kinds.append((day, kind))
         return True
 
-    def _is_enough(self, day: float) -> bool:
+    def _weekly_limit_reached(self, day: float) -> bool:
         # Ignore hints dated in the future, which come from a wrong clock.
-        return sum(0 <= day - told < WEEK_DAYS for told in self._told) == HINTS_A_WEEK
+        return (
+            sum(0 <= day - hinted_day < WEEK_DAYS for hinted_day in self._hint_days) == HINTS_A_WEEK
+        )
 
 
 Table = NDArray[np.float32]
-_BLOCK: Final = 250
+_BLOCK_ROWS: Final = 250
 """Number of rows per block in the blockwise Gauss-Jordan solver."""
-_STIFFNESS: Final = 0.5
+_RIDGE_PER_PERSON: Final = 0.5
 """Strength of the ridge penalty, as a fraction of the number of people in the training data."""
 
 
@@ -198,20 +209,24 @@ class Together:
 
     def suggest(self, has: Collection[int], most: int) -> list[SuggestedKind]:
         """Return up to `most` product types that best match those in `has`, excluding `has`."""
-        own = np.flatnonzero(np.isin(self.kinds, np.fromiter(has, np.int64, len(has))))
-        if not len(own):
+        owned = np.flatnonzero(np.isin(self.kinds, np.fromiter(has, np.int64, len(has))))
+        if not len(owned):
             return []
-        speaks = self.weights[own].astype(np.float32)
-        score = speaks.sum(axis=0)
-        score[own] = -np.inf
-        found = []
-        for at in np.argsort(-score, kind="stable")[:most]:
-            if score[at] <= 0:
+        contributions = self.weights[owned].astype(np.float32)
+        score = contributions.sum(axis=0)
+        score[owned] = -np.inf
+        suggestions = []
+        for column in np.argsort(-score, kind="stable")[:most]:
+            if score[column] <= 0:
                 break
-            best = np.argsort(-speaks[:, at], kind="stable")[:REASONS_MAX]
-            because = tuple(int(self.kinds[own[one]]) for one in best if speaks[one, at] > 0)
-            found.append(SuggestedKind(int(self.kinds[at]), float(score[at]), because))
-        return found
+            strongest = np.argsort(-contributions[:, column], kind="stable")[:REASONS_MAX]
+            reasons = tuple(
+                int(self.kinds[owned[row]]) for row in strongest if contributions[row, column] > 0
+            )
+            suggestions.append(
+                SuggestedKind(int(self.kinds[column]), float(score[column]), reasons)
+            )
+        return suggestions
 
     def speaks_for(self, kind: int, has: Collection[int]) -> tuple[float, tuple[int, ...]]:
         """Return the score of `kind` for a user who has the types in `has`, and the top reasons.
@@ -219,14 +234,14 @@ class Together:
         The score is 0 for an unknown product type. It is near 1 if almost everyone with the same
         items wants `kind`. The reasons are the types in `has` that contribute most.
         """
-        at = int(np.searchsorted(self.kinds, kind))
-        if at == len(self.kinds) or self.kinds[at] != kind:
+        column = int(np.searchsorted(self.kinds, kind))
+        if column == len(self.kinds) or self.kinds[column] != kind:
             return 0.0, ()
-        own = np.flatnonzero(np.isin(self.kinds, np.fromiter(has, np.int64, len(has))))
-        speaks = self.weights[own, at].astype(np.float32)
-        best = np.argsort(-speaks, kind="stable")[:REASONS_MAX]
-        because = tuple(int(self.kinds[own[one]]) for one in best if speaks[one] > 0)
-        return float(speaks.sum()), because
+        owned = np.flatnonzero(np.isin(self.kinds, np.fromiter(has, np.int64, len(has))))
+        contributions = self.weights[owned, column].astype(np.float32)
+        strongest = np.argsort(-contributions, kind="stable")[:REASONS_MAX]
+        reasons = tuple(int(self.kinds[owned[row]]) for row in strongest if contributions[row] > 0)
+        return float(contributions.sum()), reasons
 
 
 Numbers = Sequence[int] | NDArray[np.integer[Any]]
@@ -241,42 +256,48 @@ def learn_together(people: Numbers, kinds: Numbers) -> Together:
     """
     if not len(people):
         return Together(np.empty(0, np.int64), np.empty((0, 0), np.float32))
-    known, table = _who_asked(np.asarray(people, np.int64), np.asarray(kinds, np.int64))
+    known_kinds, table = _request_matrix(np.asarray(people, np.int64), np.asarray(kinds, np.int64))
     if not len(table):
-        return Together(known, np.zeros((len(known), len(known)), np.float32))
-    shared = table @ table.T
-    shared[np.diag_indices(len(table))] += _STIFFNESS * len(table)
-    solved = _solve(shared, table.copy())
-    del shared
+        return Together(known_kinds, np.zeros((len(known_kinds), len(known_kinds)), np.float32))
+    gram = table @ table.T
+    gram[np.diag_indices(len(table))] += _RIDGE_PER_PERSON * len(table)
+    solved = _solve(gram, table.copy())
+    del gram
     # A product type must not predict itself. Rescale each column to make up for its diagonal
     # weight, which is set to zero below.
     solved /= 1 - np.einsum("ij,ij->j", table, solved)
     weights: Table = table.T @ solved
     np.fill_diagonal(weights, 0)
-    return Together(known, weights)
+    return Together(known_kinds, weights)
 
 
-def _who_asked(who: NDArray[np.int64], what: NDArray[np.int64]) -> tuple[NDArray[np.int64], Table]:
+def _request_matrix(
+    people: NDArray[np.int64], kinds: NDArray[np.int64]
+) -> tuple[NDArray[np.int64], Table]:
     """Return the product types to train on, and a 0/1 matrix of who requested each of them.
 
     The matrix has one row per person and one column per returned product type.
     """
-    last = np.full(who.max() + 1, -1)
-    last[who] = np.arange(len(who))
-    is_heard = np.zeros(len(last), bool)
-    is_heard[np.argsort(-last, kind="stable")[:ADVICE_PEOPLE_MAX]] = True
-    heard = is_heard[who]
+    last_request = np.full(people.max() + 1, -1)
+    last_request[people] = np.arange(len(people))
+    is_recent_person = np.zeros(len(last_request), bool)
+    is_recent_person[np.argsort(-last_request, kind="stable")[:ADVICE_PEOPLE_MAX]] = True
+    is_included = is_recent_person[people]
     # Encode each (person, type) pair as one integer. A busy year has half a million pairs.
-    size = int(what.max()) + 1
-    asker, asked = np.divmod(np.unique(who[heard] * size + what[heard]), size)
-    by_kind = np.bincount(asked)
-    known = np.flatnonzero(by_kind >= ADVICE_PEOPLE_MIN)
-    known = np.sort(known[np.argsort(-by_kind[known], kind="stable")[:ADVICE_KINDS_MAX]])
-    is_known = np.isin(asked, known)
-    persons, row = np.unique(asker[is_known], return_inverse=True)
-    table = np.zeros((len(persons), len(known)), np.float32)
-    table[row, np.searchsorted(known, asked[is_known])] = 1
-    return known, table
+    size = int(kinds.max()) + 1
+    pair_people, pair_kinds = np.divmod(
+        np.unique(people[is_included] * size + kinds[is_included]), size
+    )
+    people_per_kind = np.bincount(pair_kinds)
+    known_kinds = np.flatnonzero(people_per_kind >= ADVICE_PEOPLE_MIN)
+    known_kinds = np.sort(
+        known_kinds[np.argsort(-people_per_kind[known_kinds], kind="stable")[:ADVICE_KINDS_MAX]]
+    )
+    is_known = np.isin(pair_kinds, known_kinds)
+    persons, row = np.unique(pair_people[is_known], return_inverse=True)
+    table = np.zeros((len(persons), len(known_kinds)), np.float32)
+    table[row, np.searchsorted(known_kinds, pair_kinds[is_known])] = 1
+    return known_kinds, table
 
 
 def _solve(square: Table, sides: Table) -> Table:
@@ -285,7 +306,7 @@ def _solve(square: Table, sides: Table) -> Table:
     Uses blockwise Gauss-Jordan elimination in place, overwriting both arguments. numpy's solver
     would make five copies of twice the size.
     """
-    blocks = [slice(start, start + _BLOCK) for start in range(0, len(square), _BLOCK)]
+    blocks = [slice(start, start + _BLOCK_ROWS) for start in range(0, len(square), _BLOCK_ROWS)]
     for rows in blocks:
         inverse = np.linalg.inv(square[rows, rows])
         for part in (square[:, rows.stop :], sides):
@@ -322,14 +343,14 @@ STAGES: Final = (2, 6)
 
 Offers with more days left are in a third stage.
 """
-_GUESS: Final = 0.6 * np.exp(-2.2 * SHARES)
+_PRIOR: Final = 0.6 * np.exp(-2.2 * SHARES)
 """Prior probability of selling within a day at each price level in `SHARES`.
 
 A gift goes today or tomorrow, and an offer at the usual price takes two weeks.
 """
-_GUESS_DAYS: Final = 6.0
+_PRIOR_DAYS: Final = 6.0
 """Weight of the prior sale probability, in equivalent days of observation per price level."""
-_SHARED_DAYS: Final = 12.0
+_POOLED_DAYS: Final = 12.0
 """Weight, in days of observation, of the all-stage sale probability in each stage's estimate."""
 
 
@@ -374,9 +395,9 @@ class PastSales:
             shares: the offer's price as a fraction of the usual price.
             gone: whether the offer sold on that day.
         """
-        at = places(days_left, shares)
-        np.add.at(self.offered, at, 1)
-        np.add.at(self.gone, at, gone)
+        indexes = places(days_left, shares)
+        np.add.at(self.offered, indexes, 1)
+        np.add.at(self.gone, indexes, gone)
 
     def chances(self) -> Chances:
         """Return the probability of selling within a day, of shape (stages, price levels).
@@ -385,23 +406,23 @@ class PastSales:
         pay one.
         """
         all_offered, all_gone = self.offered.sum(axis=0), self.gone.sum(axis=0)
-        shared = _falling(
-            (all_gone + _GUESS_DAYS * _GUESS) / (all_offered + _GUESS_DAYS),
-            all_offered + _GUESS_DAYS,
+        pooled = _falling(
+            (all_gone + _PRIOR_DAYS * _PRIOR) / (all_offered + _PRIOR_DAYS),
+            all_offered + _PRIOR_DAYS,
         )
-        found = (self.gone + _SHARED_DAYS * shared) / (self.offered + _SHARED_DAYS)
+        estimates = (self.gone + _POOLED_DAYS * pooled) / (self.offered + _POOLED_DAYS)
         return np.stack(
             [
-                _falling(one, days + _SHARED_DAYS)
-                for one, days in zip(found, self.offered, strict=True)
+                _falling(stage_estimates, days + _POOLED_DAYS)
+                for stage_estimates, days in zip(estimates, self.offered, strict=True)
             ]
         )
 
 
 def places(days_left: NDArray[Any], shares: NDArray[Any]) -> tuple[NDArray[Any], NDArray[Any]]:
     """Return the (stage, nearest price level) indexes into a table of sale probabilities."""
-    between = (SHARES[1:] + SHARES[:-1]) / 2
-    return np.searchsorted(STAGES, days_left), np.searchsorted(between, shares)
+    midpoints = (SHARES[1:] + SHARES[:-1]) / 2
+    return np.searchsorted(STAGES, days_left), np.searchsorted(midpoints, shares)
 
 
 def _stage(days_left: int) -> int:
@@ -411,13 +432,19 @@ def _stage(days_left: int) -> int:
 def _falling(chance: Chances, weight: Chances) -> Chances:
     """Return the weighted least-squares non-increasing fit, by pooling adjacent violators."""
     pools: list[tuple[float, float, int]] = []
-    for one, heavy in zip(chance.tolist(), weight.tolist(), strict=True):
-        total, weighs, size = one * heavy, heavy, 1
-        while pools and pools[-1][0] / pools[-1][1] < total / weighs:
-            before = pools.pop()
-            total, weighs, size = total + before[0], weighs + before[1], size + before[2]
-        pools.append((total, weighs, size))
-    return np.array([total / weighs for total, weighs, size in pools for _ in range(size)])
+    for value, value_weight in zip(chance.tolist(), weight.tolist(), strict=True):
+        total, pool_weight, size = value * value_weight, value_weight, 1
+        while pools and pools[-1][0] / pools[-1][1] < total / pool_weight:
+            previous = pools.pop()
+            total, pool_weight, size = (
+                total + previous[0],
+                pool_weight + previous[1],
+                size + previous[2],
+            )
+        pools.append((total, pool_weight, size))
+    return np.array(
+        [total / pool_weight for total, pool_weight, size in pools for _ in range(size)]
+    )
 
 
 def plan(chances: Chances, days: int, least: float = 0.0) -> Plan:
@@ -428,17 +455,24 @@ def plan(chances: Chances, days: int, least: float = 0.0) -> Plan:
         days: the days until the offer expires, including today. Must be at least 1.
         least: the minimum price, as a fraction of the usual price.
     """
-    may = min(least, float(SHARES[-1])) <= SHARES
-    worth, goes = 0.0, 0.0
+    is_allowed = min(least, float(SHARES[-1])) <= SHARES
+    expected_revenue, sale_probability = 0.0, 0.0
     shares: list[float] = []
-    for left in range(1, days + 1):
-        chance = chances[_stage(left)]
-        value = np.where(may, chance * SHARES + (1 - chance) * worth, -np.inf)
+    for days_left in range(1, days + 1):
+        daily_probability = chances[_stage(days_left)]
+        value = np.where(
+            is_allowed,
+            daily_probability * SHARES + (1 - daily_probability) * expected_revenue,
+            -np.inf,
+        )
         # A tie goes to the lower price, so that the goods are more likely used than thrown away.
-        at = int(value.argmax())
-        worth, goes = float(value[at]), float(chance[at] + (1 - chance[at]) * goes)
-        shares.append(float(SHARES[at]))
-    return Plan(tuple(reversed(shares)), worth, goes)
+        best = int(value.argmax())
+        expected_revenue, sale_probability = (
+            float(value[best]),
+            float(daily_probability[best] + (1 - daily_probability[best]) * sale_probability),
+        )
+        shares.append(float(SHARES[best]))
+    return Plan(tuple(reversed(shares)), expected_revenue, sale_probability)
 
 
 def goes_within(chances: Chances, share: float, days: int) -> float:
@@ -446,6 +480,8 @@ def goes_within(chances: Chances, share: float, days: int) -> float:
 
     `share` is the price as a fraction of the usual price. `chances` is from `PastSales.chances`.
     """
-    at = int(np.abs(SHARES - share).argmin())
-    stays = np.prod([1 - chances[_stage(left)][at] for left in range(1, days + 1)])
-    return float(1 - stays)
+    price_level = int(np.abs(SHARES - share).argmin())
+    unsold_probability = np.prod(
+        [1 - chances[_stage(days_left)][price_level] for days_left in range(1, days + 1)]
+    )
+    return float(1 - unsold_probability)

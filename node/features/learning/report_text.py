@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 _TABLES: Final = tables(__file__)
 
-_ON: Final = tuple(lines_of(_TABLES["on"]).values())
+_PEAK_DAY_PHRASES: Final = tuple(lines_of(_TABLES["on"]).values())
 MODELS: Final = lines_of(_TABLES["models"])
 QUESTIONS: Final = lines_of(_TABLES["questions"])
 
@@ -25,24 +25,28 @@ QUESTIONS: Final = lines_of(_TABLES["questions"])
 def wanted_words(wanted: WantedKind) -> str:
     """Describe in a sentence or two how often a product type is requested locally."""
     if wanted["week"] >= 1:
-        times = gettext_plural(
+        frequency = gettext_plural(
             round(wanted["week"]), "about once a week", "about {number} times a week"
         )
     else:
-        times = _("less than once a week")
-    often = (
-        _("Asked for here {times}, {day}.", times=times, day=_(_ON[wanted["weekday"]]))
+        frequency = _("less than once a week")
+    frequency_sentence = (
+        _(
+            "Asked for here {times}, {day}.",
+            times=frequency,
+            day=_(_PEAK_DAY_PHRASES[wanted["weekday"]]),
+        )
         if wanted["weekday"] is not None and wanted["week"] >= 1
-        else _("Asked for here {times}.", times=times)
+        else _("Asked for here {times}.", times=frequency)
     )
     if not wanted["people"]:
-        return often
-    people = gettext_plural(
+        return frequency_sentence
+    people_sentence = gettext_plural(
         wanted["people"],
         "One person asked in the last four weeks.",
         "{number} people asked in the last four weeks.",
     )
-    return f"{often} {people}"
+    return f"{frequency_sentence} {people_sentence}"
 
 
 def price_words(
@@ -67,11 +71,13 @@ def price_words(
         )
     )
     if price["people"] == 1:
-        found = [_("Only one neighbour has offered such things, mostly for {usual}.", usual=usual)]
+        sentences = [
+            _("Only one neighbour has offered such things, mostly for {usual}.", usual=usual)
+        ]
     elif low == high:
-        found = [_("Such things cost {usual} here.", usual=usual)]
+        sentences = [_("Such things cost {usual} here.", usual=usual)]
     else:
-        found = [
+        sentences = [
             _(
                 "Such things cost {usual} here; most are between {low} and {high}.",
                 usual=usual,
@@ -80,8 +86,8 @@ def price_words(
             )
         ]
     if price["goes"] is None:
-        return found
-    found.append(
+        return sentences
+    sentences.append(
         gettext_plural(
             days,
             "For {usual} it goes within a day with a chance of {chance} %.",
@@ -91,7 +97,7 @@ def price_words(
         )
     )
     if price["falling_goes"] is not None and falling[0] != falling[-1]:
-        found.append(
+        sentences.append(
             _(
                 "If the price falls from {first} to {last}, the chance is {chance} %.",
                 first=falling[0],
@@ -99,7 +105,7 @@ def price_words(
                 chance=_percent(price["falling_goes"]),
             )
         )
-    return found
+    return sentences
 
 
 def gift_words(chance: float) -> str:
@@ -119,12 +125,12 @@ def reason_words(offer: Reasons) -> str:
 _LIKELY: Final = 0.75
 
 
-def _percent(chance: float) -> int:
+def _percent(probability: float) -> int:
     """Round a probability to a whole percentage from 1 to 99.
 
     The estimates are no more precise than that, and are never certain.
     """
-    return min(max(round(chance * 100), 1), 99)
+    return min(max(round(probability * 100), 1), 99)
 
 
 def kind_words(kind: str) -> str:

@@ -55,7 +55,7 @@ PREFIX: Final = b"\x01PS1"
 SEASON_DAYS: Final = 84
 """Days in one reporting period. A shorter one would need the same noise for smaller counts."""
 _SEASON_MS: Final = SEASON_DAYS * 86_400_000
-_CATEGORY_MAX: Final = 64
+_CATEGORY_LENGTH_MAX: Final = 64
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,8 +74,8 @@ def season_at(at_ms: int) -> int:
 
 def encode_searches(key: SigningKey, season: int, counts: Mapping[str, int]) -> bytes:
     """Encode and sign a search report. The counts must already be noised."""
-    said: list[Value] = [[category, counts[category]] for category in sorted(counts)]
-    packed = PREFIX + encode([key.public, season, said])
+    pairs: list[Value] = [[category, counts[category]] for category in sorted(counts)]
+    packed = PREFIX + encode([key.public, season, pairs])
     return key.sign(packed) + packed
 
 
@@ -89,26 +89,26 @@ def parse_searches(data: bytes) -> HomeSearches:
     if len(data) > SEARCHES_MAX or not signed.startswith(PREFIX):
         raise RemoteError(Code.MALFORMED, "no searches of a season")
     match decode(signed[len(PREFIX) :], SEARCHES_MAX):
-        case [bytes(author), int(season), list(said)] if (
+        case [bytes(author), int(season), list(pairs)] if (
             len(author) == KEY_BYTES
             and not isinstance(season, bool)
             and 0 <= season < 2**16
-            and len(said) <= SEARCH_CATEGORIES_MAX
+            and len(pairs) <= SEARCH_CATEGORIES_MAX
         ):
-            counts = dict(map(_counted, said))
+            counts = dict(map(_parse_count, pairs))
         case _:
             raise RemoteError(Code.BAD_FIELD, "searches that are none")
-    if list(counts) != sorted(counts) or len(counts) != len(said):
+    if list(counts) != sorted(counts) or len(counts) != len(pairs):
         raise RemoteError(Code.BAD_FIELD, "categories out of order")
     if not verify(author, data):
         raise RemoteError(Code.BAD_SIGNATURE, "searches that nobody has signed")
     return HomeSearches(author, season, counts)
 
 
-def _counted(said: Value) -> tuple[str, int]:
-    match said:
+def _parse_count(pair: Value) -> tuple[str, int]:
+    match pair:
         case [str(category), int(count)] if (
-            0 < len(category) <= _CATEGORY_MAX
+            0 < len(category) <= _CATEGORY_LENGTH_MAX
             and not isinstance(count, bool)
             and abs(count) <= SEARCH_COUNT_MAX
         ):
@@ -138,11 +138,11 @@ Someone who searches more often is still only one person.
 """
 EPSILON: Final = 1.0
 _NOISE_VARIANCE: Final = 2 * np.exp(-EPSILON) / (1 - np.exp(-EPSILON)) ** 2
-_MUCH: Final = 0.6 * COUNT_CAP
-_OF_EVERYTHING: Final = 1 / 3
-_FAR: Final = 4.0
+_HIGH_COUNT: Final = 0.6 * COUNT_CAP
+_HIGH_FRACTION_MAX: Final = 1 / 3
+_OUTLIER_DEVIATIONS: Final = 4.0
 """Standard deviations from the pooled mean beyond which a reported count is discarded."""
-_UNLIKE: Final = 1.0
+_HOUSEHOLD_VARIATION: Final = 1.0
 """Assumed standard deviation of true search counts between households, relative to their mean."""
 _ROUNDS: Final = 4
 
@@ -155,10 +155,12 @@ def noised(counts: Reports, dice: np.random.Generator) -> Reports:
         dice: the random generator. Seed it from the operating system's entropy, because anyone who
             can guess the seed can remove the noise.
     """
-    stop = 1 - np.exp(-EPSILON)
-    noise = dice.geometric(stop, counts.shape) - dice.geometric(stop, counts.shape)
-    told: Reports = np.clip(counts, 0, COUNT_CAP) + noise
-    return told
+    success_probability = 1 - np.exp(-EPSILON)
+    noise = dice.geometric(success_probability, counts.shape) - dice.geometric(
+        success_probability, counts.shape
+    )
+    noisy_counts: Reports = np.clip(counts, 0, COUNT_CAP) + noise
+    return noisy_counts
 
 
 def pooled(reports: Reports) -> NDArray[np.float64]:
@@ -168,23 +170,25 @@ def pooled(reports: Reports) -> NDArray[np.float64]:
         reports: noised counts of shape (nodes, categories). They are untrusted, so any value may
             occur.
     """
-    said = np.clip(reports, -COUNT_CAP, 2 * COUNT_CAP).astype(float)
-    said = said[(said > _MUCH).mean(axis=1) < _OF_EVERYTHING]
-    if not len(said):
+    values = np.clip(reports, -COUNT_CAP, 2 * COUNT_CAP).astype(float)
+    values = values[(values > _HIGH_COUNT).mean(axis=1) < _HIGH_FRACTION_MAX]
+    if not len(values):
         return np.zeros(reports.shape[1])
-    mean = np.maximum(np.median(said, axis=0), 0)
+    mean = np.maximum(np.median(values, axis=0), 0)
     for _ in range(_ROUNDS):
-        spread = np.sqrt(mean + _NOISE_VARIANCE + (_UNLIKE * mean) ** 2)
-        counts = np.abs(said - mean) <= _FAR * spread
-        mean = np.maximum((said * counts).sum(axis=0) / np.maximum(counts.sum(axis=0), 1), 0)
-    ordinary: NDArray[np.float64] = mean
-    return ordinary
+        deviation = np.sqrt(mean + _NOISE_VARIANCE + (_HOUSEHOLD_VARIATION * mean) ** 2)
+        is_inlier = np.abs(values - mean) <= _OUTLIER_DEVIATIONS * deviation
+        mean = np.maximum(
+            (values * is_inlier).sum(axis=0) / np.maximum(is_inlier.sum(axis=0), 1), 0
+        )
+    estimate: NDArray[np.float64] = mean
+    return estimate
 
 
 # The user's own search counts, which leave the node only with noise added.
 
 
-class _KeptSearches(msgspec.Struct, frozen=True, omit_defaults=True):
+class _StoredSearches(msgspec.Struct, frozen=True, omit_defaults=True):
     """Stored state: the current season, its exact counts, and the previous season's signed report."""
 
     season: int = 0
@@ -213,26 +217,26 @@ class OwnSearches:
         clock: Clock,
         draw: Callable[[int], bytes],
     ) -> None:
-        self._file = PrivateFile[_KeptSearches](path, _KeptSearches, _KeptSearches())
+        self._file = PrivateFile[_StoredSearches](path, _StoredSearches, _StoredSearches())
         self._key = key
-        self._meanings = meanings
+        self._classifier = meanings
         self._categories = categories
         self._clock = clock
-        self._draw = draw
+        self._random_bytes = draw
 
     def note(self, text: str) -> None:
         """Count a search under its top-level category. If saving fails, the search is lost."""
-        category = self._meanings.category(text).partition(SEPARATOR)[0]
+        category = self._classifier.category(text).partition(SEPARATOR)[0]
         if category == OTHER or category not in self._categories():
             return
-        kept = self._now()
-        counts = {**kept.counts, category: kept.counts.get(category, 0) + 1}
-        self._write(msgspec.structs.replace(kept, counts=counts))
+        state = self._current_state()
+        counts = {**state.counts, category: state.counts.get(category, 0) + 1}
+        self._write(msgspec.structs.replace(state, counts=counts))
 
     @property
     def counts(self) -> dict[str, int]:
         """The user's exact search counts per category in the current season."""
-        return self._now().counts
+        return self._current_state().counts
 
     def told(self) -> bytes:
         """Return the signed, noised report on the previous season, or b"" if there is none.
@@ -240,31 +244,31 @@ class OwnSearches:
         Every call in a season returns the same report. A peer that could get fresh noise by asking
         again could average the noise away.
         """
-        return self._now().told
+        return self._current_state().told
 
-    def _now(self) -> _KeptSearches:
+    def _current_state(self) -> _StoredSearches:
         """Return the stored state, first starting a new season if the stored one has ended.
 
         The counts of the season that just ended become a noised report, and the exact counts are
         discarded.
         """
-        kept, season = self._file.read(), season_at(self._clock())
-        if kept.season == season:
-            return kept
-        told = b""
-        if kept.season == season - 1:
-            names = self._categories()
-            dice = np.random.default_rng(int.from_bytes(self._draw(32), "big"))
-            counts = noised(np.array([kept.counts.get(name, 0) for name in names]), dice)
-            said = dict(zip(names, counts.tolist(), strict=True))
-            told = encode_searches(self._key, kept.season, said)
-        fresh = _KeptSearches(season=season, told=told)
-        self._write(fresh)
-        return fresh
+        state, season = self._file.read(), season_at(self._clock())
+        if state.season == season:
+            return state
+        report = b""
+        if state.season == season - 1:
+            categories = self._categories()
+            generator = np.random.default_rng(int.from_bytes(self._random_bytes(32), "big"))
+            counts = noised(np.array([state.counts.get(name, 0) for name in categories]), generator)
+            noisy_counts = dict(zip(categories, counts.tolist(), strict=True))
+            report = encode_searches(self._key, state.season, noisy_counts)
+        new_state = _StoredSearches(season=season, told=report)
+        self._write(new_state)
+        return new_state
 
-    def _write(self, kept: _KeptSearches) -> None:
+    def _write(self, state: _StoredSearches) -> None:
         try:
-            self._file.write(kept)
+            self._file.write(state)
         except LocalError as error:
             log.warning("a search is not counted: %s", error)
 
@@ -272,7 +276,7 @@ class OwnSearches:
 SEARCHES_PROTOCOL: Final = "/passby/searches/1"
 
 
-class _KeptHomes(msgspec.Struct, frozen=True, omit_defaults=True):
+class _StoredReports(msgspec.Struct, frozen=True, omit_defaults=True):
     season: int = 0
     homes: dict[str, dict[str, int]] = {}
     """Maps each author's public key, in hex, to their reported search counts per category."""
@@ -299,15 +303,15 @@ class SearchPool:
         author_of: Callable[[PeerId], bytes | None],
     ) -> None:
         self._author_of = author_of
-        self._file = PrivateFile[_KeptHomes](path, _KeptHomes, _KeptHomes())
+        self._file = PrivateFile[_StoredReports](path, _StoredReports, _StoredReports())
         self._network = network
-        self._told = told
+        self._own_report = told
         self._clock = clock
         network.handle(SEARCHES_PROTOCOL, self._serve)
 
     async def _serve(self, stream: Stream) -> None:
-        said = self._told()
-        await stream.send_all(encode_uvarint(len(said)) + said)
+        report = self._own_report()
+        await stream.send_all(encode_uvarint(len(report)) + report)
 
     async def run(self) -> None:
         """Poll peers for their reports every `POOL_ASKED_EVERY_S` seconds, until cancelled."""
@@ -316,44 +320,44 @@ class SearchPool:
             await self.ask()
 
     async def ask(self) -> None:
-        found: dict[str, dict[str, int]] = {}
-        season, listed = season_at(self._clock()) - 1, set(listed_categories())
+        received: dict[str, dict[str, int]] = {}
+        season, categories = season_at(self._clock()) - 1, set(listed_categories())
         for peer in list(self._network.connected_since()):
             try:
-                said = await ask(self._network, peer, SEARCHES_PROTOCOL, b"", SEARCHES_MAX)
-                if not said:
+                response = await ask(self._network, peer, SEARCHES_PROTOCOL, b"", SEARCHES_MAX)
+                if not response:
                     continue
-                home = parse_searches(said)
+                report = parse_searches(response)
             except RemoteError as error:
                 log.debug("%s does not say what was looked for there: %s", peer, error)
                 if error.penalty:
                     self._network.penalise(peer, error.penalty)
                 continue
-            if home.season == season and home.author == self._author_of(peer):
-                found[home.author.hex()] = {
-                    name: count for name, count in home.counts.items() if name in listed
+            if report.season == season and report.author == self._author_of(peer):
+                received[report.author.hex()] = {
+                    name: count for name, count in report.counts.items() if name in categories
                 }
-        kept = self._of(season)
-        if found.items() <= kept.items():
+        stored = self._of(season)
+        if received.items() <= stored.items():
             return
-        homes = dict(list({**kept, **found}.items())[-POOL_HOMES_MAX:])
+        merged = dict(list({**stored, **received}.items())[-POOL_HOMES_MAX:])
         try:
-            self._file.write(_KeptHomes(season, homes))
+            self._file.write(_StoredReports(season, merged))
         except LocalError as error:
             log.warning("what neighbours look for is not kept: %s", error)
 
     def _of(self, season: int) -> dict[str, dict[str, int]]:
-        kept = self._file.read()
-        return kept.homes if kept.season == season else {}
+        stored = self._file.read()
+        return stored.homes if stored.season == season else {}
 
     def wanted(self) -> dict[str, float]:
         """Return a typical household's number of searches per category in the previous season.
 
         The result is empty while there are fewer than `POOL_HOMES_MIN` reports.
         """
-        homes = list(self._of(season_at(self._clock()) - 1).values())
-        if len(homes) < POOL_HOMES_MIN:
+        node_counts = list(self._of(season_at(self._clock()) - 1).values())
+        if len(node_counts) < POOL_HOMES_MIN:
             return {}
-        names = sorted({name for home in homes for name in home})
-        reports = np.array([[home.get(name, 0) for name in names] for home in homes])
-        return dict(zip(names, pooled(reports).round(2).tolist(), strict=True))
+        categories = sorted({name for counts in node_counts for name in counts})
+        reports = np.array([[counts.get(name, 0) for name in categories] for counts in node_counts])
+        return dict(zip(categories, pooled(reports).round(2).tolist(), strict=True))

@@ -19,7 +19,7 @@ class PhotoRecognitionFeature(NodeFeature):
         from passby.node.features.photo_recognition.model_manager import PhotoModel
 
         self._node, self._model = node, PhotoModel(node.home)
-        self._looks: Looks | None = None
+        self._recogniser: Looks | None = None
         node.tasks["fetching the model for photos"] = self._model.run
 
     @route("GET /v1/photo-model")
@@ -38,9 +38,11 @@ class PhotoRecognitionFeature(NodeFeature):
     # set by keyword from the API
     async def names(self, id: str, several: bool = False) -> PhotoNames:  # noqa: FBT001, FBT002
         """Suggest up to three names for the item in a photo, or one per item with `several`."""
-        looks = self._looking()
+        recogniser = self._get_recogniser()
         return (
-            {"names": await looks.several(id), "gtin": None} if several else await looks.names(id)
+            {"names": await recogniser.several(id), "gtin": None}
+            if several
+            else await recogniser.names(id)
         )
 
     @route("GET /v1/pictures/{id}/mine")
@@ -50,10 +52,10 @@ class PhotoRecognitionFeature(NodeFeature):
         Each call analyses only a few new inventory photos. Repeat it until `left` in the response
         is 0.
         """
-        return await self._looking().mine(id)
+        return await self._get_recogniser().mine(id)
 
-    def _looking(self) -> Looks:
+    def _get_recogniser(self) -> Looks:
         from passby.node.features.photo_recognition.suggestions import Looks
 
-        self._looks = self._looks or Looks(self._node, self._model)
-        return self._looks
+        self._recogniser = self._recogniser or Looks(self._node, self._model)
+        return self._recogniser

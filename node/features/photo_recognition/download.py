@@ -63,7 +63,7 @@ HUB: Final = HubFile(
     812_672_320,
     "7a3f735ec6fbcd13e8692385668ca17ef1c64852245c14b629e357adb95e598a",
 )
-_PIECE: Final = 2**20
+_CHUNK_BYTES: Final = 2**20
 
 
 class FetchError(Exception):
@@ -81,13 +81,13 @@ def fetch(file: Path, source: HubFile = HUB) -> None:
             folder.mkdir(0o700, parents=True, exist_ok=True)
         # A download started by a node that was killed may still be running, so take a lock. Lock
         # the directory, because the files in it are replaced.
-        turn = os.open(file.parent, os.O_RDONLY)
+        lock_fd = os.open(file.parent, os.O_RDONLY)
         try:
-            fcntl.flock(turn, fcntl.LOCK_EX)
+            fcntl.flock(lock_fd, fcntl.LOCK_EX)
             if not file.exists():
                 _fetch(file, source)
         finally:
-            os.close(turn)
+            os.close(lock_fd)
     except OSError:
         raise FetchError(Failed.DISK) from None
 
@@ -95,18 +95,22 @@ def fetch(file: Path, source: HubFile = HUB) -> None:
 def _fetch(file: Path, source: HubFile) -> None:
     part, new = file.with_suffix(".part"), file.with_suffix(".new")
     try:
-        with part.open("a+b") as kept:
-            if shutil.disk_usage(part).free < 2 * source.fetched - kept.tell():
+        with part.open("a+b") as partial_file:
+            if shutil.disk_usage(part).free < 2 * source.fetched - partial_file.tell():
                 raise FetchError(Failed.DISK)
-            while (has := kept.tell()) < source.fetched:
-                at = has - source.head_end
-                span = (has, source.head_end) if at < 0 else (source.half_at + at, source.size)
-                kept.writelines(_pieces(source, *span))
-            kept.seek(0)
-            if hashlib.file_digest(kept, "sha256").hexdigest() != source.sha256:
+            while (downloaded := partial_file.tell()) < source.fetched:
+                weights_offset = downloaded - source.head_end
+                byte_range = (
+                    (downloaded, source.head_end)
+                    if weights_offset < 0
+                    else (source.half_at + weights_offset, source.size)
+                )
+                partial_file.writelines(_download_range(source, *byte_range))
+            partial_file.seek(0)
+            if hashlib.file_digest(partial_file, "sha256").hexdigest() != source.sha256:
                 part.unlink()
                 raise FetchError(Failed.CHECKSUM)
-        _make_small(part, source.head_end, new)
+        _quantise(part, source.head_end, new)
         new.replace(file)
     except OSError:  # free the space, because the ledger is on the same disk
         new.unlink(missing_ok=True)
@@ -115,43 +119,43 @@ def _fetch(file: Path, source: HubFile) -> None:
     part.unlink()
 
 
-def _pieces(source: HubFile, begin: int, end: int) -> Iterator[bytes]:
+def _download_range(source: HubFile, begin: int, end: int) -> Iterator[bytes]:
     """Download and yield the bytes of the hub's file from offset `begin` up to `end`."""
-    told = os.environ.get
-    if told("HF_HUB_OFFLINE", "").upper() in {"1", "ON", "YES", "TRUE"}:
+    getenv = os.environ.get
+    if getenv("HF_HUB_OFFLINE", "").upper() in {"1", "ON", "YES", "TRUE"}:
         raise FetchError(Failed.OFFLINE)
-    hub = (told("HF_ENDPOINT") or "https://huggingface.co").rstrip("/")
-    address = f"{hub}/{source.name}/resolve/{source.revision}/model.safetensors"
-    silent_s = told("HF_HUB_DOWNLOAD_TIMEOUT", "")
+    endpoint = (getenv("HF_ENDPOINT") or "https://huggingface.co").rstrip("/")
+    url = f"{endpoint}/{source.name}/resolve/{source.revision}/model.safetensors"
+    timeout_setting = getenv("HF_HUB_DOWNLOAD_TIMEOUT", "")
     try:
         # The default context honours SSL_CERT_FILE and SSL_CERT_DIR, and `urlopen` honours
         # HTTPS_PROXY and NO_PROXY.
-        trusted = ssl.create_default_context(
-            cafile=told("REQUESTS_CA_BUNDLE") or told("CURL_CA_BUNDLE")
+        tls_context = ssl.create_default_context(
+            cafile=getenv("REQUESTS_CA_BUNDLE") or getenv("CURL_CA_BUNDLE")
         )
         headers = {"Range": f"bytes={begin}-{end - 1}", "User-Agent": "passby"}
-        asked = Request(address, headers=headers)  # noqa: S310 - the URL is the user's own setting
-        timeout = int(silent_s) if silent_s.isdigit() else HUB_SILENT_S
-        with urlopen(asked, timeout=timeout, context=trusted) as answer:  # noqa: S310 - as above
+        request = Request(url, headers=headers)  # noqa: S310 - the URL is the user's own setting
+        timeout = int(timeout_setting) if timeout_setting.isdigit() else HUB_SILENT_S
+        with urlopen(request, timeout=timeout, context=tls_context) as response:  # noqa: S310 - as above
             # A proxy's HTML page would corrupt the partial download.
-            if answer.headers.get_content_type() == "text/html":
+            if response.headers.get_content_type() == "text/html":
                 raise FetchError(Failed.REFUSED)
             # A mirror may ignore the Range header and send the whole file.
-            at = begin if answer.status == HTTPStatus.PARTIAL_CONTENT else 0
-            while at < end and (piece := answer.read(min(_PIECE, end - at))):
-                yield piece[max(begin - at, 0) :]
-                at += len(piece)
+            offset = begin if response.status == HTTPStatus.PARTIAL_CONTENT else 0
+            while offset < end and (chunk := response.read(min(_CHUNK_BYTES, end - offset))):
+                yield chunk[max(begin - offset, 0) :]
+                offset += len(chunk)
     except HTTPError as error:
         error.close()
         raise FetchError(Failed.REFUSED) from None
     except (OSError, HTTPException, ValueError) as error:
-        is_forged = isinstance(getattr(error, "reason", None), ssl.SSLCertVerificationError)
-        raise FetchError(Failed.CERTIFICATE if is_forged else Failed.UNREACHED) from None
-    if at < end:
+        is_untrusted = isinstance(getattr(error, "reason", None), ssl.SSLCertVerificationError)
+        raise FetchError(Failed.CERTIFICATE if is_untrusted else Failed.UNREACHED) from None
+    if offset < end:
         raise FetchError(Failed.UNREACHED)
 
 
-def _make_small(part: Path, head_end: int, new: Path) -> None:
+def _quantise(part: Path, head_end: int, new: Path) -> None:
     """Quantise the downloaded weight matrices to int8, and write them to `new` for `Siglip`.
 
     The file has been synced to disk when this returns.
@@ -161,17 +165,17 @@ def _make_small(part: Path, head_end: int, new: Path) -> None:
     from passby.node.features.photo_recognition.image_encoder import tensors
 
     data = np.asarray(np.memmap(part, np.uint8, "r"))
-    head = json.loads(data[8:head_end].tobytes())
-    small: dict[str, Any] = {}
-    for name, weights in tensors(head, data[head_end:], "vision_model.").items():
-        small[name] = weights
+    header = json.loads(data[8:head_end].tobytes())
+    quantised: dict[str, Any] = {}
+    for name, weights in tensors(header, data[head_end:], "vision_model.").items():
+        quantised[name] = weights
         if weights.ndim > 1 and name.endswith("weight") and not name.startswith("embeddings."):
             scale = np.maximum(np.abs(weights).max(1, keepdims=True), 1e-9) / 127
-            small |= {name: np.round(weights / scale).astype(np.int8), f"{name}.scale": scale}
-    with new.open("wb") as written:
-        np.savez(written, **small)
-        written.flush()
-        os.fsync(written.fileno())
+            quantised |= {name: np.round(weights / scale).astype(np.int8), f"{name}.scale": scale}
+    with new.open("wb") as output:
+        np.savez(output, **quantised)
+        output.flush()
+        os.fsync(output.fileno())
 
 
 if __name__ == "__main__":

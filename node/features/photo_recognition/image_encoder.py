@@ -37,24 +37,26 @@ class Siglip:
 
     def __getitem__(self, name: str) -> Floats:
         """Return the named tensor as float32, dequantising it if necessary."""
-        found = self._weights[name].astype(np.float32, copy=False)
+        tensor = self._weights[name].astype(np.float32, copy=False)
         if f"{name}.scale" in self._weights:
-            found *= self._weights[f"{name}.scale"]
-        return found
+            tensor *= self._weights[f"{name}.scale"]
+        return tensor
 
     def vectors(self, pixels: NDArray[np.uint8]) -> Floats:
         """Embed RGB images of shape (photos, SIDE, SIDE, 3) as unit vectors, (photos, 768)."""
-        number, rows = len(pixels), SIDE // _PATCH
-        cut = pixels.reshape(number, rows, _PATCH, rows, _PATCH, 3).transpose(0, 1, 3, 5, 2, 4)
-        x = cut.reshape(number, rows * rows, -1).astype(np.float32) / 127.5 - 1
+        batch_size, rows = len(pixels), SIDE // _PATCH
+        patches = pixels.reshape(batch_size, rows, _PATCH, rows, _PATCH, 3).transpose(
+            0, 1, 3, 5, 2, 4
+        )
+        x = patches.reshape(batch_size, rows * rows, -1).astype(np.float32) / 127.5 - 1
         x = self.linear(x, "embeddings.patch_embedding.")
         x = self.norm(
             self.encoded(x + self["embeddings.position_embedding.weight"]), "post_layernorm."
         )
         # Attention pooling: one learnt query, the probe, attends to all patches.
-        asked, _, _ = np.split(self.linear(self["head.probe"], "head.attention.in_proj_"), 3, -1)
+        queries, _, _ = np.split(self.linear(self["head.probe"], "head.attention.in_proj_"), 3, -1)
         _, keys, values = np.split(self.linear(x, "head.attention.in_proj_"), 3, -1)
-        x = self.linear(_attended(asked, keys, values), "head.attention.out_proj.")
+        x = self.linear(_attention(queries, keys, values), "head.attention.out_proj.")
         x += self._mlp(self.norm(x, "head.layernorm."), "head.mlp.")
         return unit(x[:, 0])
 
@@ -65,11 +67,13 @@ class Siglip:
         identical ones.
         """
         layers = (f"encoder.layers.{number}." for number in count())
-        for layer in takewhile(lambda one: f"{one}mlp.fc1.bias" in self._weights, layers):
+        for layer in takewhile(lambda prefix: f"{prefix}mlp.fc1.bias" in self._weights, layers):
             y = self.norm(x, f"{layer}layer_norm1.")
-            asked, keys, values = (self.linear(y, f"{layer}self_attn.{one}_proj.") for one in "qkv")
+            queries, keys, values = (
+                self.linear(y, f"{layer}self_attn.{projection}_proj.") for projection in "qkv"
+            )
             x = x + self.linear(
-                _attended(asked, keys, values, times), f"{layer}self_attn.out_proj."
+                _attention(queries, keys, values, times), f"{layer}self_attn.out_proj."
             )
             x += self._mlp(self.norm(x, f"{layer}layer_norm2."), f"{layer}mlp.")
         return x
@@ -77,9 +81,9 @@ class Siglip:
     def linear(self, x: Floats, name: str) -> Floats:
         """Apply the linear layer whose weight and bias tensors have the prefix `name`."""
         matrix = self[f"{name}weight"]
-        found = x.reshape(-1, x.shape[-1]) @ matrix.reshape(len(matrix), -1).T
-        found += self[f"{name}bias"]
-        return found.reshape(*x.shape[:-1], -1)
+        output = x.reshape(-1, x.shape[-1]) @ matrix.reshape(len(matrix), -1).T
+        output += self[f"{name}bias"]
+        return output.reshape(*x.shape[:-1], -1)
 
     def norm(self, x: Floats, name: str) -> Floats:
         """Apply the layer normalisation whose weight and bias tensors have the prefix `name`."""
@@ -94,20 +98,21 @@ class Siglip:
         return self.linear(x, f"{name}fc2.")
 
 
-def _attended(asked: Floats, keys: Floats, values: Floats, times: Floats | float = 1) -> Floats:
-    asked, keys, values = (
-        one.reshape(*one.shape[:2], _HEADS, -1).swapaxes(1, 2) for one in (asked, keys, values)
+def _attention(queries: Floats, keys: Floats, values: Floats, times: Floats | float = 1) -> Floats:
+    queries, keys, values = (
+        tensor.reshape(*tensor.shape[:2], _HEADS, -1).swapaxes(1, 2)
+        for tensor in (queries, keys, values)
     )
-    shares = (asked * asked.shape[-1] ** -0.5) @ keys.swapaxes(2, 3)
-    shares = np.exp(shares - shares.max(-1, keepdims=True)) * times
-    found: Floats = ((shares @ values) / shares.sum(-1, keepdims=True)).swapaxes(1, 2)
-    return found.reshape(*found.shape[:2], -1)
+    scores = (queries * queries.shape[-1] ** -0.5) @ keys.swapaxes(2, 3)
+    scores = np.exp(scores - scores.max(-1, keepdims=True)) * times
+    output: Floats = ((scores @ values) / scores.sum(-1, keepdims=True)).swapaxes(1, 2)
+    return output.reshape(*output.shape[:2], -1)
 
 
 def unit(vectors: Floats) -> Floats:
     """Return the vectors scaled to unit length along the last axis."""
-    found: Floats = vectors / np.linalg.norm(vectors, axis=-1, keepdims=True)
-    return found
+    normalised: Floats = vectors / np.linalg.norm(vectors, axis=-1, keepdims=True)
+    return normalised
 
 
 def tensors(
@@ -120,12 +125,14 @@ def tensors(
         data: the tail of the file, which must contain all of that encoder's tensors.
         half: the encoder's name prefix, "vision_model." or "text_model.".
     """
-    places = {name: one for name, one in head.items() if "data_offsets" in one}
-    missing = max(one["data_offsets"][1] for one in places.values()) - len(data)
+    entries = {name: entry for name, entry in head.items() if "data_offsets" in entry}
+    skipped_bytes = max(entry["data_offsets"][1] for entry in entries.values()) - len(data)
     return {
-        name.removeprefix(half): data[slice(*(at - missing for at in one["data_offsets"]))]
+        name.removeprefix(half): data[
+            slice(*(offset - skipped_bytes for offset in entry["data_offsets"]))
+        ]
         .view("<f4")
-        .reshape(one["shape"])
-        for name, one in places.items()
+        .reshape(entry["shape"])
+        for name, entry in entries.items()
         if name.startswith(half)
     }
