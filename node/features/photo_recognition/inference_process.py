@@ -1,9 +1,10 @@
-"""Says what photos show: a program that the node starts, so that all its memory is given back.
+"""The subprocess that runs the photo model. Its memory is returned to the system when it exits.
 
     python -m passby.node.features.photo_recognition.inference_process MODEL
-    MessagePack of a list of `PhotoPart` on the standard input -> of a list of `Sighting`
 
-`pictures/sandbox.py` says why it can open no file once it reads a photo.
+It reads a MessagePack list of `PhotoPart` from stdin and writes a list of `Sighting` to stdout. It
+gives up the ability to open files before it decodes a photo, for the reasons given in
+`passby.node.pictures.sandbox`.
 """
 
 from __future__ import annotations
@@ -26,10 +27,10 @@ from passby.node.features.photo_recognition.responses import PhotoPart, Sighting
 
 
 def seen(network: Siglip, names: ThingVectors, part: PhotoPart) -> Sighting:
-    """Return what a part of a photo shows.
+    """Classify a region of a photo, and return the likely product types and the embedding.
 
     Raises:
-        OSError: it is no JPEG.
+        OSError: the photo is not a JPEG file.
     """
     with Image.open(io.BytesIO(part.jpeg), formats=["JPEG"]) as photo:
         left, top, right, bottom = np.multiply(part.box, photo.size * 2)
@@ -41,21 +42,22 @@ def seen(network: Siglip, names: ThingVectors, part: PhotoPart) -> Sighting:
 
 
 def main(model: Path) -> int:
-    """Answer the standard input; return the exit code."""
+    """Classify the photos on stdin, write the results to stdout, and return the exit code."""
     resource.setrlimit(resource.RLIMIT_CPU, (LOOK_WITHIN_S, LOOK_WITHIN_S))
     parts, names = (
         msgspec.msgpack.decode(sys.stdin.buffer.read(), type=list[PhotoPart]),
         ThingVectors(),
     )
     Image.preinit()
-    ImageFile.LOAD_TRUNCATED_IMAGES = True  # one broken photo must not hold up those beside it
+    ImageFile.LOAD_TRUNCATED_IMAGES = True  # one truncated photo must not fail the whole batch
     with model.open("rb") as file:
-        fcntl.flock(file, fcntl.LOCK_EX)  # a host's guests take turns
+        fcntl.flock(file, fcntl.LOCK_EX)  # guests on one host share the model and take turns
         try:
             network = Siglip(np.load(file))
             resource.setrlimit(resource.RLIMIT_NOFILE, (0, 0))
             found = [seen(network, names, part) for part in parts]
-        except (BadZipFile, EOFError, KeyError, ValueError):  # each array has a checksum
+        # damage shows up because each array has a checksum
+        except (BadZipFile, EOFError, KeyError, ValueError):
             return Failed.DAMAGED
     sys.stdout.buffer.write(msgspec.msgpack.encode(found))
     return 0

@@ -1,4 +1,4 @@
-"""Bounds of the two programs that this feature starts, and how they say what went wrong."""
+"""Limits for photo recognition, and the exit codes of its download and inference subprocesses."""
 
 from __future__ import annotations
 
@@ -6,23 +6,23 @@ from enum import IntEnum
 from typing import Final
 
 FETCHED: Final = 371_585_336
-"""Bytes that come from the hub; 100 MB of them stay on the disk."""
+"""Number of bytes downloaded for the photo model. The quantised model takes 100 MB on disk."""
 HUB_SILENT_S: Final = 30
-"""How long the hub may send nothing, unless HF_HUB_DOWNLOAD_TIMEOUT says otherwise."""
+"""Socket timeout for the model download, unless HF_HUB_DOWNLOAD_TIMEOUT overrides it."""
 FETCH_WITHIN_S: Final = 4 * 3600
-"""The whole model over a line of 256 kbit/s. What has come by then is kept."""
+"""Timeout for the whole model download, enough at 256 kbit/s. A partial download is kept."""
 LOOK_WITHIN_S: Final = 90
-"""A small computer needs five seconds for a photo, and up to four are looked at in one go."""
+"""Timeout for one inference run, which has up to four photos at 5 s each on a small computer."""
 SHOWN: Final = 3
-"""Names to choose from: one line on a phone."""
+"""Maximum number of names suggested for a photo, so that they fit on one line on a phone."""
 COMPARED_AT_ONCE: Final = 4
-"""Photos of own things that one question looks at for the first time: each takes a second."""
+"""Maximum number of new inventory photos to embed per API request. Each takes about a second."""
 LOOKS_KEPT: Final = 16
-"""The last photos, of which it is remembered what they show, 4 KB each: pages ask again."""
+"""Number of recent photos whose results are cached (4 KB each), since pages repeat requests."""
 
 
 class Failed(IntEnum):
-    """Exit codes."""
+    """Exit codes with which the download and inference subprocesses report a failure."""
 
     OFFLINE = 10
     UNREACHED = 11

@@ -1,4 +1,4 @@
-"""The model as the node knows it: a file in the home, and two programs that fetch and ask it."""
+"""Manages the photo model's file, and runs the subprocesses that download and query the model."""
 
 from __future__ import annotations
 
@@ -27,25 +27,25 @@ from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 
 FILE: Final = "cache/siglip-base.npz"
-"""In the home; no backup holds it."""
+"""Path of the photo model within the data directory. Backups do not include it."""
 
 
 class PhotoModel:
-    """The model of a home; a guest has that of the host."""
+    """A node's photo recognition model. A guest's node uses its host's copy."""
 
     def __init__(self, home: Path) -> None:
         host = home.parent.parent
         self._is_own = not (home.parent.name == "guests" and Home(host).config_path.exists())
         self._file = (home if self._is_own else host) / FILE
         self.seen = (home / FILE).with_suffix(".seen")
-        """A folder with the vector of each photo of an own thing."""
+        """Directory that caches the embedding of each inventory photo."""
         self._fetching: trio.CancelScope | None = None
         self._wanted = trio.Event()
         self._failed = 0
         self._turn = trio.Lock()
 
     def state(self) -> ModelState:
-        """Return whether it is here, and how far it has come."""
+        """Return whether the model is installed, the download progress, and the last error."""
         is_here, has = self._file.exists(), 0
         with suppress(OSError):
             has = self._file.with_suffix(".part").stat().st_size
@@ -58,7 +58,12 @@ class PhotoModel:
         }
 
     def want(self, *, wanted: bool) -> None:
-        """Have it come; or stop that, and delete it."""
+        """Start downloading the model or, if not `wanted`, cancel any download and delete it.
+
+        Raises:
+            RefusedError: this is a guest's node, which uses its host's model.
+            LocalError: the model's files cannot be deleted.
+        """
         if not self._is_own:
             raise RefusedError(_("Only your host can change that."))
         self._failed = 0
@@ -77,7 +82,7 @@ class PhotoModel:
             self._wanted.set()
 
     async def run(self) -> None:
-        """Fetch it whenever it is wanted, for ever."""
+        """Run the download subprocess each time that `want` requests it, until cancelled."""
         while True:
             await self._wanted.wait()
             self._wanted, failed = trio.Event(), int(Failed.UNREACHED)
@@ -89,10 +94,12 @@ class PhotoModel:
                 self._fetching, self._failed = None, failed
 
     async def look(self, parts: Sequence[PhotoPart]) -> list[Sighting]:
-        """Return what each part shows.
+        """Classify photo regions in a subprocess, and return one result for each region.
+
+        A damaged model file is deleted, unless it belongs to the host.
 
         Raises:
-            RefusedError: the model is not here, or gives no answer.
+            RefusedError: the model is missing or damaged, or the subprocess failed or timed out.
         """
         if not self._file.exists():
             raise RefusedError(_("The model for photos is not here."))
@@ -113,13 +120,13 @@ class PhotoModel:
             stdin=given,
             capture_stdout=True,
             check=False,
-            # On a busy machine, threads that wait for each other are slower than one.
+            # On a busy machine, BLAS threads that wait for each other are slower than one thread.
             env={"OPENBLAS_NUM_THREADS": "1", **installation.child_environment()},
         )
 
 
 def why(failed: int) -> str:
-    """Return for people why the model is not here, by the exit code of a program."""
+    """Return the translated error message for a download or inference exit code."""
     reasons: dict[int, str] = {
         Failed.OFFLINE: _("The model is not fetched while HF_HUB_OFFLINE is set."),
         Failed.UNREACHED: _("The model’s server cannot be reached. Is this computer online?"),

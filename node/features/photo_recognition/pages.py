@@ -1,4 +1,4 @@
-"""Photos on the pages: names beside the forms that take one, and a page that looks at one."""
+"""Web UI for photo recognition: name suggestions in forms, and a page that searches by photo."""
 
 from __future__ import annotations
 
@@ -18,15 +18,19 @@ from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 _SHOWN: Final = 6
-"""Offers, and own things, that are like a photo: two rows of a shelf."""
+"""Maximum number of offers, and of inventory items, shown for a photo: two rows of the grid."""
 
 
 _NUMBER_LAST: Final = re.compile(r"(?<= )[0-9][0-9.,]*$")
-"""Part of a name to `understood`; here nobody sees that before it is published."""
+"""Matches a number at the end of a description, which `understood` treats as part of the name.
+
+The number may be a price or a quantity, and the multi-item form has no preview in which the user
+would notice the mistake before publishing.
+"""
 
 
 async def look(visit: RequestContext) -> Response:
-    """Show what a photo shows, who offers that, and which own thing it is."""
+    """Render the photo search page: suggested names, matching offers and matching own items."""
     photos, picture = visit.node.feature(PhotoRecognitionFeature), visit.query.get("picture", "")
     found = await _found(visit, picture, several="several" in visit.query)
     mine, left, lots = list[Any](), 0, dict[str, Any]()
@@ -34,7 +38,7 @@ async def look(visit: RequestContext) -> Response:
         try:
             own = await photos.mine(picture)
             mine, left = own["things"], own["left"]
-        except LocalError as error:  # the names and the offers stand without it
+        except LocalError as error:  # the names and offers are still worth showing
             found["fault"] = found["fault"] or shown_error(error)["message"]
         for one in found["names"]:
             book = await visit.node.lots.book(own=False, text=one["name"], limit=_SHOWN)
@@ -55,21 +59,24 @@ async def look(visit: RequestContext) -> Response:
 
 @with_photos
 async def hand_in(visit: RequestContext) -> Response:
-    """Take a photo, and look at it."""
+    """Accept an uploaded photo and redirect to the search results for it."""
     if not (picture := _first(visit)):
         raise visit.refused_photo or UsageError(_("Choose a photo first."))
     return visit.go(f"/photo?picture={picture}")
 
 
 async def want(visit: RequestContext) -> Response:
-    """Fetch the model, or delete it."""
+    """Start downloading the photo model, or delete it, and redirect to the photo page."""
     await visit.node.feature(PhotoRecognitionFeature).want(wanted="wanted" in visit.form)
     return visit.go("/photo")
 
 
 @with_photos
 async def names(visit: RequestContext) -> Response:
-    """Answer `photo_names.js` with what stands below the photo of a form."""
+    """Return the HTML fragment of name suggestions that `photo_names.js` shows below a photo.
+
+    Also starts the model download if the form asks for it.
+    """
     if "wanted" in visit.form:
         await visit.node.feature(PhotoRecognitionFeature).want()
     found = await _found(visit, _first(visit))
@@ -80,7 +87,7 @@ async def names(visit: RequestContext) -> Response:
 
 @with_photos
 async def offer_all(visit: RequestContext) -> Response:
-    """List each of the things in a photo that is ticked; none, if one cannot be read."""
+    """Publish an offer for each ticked item in a photo. If any item is invalid, publish none."""
     lots = []
     for key, what in visit.form.items():
         if key.startswith("what-") and key.replace("what", "take") in visit.form and what.strip():
@@ -109,7 +116,7 @@ def _first(visit: RequestContext) -> str:
 
 
 async def _found(visit: RequestContext, picture: str, *, several: bool = False) -> dict[str, Any]:
-    """Return what templates show of the model, and of a photo once it can be looked at."""
+    """Return template data with the model's state and, if it is installed, a photo's names."""
     photos = visit.node.feature(PhotoRecognitionFeature)
     found: dict[str, Any] = {"picture": picture, "fault": "", "names": None, "gtin": ""}
     model = await photos.model()
@@ -120,21 +127,25 @@ async def _found(visit: RequestContext, picture: str, *, several: bool = False) 
             found["gtin"] = said["gtin"] or ""
         except LocalError as error:
             found["fault"] = shown_error(error)["message"]
-        model = await photos.model()  # one that is damaged is gone now
+        model = await photos.model()  # refresh, since a damaged model has just been deleted
     return found | {"model": model, "fault": model["fault"] or found["fault"]}
 
 
 async def _for_form(visit: RequestContext, named: PhotoName) -> dict[str, Any]:
-    """Return a name with what stands for it in a form: in quotes, if its words would say more."""
+    """Return template data for a suggested name, with `what` as the text to enter in the form.
+
+    The name is quoted if the parser would otherwise read part of it as something else, such as an
+    amount.
+    """
     name, price = named["name"], named["price"]
     lot = (await understood(visit, {"what": name}, "offer")).lot
-    inside = name.replace('"', "\N{DOUBLE PRIME}")  # its own would end the quotes
+    inside = name.replace('"', "\N{DOUBLE PRIME}")  # an inner quote would end the quoting
     what = name if lot is not None and lot["name"] == name else f'"{inside}"'
     return {**named, "what": what, "price": formatting.money(**price) if price else ""}
 
 
 async def _may_look(visit: RequestContext) -> bool:
-    """Tell whether somebody has the model, or may fetch it."""
+    """Return whether the viewer owns this node and has the photo model or may download it."""
     if not visit.is_owner:
         return False
     model = await visit.node.feature(PhotoRecognitionFeature).model()

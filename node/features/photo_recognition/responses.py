@@ -1,4 +1,4 @@
-"""What is answered about photos: by the API, and by the program that looks at them."""
+"""Response types of the photo recognition API, and the messages of the inference subprocess."""
 
 from __future__ import annotations
 
@@ -6,7 +6,12 @@ from typing import Literal, NamedTuple, TypedDict
 
 
 class ModelState(TypedDict):
-    """Whether the model is here; `fetched` of `size` bytes have come, `fault` says why no more."""
+    """The installation state of the photo model.
+
+    `state` is "missing", "coming" (downloading) or "here" (installed). `is_own` is false for a
+    guest, who uses the host's copy. `fetched` of `size` bytes have been downloaded. `fault` is the
+    last error message, or "".
+    """
 
     state: Literal["missing", "coming", "here"]
     is_own: bool
@@ -16,14 +21,14 @@ class ModelState(TypedDict):
 
 
 class MedianPrice(TypedDict):
-    """What neighbours ask for one piece, at the median."""
+    """The median price per piece in neighbours' listings, in minor currency units."""
 
     minor: int
     currency: str
 
 
 class PhotoName(TypedDict):
-    """What a photo may show, in the person's language."""
+    """A suggested name for the item in a photo, in the user's language, with category and price."""
 
     name: str
     category: str
@@ -32,14 +37,21 @@ class PhotoName(TypedDict):
 
 
 class PhotoNames(TypedDict):
-    """The likeliest first; none where nothing is known. `gtin`: of a bar code in the photo."""
+    """The suggested names for a photo, most likely first, and the GTIN of a barcode in it.
+
+    `names` is empty if nothing was recognised, and `gtin` is None if no barcode was found.
+    """
 
     names: list[PhotoName]
     gtin: str | None
 
 
 class LikeThing(TypedDict):
-    """A thing at home; `likeness` of its photo, up to 1, or null if none was compared."""
+    """An inventory item that a photo may show.
+
+    `likeness` is the cosine similarity (up to 1) to the item's own photo, or None if no photo was
+    compared.
+    """
 
     id: str
     name: str
@@ -48,21 +60,30 @@ class LikeThing(TypedDict):
 
 
 class LikeThings(TypedDict):
-    """The likeliest first; `left`: photos of things that further questions will compare."""
+    """The inventory items that a photo may show, most likely first.
+
+    `left` is the number of inventory photos that further requests have yet to analyse.
+    """
 
     things: list[LikeThing]
     left: int
 
 
 class PhotoPart(NamedTuple):
-    """A photo, and what of it is looked at: left, top, right and bottom, from 0 to 1."""
+    """A photo and the region to classify, as (left, top, right, bottom) fractions from 0 to 1."""
 
     jpeg: bytes
     box: tuple[float, float, float, float] = (0, 0, 1, 1)
 
 
 class Sighting(NamedTuple):
-    """Listed things, the likeliest first; whether that is sure; 768 numbers of 32 bits."""
+    """The model's result for one region of a photo.
+
+    Attributes:
+        things: the matching product types, most likely first.
+        is_sure: whether the model is confident of the first product type.
+        vector: the image embedding, as 768 float32 values.
+    """
 
     things: list[str]
     is_sure: bool

@@ -1,4 +1,4 @@
-"""What a photo means here: names with their prices, the things in it, and which own thing it is."""
+"""Turns the photo model's results into name and price suggestions and inventory matches."""
 
 from __future__ import annotations
 
@@ -35,13 +35,13 @@ from passby.protocol.picture import HASH_BYTES, PictureSize
 from passby.protocol.units import Unit
 
 SAME_THING: Final = 0.8
-"""Cosine from which two photos may show one thing."""
+"""Minimum cosine similarity at which two photos may show the same item."""
 QUARTERS: Final = tuple((x, y, x + 0.55, y + 0.55) for y in (0, 0.45) for x in (0, 0.45))
-"""The parts of a photo in which several things are looked for; they overlap a little."""
+"""The four slightly overlapping regions of a photo that are searched for separate items."""
 
 
 class Looks:
-    """Looks at photos, by what `POST /v1/pictures` has said of them."""
+    """Recognises the items in uploaded photos, each identified by its `POST /v1/pictures` ID."""
 
     def __init__(self, node: Service, model: PhotoModel) -> None:
         self._node, self._model = node, model
@@ -49,7 +49,7 @@ class Looks:
         self._comparing = trio.Lock()
 
     async def names(self, picture: str) -> PhotoNames:
-        """Return what a photo may show; a bar code of a known product says it."""
+        """Suggest names for the item in a photo. A barcode of a known product takes precedence."""
         jpeg = await self._jpeg(picture)
         seen, fault = Sighting([], is_sure=False, vector=b""), None
 
@@ -57,7 +57,7 @@ class Looks:
             nonlocal seen, fault
             try:
                 seen = await self._look(picture)
-            except LocalError as error:  # out of a nursery it would come as a group
+            except LocalError as error:  # the nursery would wrap it in an exception group
                 fault = error
 
         async with trio.open_nursery() as nursery:
@@ -73,7 +73,7 @@ class Looks:
         return {"names": names[:SHOWN], "gtin": gtin}
 
     async def several(self, picture: str) -> list[PhotoName]:
-        """Return a name for each thing that is seen in a photo."""
+        """Return one name for each distinct item recognised in the whole photo or its quarters."""
         jpeg = await self._jpeg(picture)
         parts = [
             await self._look(picture),
@@ -87,7 +87,7 @@ class Looks:
         return found
 
     async def mine(self, picture: str) -> LikeThings:
-        """Return the things at home that look like a photo, or are called what it shows."""
+        """Return the inventory items whose photo is similar or whose product type matches."""
         seen = await self._look(picture)
         things = (await self._node.feature(ItemsFeature).every())["things"]
         kinds = _with_alike(seen.things)
@@ -115,12 +115,15 @@ class Looks:
                         "likeness": likeness,
                     }
                 )
-        # What has only its name to show stands between those that look alike and those that do not.
+        # Items that match by name only rank below similar photos and above dissimilar ones.
         found.sort(key=lambda one: -(one["likeness"] or SAME_THING))
         return {"things": found, "left": len(kept) - len(alike)}
 
     async def _compared(self, seen: Sighting, pictures: list[str]) -> dict[str, float]:
-        """Return the likeness of the photos that were looked at before, and of a few more."""
+        """Return the similarity of `sighting` to each of `pictures` that has an embedding.
+
+        Computes and caches up to `COMPARED_AT_ONCE` missing embeddings per call.
+        """
         folder = self._model.seen
         async with self._comparing:
             try:
@@ -135,7 +138,11 @@ class Looks:
         return alike
 
     def _is_kept(self, picture: str) -> bool:
-        """Tell whether a photo is here; notes that other programs wrote name files instead."""
+        """Return whether a photo is stored locally.
+
+        Returns False for a non-hex reference, since item notes from other programs can hold file
+        names.
+        """
         with suppress(ValueError):
             return (
                 bytes.fromhex(picture)[:HASH_BYTES],
@@ -144,7 +151,7 @@ class Looks:
         return False
 
     async def _jpeg(self, picture: str) -> bytes:
-        # Neighbours are not asked for it: they would learn that there is such a photo.
+        # Never fetch the photo from peers, because the request would reveal that it exists.
         if not self._is_kept(picture):
             raise RefusedError(_("This photo is not here any more."))
         return bytes((await self._node.photos.jpeg(picture)).body)
@@ -156,13 +163,16 @@ class Looks:
         return self._seen[picture]
 
     async def _coded(self, jpeg: bytes) -> tuple[str | None, list[str]]:
-        """Return the GTIN in a photo, and its product's names: at home, in facts, in offers."""
+        """Return the GTIN of the first barcode in a photo, or None, and names for that product.
+
+        The names come from the inventory, the product facts and the listings, in that order.
+        """
 
         async def whole() -> AsyncIterator[bytes]:
             yield jpeg
 
         keeping, gtin, found = self._node.feature(ItemsFeature), None, list[str]()
-        with suppress(LocalError):  # most photos have none
+        with suppress(LocalError):  # most photos have no barcode
             for code in (await keeping.codes_in(whole()))["codes"][:1]:
                 gtin = gtin_or_none(code["gtin"])
                 found += [(await keeping.get(one))["product"]["name"] for one in code["things"][:1]]
@@ -182,7 +192,7 @@ class Looks:
         }
 
     async def _price(self, name: str) -> MedianPrice | None:
-        """Return what neighbours ask for one such thing; None where most give it away."""
+        """Return neighbours' median price per piece, or None if most are free or none is listed."""
         currency = self._node.settings.currency
         prices = [
             lot["price"]["minor"] // lot["price"]["per_amount"]
@@ -207,7 +217,10 @@ def _with_alike(things: Sequence[str]) -> set[str]:
 
 
 def _kept_likeness(folder: Path, seen: Sighting, pictures: list[str]) -> dict[str, float]:
-    """Return the likeness of the photos whose vectors are in `folder`; delete all else there."""
+    """Return the similarity of `sighting` to each of `pictures` whose embedding is in `folder`.
+
+    Deletes all other files in `folder`.
+    """
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     alike = {}
     for file in folder.iterdir():
