@@ -55,11 +55,11 @@ def main(model: Path) -> int:
         try:
             network = Siglip(np.load(file))
             resource.setrlimit(resource.RLIMIT_NOFILE, (0, 0))
-            found = [seen(network, names, part) for part in parts]
+            results = [seen(network, names, part) for part in parts]
         # damage shows up because each array has a checksum
         except (BadZipFile, EOFError, KeyError, ValueError):
             return Failed.DAMAGED
-    sys.stdout.buffer.write(msgspec.msgpack.encode(found))
+    sys.stdout.buffer.write(msgspec.msgpack.encode(results))
     return 0
 
 

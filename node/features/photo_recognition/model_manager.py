@@ -39,22 +39,26 @@ class PhotoModel:
         self._file = (home if self._is_own else host) / FILE
         self.seen = (home / FILE).with_suffix(".seen")
         """Directory that caches the embedding of each inventory photo."""
-        self._fetching: trio.CancelScope | None = None
-        self._wanted = trio.Event()
-        self._failed = 0
-        self._turn = trio.Lock()
+        self._download_scope: trio.CancelScope | None = None
+        self._download_requested = trio.Event()
+        self._last_exit_code = 0
+        self._inference_lock = trio.Lock()
 
     def state(self) -> ModelState:
         """Return whether the model is installed, the download progress, and the last error."""
-        is_here, has = self._file.exists(), 0
+        is_installed, downloaded = self._file.exists(), 0
         with suppress(OSError):
-            has = self._file.with_suffix(".part").stat().st_size
+            downloaded = self._file.with_suffix(".part").stat().st_size
         return {
-            "state": "here" if is_here else "missing" if self._fetching is None else "coming",
+            "state": "here"
+            if is_installed
+            else "missing"
+            if self._download_scope is None
+            else "coming",
             "is_own": self._is_own,
-            "fetched": FETCHED if is_here else has,
+            "fetched": FETCHED if is_installed else downloaded,
             "size": FETCHED,
-            "fault": why(self._failed) if self._failed and not is_here else "",
+            "fault": why(self._last_exit_code) if self._last_exit_code and not is_installed else "",
         }
 
     def want(self, *, wanted: bool) -> None:
@@ -66,32 +70,32 @@ class PhotoModel:
         """
         if not self._is_own:
             raise RefusedError(_("Only your host can change that."))
-        self._failed = 0
+        self._last_exit_code = 0
         if not wanted:
-            if self._fetching is not None:
-                self._fetching.cancel()
-            self._fetching = None
+            if self._download_scope is not None:
+                self._download_scope.cancel()
+            self._download_scope = None
             shutil.rmtree(self.seen, ignore_errors=True)
             try:
-                for ending in (".part", ".new", ".npz"):
-                    self._file.with_suffix(ending).unlink(missing_ok=True)
+                for suffix in (".part", ".new", ".npz"):
+                    self._file.with_suffix(suffix).unlink(missing_ok=True)
             except OSError as error:
                 raise unwritable(self._file, error) from None
         elif self.state()["state"] == "missing":
-            self._fetching = trio.move_on_after(FETCH_WITHIN_S)
-            self._wanted.set()
+            self._download_scope = trio.move_on_after(FETCH_WITHIN_S)
+            self._download_requested.set()
 
     async def run(self) -> None:
         """Run the download subprocess each time that `want` requests it, until cancelled."""
         while True:
-            await self._wanted.wait()
-            self._wanted, failed = trio.Event(), int(Failed.UNREACHED)
-            if (fetching := self._fetching) is None:
+            await self._download_requested.wait()
+            self._download_requested, exit_code = trio.Event(), int(Failed.UNREACHED)
+            if (download_scope := self._download_scope) is None:
                 continue
-            with fetching, suppress(OSError, installation.CodeReplacedError):
-                failed = (await self._program("download")).returncode
-            if fetching is self._fetching:
-                self._fetching, self._failed = None, failed
+            with download_scope, suppress(OSError, installation.CodeReplacedError):
+                exit_code = (await self._run_subprocess("download")).returncode
+            if download_scope is self._download_scope:
+                self._download_scope, self._last_exit_code = None, exit_code
 
     async def look(self, parts: Sequence[PhotoPart]) -> list[Sighting]:
         """Classify photo regions in a subprocess, and return one result for each region.
@@ -104,20 +108,22 @@ class PhotoModel:
         if not self._file.exists():
             raise RefusedError(_("The model for photos is not here."))
         with trio.move_on_after(LOOK_WITHIN_S), suppress(OSError):
-            async with self._turn:
-                done = await self._program("inference_process", msgspec.msgpack.encode(parts))
-            if done.returncode == 0:
-                return msgspec.msgpack.decode(done.stdout, type=list[Sighting])
-            if done.returncode == Failed.DAMAGED and self._is_own:
+            async with self._inference_lock:
+                process = await self._run_subprocess(
+                    "inference_process", msgspec.msgpack.encode(parts)
+                )
+            if process.returncode == 0:
+                return msgspec.msgpack.decode(process.stdout, type=list[Sighting])
+            if process.returncode == Failed.DAMAGED and self._is_own:
                 self._file.unlink()
-                self._failed = Failed.DAMAGED
+                self._last_exit_code = Failed.DAMAGED
                 raise RefusedError(why(Failed.DAMAGED))
         raise RefusedError(_("This photo could not be looked at."))
 
-    async def _program(self, name: str, given: bytes = b"") -> CompletedProcess[bytes]:
+    async def _run_subprocess(self, module: str, stdin: bytes = b"") -> CompletedProcess[bytes]:
         return await trio.run_process(
-            [sys.executable, "-P", "-m", f"{__package__}.{name}", self._file],
-            stdin=given,
+            [sys.executable, "-P", "-m", f"{__package__}.{module}", self._file],
+            stdin=stdin,
             capture_stdout=True,
             check=False,
             # On a busy machine, BLAS threads that wait for each other are slower than one thread.

@@ -17,11 +17,11 @@ from passby.node.web.request_context import Path, RequestContext, Slots, shown_e
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
-_SHOWN: Final = 6
+_MATCHES_SHOWN: Final = 6
 """Maximum number of offers, and of inventory items, shown for a photo: two rows of the grid."""
 
 
-_NUMBER_LAST: Final = re.compile(r"(?<= )[0-9][0-9.,]*$")
+_TRAILING_NUMBER: Final = re.compile(r"(?<= )[0-9][0-9.,]*$")
 """Matches a number at the end of a description, which `understood` treats as part of the name.
 
 The number may be a price or a quantity, and the multi-item form has no preview in which the user
@@ -32,35 +32,42 @@ would notice the mistake before publishing.
 async def look(visit: RequestContext) -> Response:
     """Render the photo search page: suggested names, matching offers and matching own items."""
     photos, picture = visit.node.feature(PhotoRecognitionFeature), visit.query.get("picture", "")
-    found = await _found(visit, picture, several="several" in visit.query)
-    mine, left, lots = list[Any](), 0, dict[str, Any]()
-    if found["names"] is not None and "several" not in visit.query:
+    recognition = await _found(visit, picture, several="several" in visit.query)
+    own_items, photos_left, lots = list[Any](), 0, dict[str, Any]()
+    if recognition["names"] is not None and "several" not in visit.query:
         try:
-            own = await photos.mine(picture)
-            mine, left = own["things"], own["left"]
+            matches = await photos.mine(picture)
+            own_items, photos_left = matches["things"], matches["left"]
         except LocalError as error:  # the names and offers are still worth showing
-            found["fault"] = found["fault"] or shown_error(error)["message"]
-        for one in found["names"]:
-            book = await visit.node.lots.book(own=False, text=one["name"], limit=_SHOWN)
+            recognition["fault"] = recognition["fault"] or shown_error(error)["message"]
+        for suggestion in recognition["names"]:
+            book = await visit.node.lots.book(
+                own=False, text=suggestion["name"], limit=_MATCHES_SHOWN
+            )
             lots |= {lot["id"]: lot for lot in book["lots"]}
-            if one["is_sure"]:
+            if suggestion["is_sure"]:
                 break
-    offered = list[Any]()
-    if found["names"] and "several" not in visit.query:
+    own_offers = list[Any]()
+    if recognition["names"] and "several" not in visit.query:
         own_lots = await visit.node.lots.book(
-            own=True, text=found["names"][0]["name"], limit=_SHOWN
+            own=True, text=recognition["names"][0]["name"], limit=_MATCHES_SHOWN
         )
-        offered = [lot for lot in own_lots["lots"] if lot["side"] == "offer"]
-    near = await with_stars(visit, list(lots.values())[:_SHOWN])
+        own_offers = [lot for lot in own_lots["lots"] if lot["side"] == "offer"]
+    nearby_offers = await with_stars(visit, list(lots.values())[:_MATCHES_SHOWN])
     return await visit.page(
-        "photo", found=found, mine=mine[:_SHOWN], left=left, near=near, offered=offered
+        "photo",
+        found=recognition,
+        mine=own_items[:_MATCHES_SHOWN],
+        left=photos_left,
+        near=nearby_offers,
+        offered=own_offers,
     )
 
 
 @with_photos
 async def hand_in(visit: RequestContext) -> Response:
     """Accept an uploaded photo and redirect to the search results for it."""
-    if not (picture := _first(visit)):
+    if not (picture := _first_picture(visit)):
         raise visit.refused_photo or UsageError(_("Choose a photo first."))
     return visit.go(f"/photo?picture={picture}")
 
@@ -79,72 +86,82 @@ async def names(visit: RequestContext) -> Response:
     """
     if "wanted" in visit.form:
         await visit.node.feature(PhotoRecognitionFeature).want()
-    found = await _found(visit, _first(visit))
+    recognition = await _found(visit, _first_picture(visit))
     if visit.refused_photo:
-        found["fault"] = shown_error(visit.refused_photo)["message"]
-    return HTMLResponse(visit.piece("photo_names", found=found))
+        recognition["fault"] = shown_error(visit.refused_photo)["message"]
+    return HTMLResponse(visit.piece("photo_names", found=recognition))
 
 
 @with_photos
 async def offer_all(visit: RequestContext) -> Response:
     """Publish an offer for each ticked item in a photo. If any item is invalid, publish none."""
     lots = []
-    for key, what in visit.form.items():
-        if key.startswith("what-") and key.replace("what", "take") in visit.form and what.strip():
-            read = await understood(visit, {"what": what, "pictures": _first(visit)}, "offer")
-            if read.lot is None or read.faults or read.every_s:
-                raise UsageError(_("Say “{text}” in other words.", text=what))
-            if "price" not in read.lot and (number := _NUMBER_LAST.search(what.strip())):
+    for key, description in visit.form.items():
+        if (
+            key.startswith("what-")
+            and key.replace("what", "take") in visit.form
+            and description.strip()
+        ):
+            parsed = await understood(
+                visit, {"what": description, "pictures": _first_picture(visit)}, "offer"
+            )
+            if parsed.lot is None or parsed.faults or parsed.every_s:
+                raise UsageError(_("Say “{text}” in other words.", text=description))
+            if "price" not in parsed.lot and (
+                number := _TRAILING_NUMBER.search(description.strip())
+            ):
                 raise UsageError(
                     _('Is "{words}" the price, or how many?', words=number[0]),
                     _("Write a price with its currency, or the whole name in quotes."),
                 )
-            free = {"minor": 0, "per_amount": read.lot["amount"], "currency": "EUR"}
-            lots.append({"price": free, **read.lot})
+            free_price = {"minor": 0, "per_amount": parsed.lot["amount"], "currency": "EUR"}
+            lots.append({"price": free_price, **parsed.lot})
     if not lots:
         raise UsageError(_("Tick what you want to offer."))
-    for is_dry in (True, False):
-        ask = visit.ask if is_dry else visit.do
-        for result in (await ask(visit.node.lots.add, lots=lots, dry_run=is_dry))["results"]:
+    for is_dry_run in (True, False):
+        call = visit.ask if is_dry_run else visit.do
+        for result in (await call(visit.node.lots.add, lots=lots, dry_run=is_dry_run))["results"]:
             if error := result.get("error"):
                 raise UsageError(error["message"], error["hint"])
     return visit.go("/things")
 
 
-def _first(visit: RequestContext) -> str:
+def _first_picture(visit: RequestContext) -> str:
     return visit.form.get("pictures", "").partition(" ")[0]
 
 
 async def _found(visit: RequestContext, picture: str, *, several: bool = False) -> dict[str, Any]:
     """Return template data with the model's state and, if it is installed, a photo's names."""
     photos = visit.node.feature(PhotoRecognitionFeature)
-    found: dict[str, Any] = {"picture": picture, "fault": "", "names": None, "gtin": ""}
+    recognition: dict[str, Any] = {"picture": picture, "fault": "", "names": None, "gtin": ""}
     model = await photos.model()
     if picture and model["state"] == "here":
         try:
-            said = await photos.names(picture, several)
-            found["names"] = [await _for_form(visit, one) for one in said["names"]]
-            found["gtin"] = said["gtin"] or ""
+            response = await photos.names(picture, several)
+            recognition["names"] = [
+                await _suggestion_view(visit, suggestion) for suggestion in response["names"]
+            ]
+            recognition["gtin"] = response["gtin"] or ""
         except LocalError as error:
-            found["fault"] = shown_error(error)["message"]
+            recognition["fault"] = shown_error(error)["message"]
         model = await photos.model()  # refresh, since a damaged model has just been deleted
-    return found | {"model": model, "fault": model["fault"] or found["fault"]}
+    return recognition | {"model": model, "fault": model["fault"] or recognition["fault"]}
 
 
-async def _for_form(visit: RequestContext, named: PhotoName) -> dict[str, Any]:
+async def _suggestion_view(visit: RequestContext, suggestion: PhotoName) -> dict[str, Any]:
     """Return template data for a suggested name, with `what` as the text to enter in the form.
 
     The name is quoted if the parser would otherwise read part of it as something else, such as an
     amount.
     """
-    name, price = named["name"], named["price"]
+    name, price = suggestion["name"], suggestion["price"]
     lot = (await understood(visit, {"what": name}, "offer")).lot
-    inside = name.replace('"', "\N{DOUBLE PRIME}")  # an inner quote would end the quoting
-    what = name if lot is not None and lot["name"] == name else f'"{inside}"'
-    return {**named, "what": what, "price": formatting.money(**price) if price else ""}
+    escaped = name.replace('"', "\N{DOUBLE PRIME}")  # an inner quote would end the quoting
+    form_text = name if lot is not None and lot["name"] == name else f'"{escaped}"'
+    return {**suggestion, "what": form_text, "price": formatting.money(**price) if price else ""}
 
 
-async def _may_look(visit: RequestContext) -> bool:
+async def _is_available(visit: RequestContext) -> bool:
     """Return whether the viewer owns this node and has the photo model or may download it."""
     if not visit.is_owner:
         return False
@@ -152,12 +169,12 @@ async def _may_look(visit: RequestContext) -> bool:
     return model["is_own"] or model["state"] == "here"
 
 
-async def _below_photo(visit: RequestContext) -> Markup:
-    return visit.piece("below_photo") if await _may_look(visit) else Markup()
+async def _photo_slot(visit: RequestContext) -> Markup:
+    return visit.piece("below_photo") if await _is_available(visit) else Markup()
 
 
-async def _link(visit: RequestContext) -> Markup:
-    return visit.piece("photo_link") if await _may_look(visit) else Markup()
+async def _find_slot(visit: RequestContext) -> Markup:
+    return visit.piece("photo_link") if await _is_available(visit) else Markup()
 
 
 PATHS: Final[list[Path]] = [
@@ -167,4 +184,4 @@ PATHS: Final[list[Path]] = [
     ("POST", "/photo/names", names),
     ("POST", "/photo/offers", offer_all),
 ]
-SLOTS: Final[Slots] = {"photo": _below_photo, "find": _link}
+SLOTS: Final[Slots] = {"photo": _photo_slot, "find": _find_slot}

@@ -45,99 +45,115 @@ class Looks:
 
     def __init__(self, node: Service, model: PhotoModel) -> None:
         self._node, self._model = node, model
-        self._seen: dict[str, Sighting] = {}
-        self._comparing = trio.Lock()
+        self._sighting_cache: dict[str, Sighting] = {}
+        self._compare_lock = trio.Lock()
 
     async def names(self, picture: str) -> PhotoNames:
         """Suggest names for the item in a photo. A barcode of a known product takes precedence."""
         jpeg = await self._jpeg(picture)
-        seen, fault = Sighting([], is_sure=False, vector=b""), None
+        sighting, failure = Sighting([], is_sure=False, vector=b""), None
 
-        async def look() -> None:
-            nonlocal seen, fault
+        async def classify() -> None:
+            nonlocal sighting, failure
             try:
-                seen = await self._look(picture)
+                sighting = await self._classify(picture)
             except LocalError as error:  # the nursery would wrap it in an exception group
-                fault = error
+                failure = error
 
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(look)
-            gtin, coded = await self._coded(jpeg)
-        if fault is not None and not coded:
-            raise fault
-        is_sure = bool(coded) or seen.is_sure
+            nursery.start_soon(classify)
+            gtin, barcode_names = await self._read_barcode(jpeg)
+        if failure is not None and not barcode_names:
+            raise failure
+        is_sure = bool(barcode_names) or sighting.is_sure
         names = [
-            await self._named(name, is_sure=is_sure and not number)
-            for number, name in enumerate(dict.fromkeys([*coded[:1], *_called(seen.things)]))
+            await self._suggestion(name, is_sure=is_sure and not rank)
+            for rank, name in enumerate(
+                dict.fromkeys([*barcode_names[:1], *_display_names(sighting.things)])
+            )
         ]
         return {"names": names[:SHOWN], "gtin": gtin}
 
     async def several(self, picture: str) -> list[PhotoName]:
         """Return one name for each distinct item recognised in the whole photo or its quarters."""
         jpeg = await self._jpeg(picture)
-        parts = [
-            await self._look(picture),
+        sightings = [
+            await self._classify(picture),
             *await self._model.look([PhotoPart(jpeg, box) for box in QUARTERS]),
         ]
-        found, taken = [], set[str]()
-        for seen in sorted(parts, key=lambda one: not one.is_sure):
-            if seen.things and seen.things[0] not in taken:
-                taken |= _with_alike(seen.things[:SHOWN] if not seen.is_sure else seen.things[:1])
-                found.append(await self._named(_called(seen.things)[0], is_sure=seen.is_sure))
-        return found
+        names, covered_kinds = [], set[str]()
+        for sighting in sorted(sightings, key=lambda candidate: not candidate.is_sure):
+            if sighting.things and sighting.things[0] not in covered_kinds:
+                covered_kinds |= _with_similar_kinds(
+                    sighting.things[:SHOWN] if not sighting.is_sure else sighting.things[:1]
+                )
+                names.append(
+                    await self._suggestion(
+                        _display_names(sighting.things)[0], is_sure=sighting.is_sure
+                    )
+                )
+        return names
 
     async def mine(self, picture: str) -> LikeThings:
         """Return the inventory items whose photo is similar or whose product type matches."""
-        seen = await self._look(picture)
-        things = (await self._node.feature(ItemsFeature).every())["things"]
-        kinds = _with_alike(seen.things)
-        named = await trio.to_thread.run_sync(
+        sighting = await self._classify(picture)
+        items = (await self._node.feature(ItemsFeature).every())["things"]
+        kinds = _with_similar_kinds(sighting.things)
+        name_matches = await trio.to_thread.run_sync(
             lambda: {
-                one["id"]
-                for one in things
-                if listed_names().meaning(one["product"]["name"]).thing in kinds
+                item["id"]
+                for item in items
+                if listed_names().meaning(item["product"]["name"]).thing in kinds
             }
         )
-        things.sort(key=lambda one: one["id"] not in named)
-        photos = {one["id"]: (one["notes"].get("pictures") or [""])[0] for one in things}
-        kept = [one for one in dict.fromkeys(photos.values()) if self._is_kept(one)]
-        alike = await self._compared(seen, kept)
-        found: list[LikeThing] = []
-        for one in things:
-            likeness = alike.get(photos[one["id"]])
-            if one["id"] in named or (likeness or 0) >= SAME_THING:
-                place = one["notes"].get("place", [])
-                found.append(
+        items.sort(key=lambda item: item["id"] not in name_matches)
+        photo_by_item = {item["id"]: (item["notes"].get("pictures") or [""])[0] for item in items}
+        stored_photos = [
+            item for item in dict.fromkeys(photo_by_item.values()) if self._is_stored(item)
+        ]
+        similarities = await self._similarities(sighting, stored_photos)
+        matches: list[LikeThing] = []
+        for photo in items:
+            similarity = similarities.get(photo_by_item[photo["id"]])
+            if photo["id"] in name_matches or (similarity or 0) >= SAME_THING:
+                place = photo["notes"].get("place", [])
+                matches.append(
                     {
-                        "id": one["id"],
-                        "name": one["product"]["name"],
+                        "id": photo["id"],
+                        "name": photo["product"]["name"],
                         "place": place,
-                        "likeness": likeness,
+                        "likeness": similarity,
                     }
                 )
         # Items that match by name only rank below similar photos and above dissimilar ones.
-        found.sort(key=lambda one: -(one["likeness"] or SAME_THING))
-        return {"things": found, "left": len(kept) - len(alike)}
+        matches.sort(key=lambda match: -(match["likeness"] or SAME_THING))
+        return {"things": matches, "left": len(stored_photos) - len(similarities)}
 
-    async def _compared(self, seen: Sighting, pictures: list[str]) -> dict[str, float]:
+    async def _similarities(self, sighting: Sighting, pictures: list[str]) -> dict[str, float]:
         """Return the similarity of `sighting` to each of `pictures` that has an embedding.
 
         Computes and caches up to `COMPARED_AT_ONCE` missing embeddings per call.
         """
         folder = self._model.seen
-        async with self._comparing:
+        async with self._compare_lock:
             try:
-                alike = await trio.to_thread.run_sync(_kept_likeness, folder, seen, pictures)
-                if new := [one for one in pictures if one not in alike][:COMPARED_AT_ONCE]:
-                    parts = [PhotoPart(await self._jpeg(one)) for one in new]
-                    for one, other in zip(new, await self._model.look(parts), strict=True):
-                        await in_thread(replace_private, folder / one, other.vector)
-                        alike[one] = _cosine(seen.vector, other.vector)
+                similarities = await trio.to_thread.run_sync(
+                    _cached_similarities, folder, sighting, pictures
+                )
+                if uncached := [picture for picture in pictures if picture not in similarities][
+                    :COMPARED_AT_ONCE
+                ]:
+                    parts = [PhotoPart(await self._jpeg(picture)) for picture in uncached]
+                    for picture, result in zip(
+                        uncached, await self._model.look(parts), strict=True
+                    ):
+                        await in_thread(replace_private, folder / picture, result.vector)
+                        similarities[picture] = _cosine(sighting.vector, result.vector)
             except OSError as error:
                 raise unwritable(folder, error) from None
-        return alike
+        return similarities
 
-    def _is_kept(self, picture: str) -> bool:
+    def _is_stored(self, picture: str) -> bool:
         """Return whether a photo is stored locally.
 
         Returns False for a non-hex reference, since item notes from other programs can hold file
@@ -152,38 +168,43 @@ class Looks:
 
     async def _jpeg(self, picture: str) -> bytes:
         # Never fetch the photo from peers, because the request would reveal that it exists.
-        if not self._is_kept(picture):
+        if not self._is_stored(picture):
             raise RefusedError(_("This photo is not here any more."))
         return bytes((await self._node.photos.jpeg(picture)).body)
 
-    async def _look(self, picture: str) -> Sighting:
-        if picture not in self._seen:
+    async def _classify(self, picture: str) -> Sighting:
+        if picture not in self._sighting_cache:
             (seen,) = await self._model.look([PhotoPart(await self._jpeg(picture))])
-            self._seen = dict([*self._seen.items(), (picture, seen)][-LOOKS_KEPT:])
-        return self._seen[picture]
+            self._sighting_cache = dict(
+                [*self._sighting_cache.items(), (picture, seen)][-LOOKS_KEPT:]
+            )
+        return self._sighting_cache[picture]
 
-    async def _coded(self, jpeg: bytes) -> tuple[str | None, list[str]]:
+    async def _read_barcode(self, jpeg: bytes) -> tuple[str | None, list[str]]:
         """Return the GTIN of the first barcode in a photo, or None, and names for that product.
 
         The names come from the inventory, the product facts and the listings, in that order.
         """
 
-        async def whole() -> AsyncIterator[bytes]:
+        async def single_chunk() -> AsyncIterator[bytes]:
             yield jpeg
 
-        keeping, gtin, found = self._node.feature(ItemsFeature), None, list[str]()
+        items_feature, gtin, names = self._node.feature(ItemsFeature), None, list[str]()
         with suppress(LocalError):  # most photos have no barcode
-            for code in (await keeping.codes_in(whole()))["codes"][:1]:
+            for code in (await items_feature.codes_in(single_chunk()))["codes"][:1]:
                 gtin = gtin_or_none(code["gtin"])
-                found += [(await keeping.get(one))["product"]["name"] for one in code["things"][:1]]
-                found.append((code["facts"] or {}).get("name", ""))
+                names += [
+                    (await items_feature.get(item_id))["product"]["name"]
+                    for item_id in code["things"][:1]
+                ]
+                names.append((code["facts"] or {}).get("name", ""))
                 if gtin:
                     book = await self._node.lots.book(gtin=gtin, limit=1)
-                    found += [lot["name"] for lot in book["lots"]]
-        return gtin, list(filter(None, found))
+                    names += [lot["name"] for lot in book["lots"]]
+        return gtin, list(filter(None, names))
 
-    async def _named(self, name: str, *, is_sure: bool) -> PhotoName:
-        price = await self._price(name)
+    async def _suggestion(self, name: str, *, is_sure: bool) -> PhotoName:
+        price = await self._median_price(name)
         return {
             "name": name,
             "category": self._node.lots.category(name),
@@ -191,7 +212,7 @@ class Looks:
             "is_sure": is_sure,
         }
 
-    async def _price(self, name: str) -> MedianPrice | None:
+    async def _median_price(self, name: str) -> MedianPrice | None:
         """Return neighbours' median price per piece, or None if most are free or none is listed."""
         currency = self._node.settings.currency
         prices = [
@@ -206,31 +227,31 @@ class Looks:
         return {"minor": minor, "currency": currency} if minor else None
 
 
-def _called(things: Sequence[str]) -> list[str]:
+def _display_names(things: Sequence[str]) -> list[str]:
     language = current_language().partition("-")[0]
     names = (called(thing, language) or thing.partition("/")[2] for thing in things)
     return [name[:1].upper() + name[1:] if name.split()[0].islower() else name for name in names]
 
 
-def _with_alike(things: Sequence[str]) -> set[str]:
+def _with_similar_kinds(things: Sequence[str]) -> set[str]:
     return set(things).union(*(group for group in alike_things() if set(group) & set(things)))
 
 
-def _kept_likeness(folder: Path, seen: Sighting, pictures: list[str]) -> dict[str, float]:
+def _cached_similarities(folder: Path, sighting: Sighting, pictures: list[str]) -> dict[str, float]:
     """Return the similarity of `sighting` to each of `pictures` whose embedding is in `folder`.
 
     Deletes all other files in `folder`.
     """
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    alike = {}
+    similarities = {}
     for file in folder.iterdir():
-        if file.name in pictures and file.stat().st_size == len(seen.vector):
-            alike[file.name] = _cosine(seen.vector, file.read_bytes())
+        if file.name in pictures and file.stat().st_size == len(sighting.vector):
+            similarities[file.name] = _cosine(sighting.vector, file.read_bytes())
         else:
             file.unlink()
-    return alike
+    return similarities
 
 
-def _cosine(one: bytes, other: bytes) -> float:
-    ours, theirs = (memoryview(vector).cast("f") for vector in (one, other))
+def _cosine(first: bytes, second: bytes) -> float:
+    ours, theirs = (memoryview(vector).cast("f") for vector in (first, second))
     return round(float(sum(a * b for a, b in zip(ours, theirs, strict=True))), 3)
