@@ -71,9 +71,13 @@ def follow_quick_start(readme):
         elif command[0] == "make":
             # This test is part of `make test`, and the demo has its own tests.
             subprocess.run([*command, "--dry-run"], cwd=ROOT, check=True, capture_output=True)
-        else:
-            assert command == ["passby", "start"]
+        elif command == ["passby", "start"]:
             set_up_in_the_browser(command)
+        else:
+            assert command == ["passby", "down"]
+            subprocess.run(command, check=True)
+            # Readers may leave their own node running, so the example must not collide with it.
+            subprocess.run([command[0], "start"], check=True)
 
 
 def follow_readme():
