@@ -1,6 +1,7 @@
-"""What is learnt from the history of a market, and how each model did beside the simplest guesses.
+"""Trains the market models (demand, recommendations, prices) and evaluates them against baselines.
 
-`learn` takes a history and the time, and returns plain records, which are kept in a file and shown.
+`learn` takes a market history and the current time, and returns plain records that can be saved and
+displayed. Both requests and trade proposals count as demand.
 """
 
 from __future__ import annotations
@@ -38,50 +39,58 @@ from passby.node.features.learning.recommendations import (
 )
 
 DEMAND_KINDS_MAX: Final = 500
-"""Those asked for most: for what is asked for twice a year nobody needs a forecast."""
+"""Maximum number of product types to forecast, taking the most requested.
+
+A product that is requested twice a year needs no forecast.
+"""
 DEMAND_ASKED_MIN: Final = 3
-"""What fewer asked for in a year says nothing of the next week."""
+"""Minimum number of requests in the history for a product type to get a demand forecast."""
 DEMAND_PEOPLE_MIN: Final = 2
-"""What one person alone asks for, however often, is not what is wanted here."""
+"""Minimum number of distinct requesters for a demand forecast. One person is not local demand."""
 ASKED_A_DAY_MAX: Final = 10
-"""Kinds that one person is heard for on a day: who asks for more speaks for more than a home."""
+"""Maximum number of product types counted per person per day. No household requests more."""
 OFFERS_EACH_MAX: Final = 100
-"""The newest of one person, by which is learnt how soon things go: a shop is one among many."""
+"""Maximum number of one seller's newest offers in the sale model, so a shop cannot dominate it."""
 PRICES_MIN: Final = 3
-"""Of fewer offers nobody can say what is usual."""
+"""Minimum number of offers needed to estimate the typical price of a product type."""
 PRICE_LOTS_MAX: Final = 50_000
-"""The newest: their days on offer are counted one by one."""
+"""Maximum number of newest offers in the sale model. Each adds a row for every day it was open."""
 OWN_DEEDS_MAX: Final = 2_000
-"""Ten a week for four years: more than any habit needs."""
+"""Maximum number of the user's own requests and proposals kept to detect habits.
+
+That is ten a week for four years, which is more than any habit needs.
+"""
 CELLS_MAX: Final = 500
-"""A map of a town has no more places with a colour of their own."""
+"""Maximum number of cells in the demand heat map. A town's map cannot usefully colour more."""
 
 _ASKED: Final = [(name, COLUMNS[name]) for name in ("at_ms", "cell", "person", "kind")]
-"""What counts of a wish: half of a row."""
+"""The history columns needed for demand events, which take about half the memory of a full row."""
 _MODEL, _POPULAR, _SAME = "model", "most asked for", "always the same"
 WEEK: Final = 7
 HEAT_WEEKS: Final = 12
 TOLD: Final = 10
-"""Suggestions by which advice is judged."""
+"""Number of suggestions per person on which the recommender's recall is measured."""
 _LATER: Final = 0.2
-"""This part of what was asked for, the newest, is what advice is judged by."""
+"""Fraction of the data, taken from the newest end, held out to test recommendations and prices."""
 _RATHER: Final = 2.6
-"""Standard deviations above its part by which a weekday stands out: chance does it once in 30 of 7
-days."""
+"""Z-score by which a weekday's demand must exceed its expected share to count as the peak day.
+
+Random variation takes one of the seven days above this about 1 time in 30.
+"""
 _PEOPLE_JUDGED: Final = 300
 _SURE: Final = 1e-4
-"""Nothing is surer than that, or one surprise would outweigh all else."""
+"""Margin by which probabilities are kept from 0 and 1, so one surprise cannot dominate log loss."""
 
 
 class KindDemand(msgspec.Struct, frozen=True):
-    """How much a kind is asked for around here.
+    """The local demand forecast for one product type.
 
     Attributes:
-        kind: see `geo.kinds`.
-        week: how often it should be asked for in the week to come.
-        low, high: nine of ten weeks lie between.
-        people: how many different people asked in the last four weeks.
-        weekday: on which it is asked for most, Monday is 0; None if no day stands out.
+        kind: the product type. See `passby.geo.product_kinds`.
+        week: the expected number of requests in the coming week.
+        low, high: the 90% prediction interval for that number.
+        people: the number of distinct people who requested it in the last four weeks.
+        weekday: the day with the most requests (Monday is 0), or None if no day stands out.
     """
 
     kind: str
@@ -93,15 +102,15 @@ class KindDemand(msgspec.Struct, frozen=True):
 
 
 class KindPrice(msgspec.Struct, frozen=True):
-    """What a kind usually costs here.
+    """The typical local price of one product type, in minor currency units per base unit.
 
     Attributes:
-        kind: see `geo.kinds`.
-        coin: "EUR/MLT" is euro cents a millilitre.
-        usual, low, high: the median of the offers, and what half of them lies between; all offers
-            of one person count as much as one of another.
-        offers: how many there were.
-        people: how many different people made them.
+        kind: the product type. See `passby.geo.product_kinds`.
+        coin: the currency and unit. For example, "EUR/MLT" means euro cents per millilitre.
+        usual, low, high: the median and the lower and upper quartiles of the offered prices. Each
+        seller has the same total weight, however many offers they made.
+        offers: the number of offers behind the estimate.
+        people: the number of distinct sellers behind the estimate.
     """
 
     kind: str
@@ -114,14 +123,14 @@ class KindPrice(msgspec.Struct, frozen=True):
 
 
 class JudgedModel(msgspec.Struct, frozen=True):
-    """How a model did beside the simplest guesses.
+    """The evaluation of a model against its baselines on one prediction task.
 
     Attributes:
-        question: "demand", "advice" or "price".
-        measure: "deviance" and "log loss" are better if less, "recall" if more.
-        results: by name; the model is "model".
-        used: whose answers are shown; "" while there is too little to judge by.
-        seen: how much it was judged by.
+        question: the task: "demand", "advice" (recommendations), "price" or "ways" (location).
+        measure: the metric. Lower is better for "deviance" and "log loss", and higher for "recall".
+        results: the score of each predictor by name. The model's name is "model".
+        used: the name of the chosen predictor, or "" if there is too little data to choose.
+        seen: the amount of data evaluated, in days for "demand" and otherwise in test cases.
     """
 
     question: str
@@ -132,24 +141,25 @@ class JudgedModel(msgspec.Struct, frozen=True):
 
 
 class OwnDeed(msgspec.Struct, frozen=True, array_like=True):
-    """What this person asked for or took: a kind, and when, in days since 1970."""
+    """One of the user's own requests or proposals: its product type and time in days since 1970."""
 
     kind: str
     day: float
 
 
 class Learned(msgspec.Struct, frozen=True):
-    """All that was learnt.
+    """The results of one training run, except for the recommender's weight matrix.
 
     Attributes:
-        at_ms: when.
-        rows: from how many deeds.
-        demand: those asked for most first.
-        cells: how often something was asked for in the last HEAT_WEEKS, by cell.
-        prices: by kind.
-        chances: (stages, prices) of `price.PastSales`: the chance that something goes in a day.
-        judged: the report.
-        own: what this person asked for and took, the oldest first; it never leaves the node.
+        at_ms: the time of training in Unix milliseconds.
+        rows: the number of market events in the training data.
+        demand: the demand forecasts, highest first.
+        cells: the number of requests in each H3 cell during the last `HEAT_WEEKS` weeks.
+        prices: the typical price of each product type.
+        chances: the probability of selling within a day, by stage and price level. See
+            `PastSales.chances`.
+        judged: the evaluation of each model.
+        own: the user's own requests and proposals, oldest first. They never leave the node.
     """
 
     at_ms: int
@@ -163,18 +173,20 @@ class Learned(msgspec.Struct, frozen=True):
 
 
 def learn(history: History, now_ms: int, own: Collection[bytes] = ()) -> tuple[Learned, Together]:
-    """Learn all that a history tells.
+    """Train and evaluate all market models, and return the results and the recommender.
 
     Args:
-        history: the market's.
-        now_ms: the time.
-        own: the devices of this person.
+        history: the market events to train on.
+        now_ms: the current time in Unix milliseconds.
+        own: the public keys of the user's devices. Their events are left out of the demand
+            forecasts and the typical prices.
     """
-    # Days end now, so that the last one is whole; who writes the future is not heard.
+    # Days are counted back from now, so that the last day is complete. Events dated in the future
+    # are ignored.
     known = history.before(now_ms)
     since_ms = now_ms - LEARN_DAYS * DAY_MS
     recent = known.rows[np.searchsorted(known.rows["at_ms"], since_ms) :]
-    # Some whole days at a time, since sorting takes many times the room of what is sorted.
+    # Process two weeks at a time, because sorting needs several times the memory of its input.
     ends = np.searchsorted(recent["at_ms"], np.arange(since_ms, now_ms, 2 * WEEK * DAY_MS))
     asked = np.concatenate([_each_heard_once(days, now_ms) for days in np.split(recent, ends)])
     mine = np.array([number for number, author in enumerate(history.people) if author in own])
@@ -185,7 +197,7 @@ def learn(history: History, now_ms: int, own: Collection[bytes] = ()) -> tuple[L
     prices, usual = _prices(known, recent, mine)
     chances, price_judged = _chances(known, usual, now_ms)
     own_deeds = _own(asked, known.kinds, mine)
-    asked = asked[["person", "kind"]].astype(_ASKED[-2:])  # advice needs the room
+    asked = asked[["person", "kind"]].astype(_ASKED[-2:])  # free memory for the recommender
     together, advice_judged = _advice(asked)
     learned = Learned(
         at_ms=now_ms,
@@ -201,19 +213,22 @@ def learn(history: History, now_ms: int, own: Collection[bytes] = ()) -> tuple[L
 
 
 def _each_heard_once(rows: NDArray[Any], now_ms: int) -> NDArray[Any]:
-    """Return each person's first wish for a kind on a day, and not more than ASKED_A_DAY_MAX."""
+    """Return the requests and proposals in `rows`, deduplicated by person, day and product type.
+
+    At most `ASKED_A_DAY_MAX` events are kept per person and day.
+    """
     asked: NDArray[Any] = rows[(rows["kind"] >= 0) & (rows["deed"] != MarketDeed.OFFERED)]
     asked = asked[[name for name, _ in _ASKED]].astype(_ASKED)
     day = (now_ms - 1 - asked["at_ms"]) // DAY_MS
     of_day = asked["person"].astype(np.int64) * (LEARN_DAYS + 1) + day
-    # Both fit: people and kinds are numbered by 32 bits, and no ledger has as many.
+    # The combined keys fit in 64 bits, because no ledger comes near 2**31 people or product types.
     same = of_day * (int(asked["kind"].max(initial=0)) + 1) + asked["kind"]
     first = np.sort(np.unique(same, return_index=True)[1])
     return asked.take(first[_newest(of_day[first], ASKED_A_DAY_MAX)])
 
 
 def _newest(whose: NDArray[Any], most: int) -> NDArray[np.bool_]:
-    """Tell of each row, in order of time, whether it is among the last `most` of the same owner."""
+    """Return a mask that selects each owner's last `limit` rows. Rows must be in time order."""
     order = np.argsort(whose, kind="stable")
     owners = whose[order]
     later = np.searchsorted(owners, owners, side="right") - np.arange(len(owners))
@@ -230,7 +245,7 @@ def _own(asked: NDArray[Any], names: Sequence[str], mine: NDArray[Any]) -> list[
     ]
 
 
-# --- demand ----------------------------------------------------------------------------------
+# --- Demand ---
 
 
 def _demand(
@@ -252,7 +267,8 @@ def _demand(
         return [], told
     forecaster = expected_demand if verdict.used == _MODEL else GUESSES[verdict.used or "average"]
     expected = forecaster(counts)
-    # Each of the last seven is the forecast of another weekday; in the first days there are none.
+    # The last seven forecasts cover each weekday once. With under two weeks of data, scale up the
+    # latest forecast instead.
     is_new = len(counts) < 2 * WEEK
     week = expected[-1] * WEEK if is_new else expected[-WEEK:].sum(axis=0)
     factor = spread_factors(counts, expected[:-1])[-1]
@@ -273,7 +289,10 @@ def _demand(
 
 
 def daily(asked: NDArray[Any], kinds: NDArray[np.int64], now_ms: int) -> Counts:
-    """Return how often each of `kinds` was asked for, by day; the last day ends now."""
+    """Count the events in `asked` per day and product type, in an array of shape (days, kinds).
+
+    The last day ends at `now_ms`. Product types that are not in `kinds` are ignored.
+    """
     if not len(asked):
         return np.zeros((0, len(kinds)))
     back = (now_ms - 1 - asked["at_ms"]) // DAY_MS
@@ -289,7 +308,7 @@ def daily(asked: NDArray[Any], kinds: NDArray[np.int64], now_ms: int) -> Counts:
 
 
 def _weekday(counts: NDArray[np.float64], now_ms: int) -> int | None:
-    """Return the weekday on which a kind is asked for most, if that is hardly chance."""
+    """Return the weekday (Monday is 0) with significantly high demand, or None if there is none."""
     total = counts.sum()
     # 1 January 1970 was a Thursday.
     last = (now_ms // DAY_MS + 3) % WEEK
@@ -308,11 +327,11 @@ def _cells(asked: NDArray[Any], now_ms: int) -> dict[int, int]:
     return {int(cells[at]): int(often[at]) for at in most}
 
 
-# --- advice ----------------------------------------------------------------------------------
+# --- Recommendations ---
 
 
 def _advice(asked: NDArray[Any]) -> tuple[Together, JudgedModel]:
-    """Learn what goes together, if that tells more of the newest wants than popularity."""
+    """Train the recommender, and evaluate it against the popularity baseline on the newest events."""
     hits = _hits(*np.split(asked, [int(len(asked) * (1 - _LATER))]))
     together = learn_together(asked["person"], asked["kind"])
     if not hits:
@@ -325,9 +344,10 @@ def _advice(asked: NDArray[Any]) -> tuple[Together, JudgedModel]:
 
 
 def _hits(early: NDArray[Any], late: NDArray[Any]) -> list[tuple[float, float]]:
-    """Return, for each of some people, which share of their later wants was told from before.
+    """Train on `early`, and return per-person recall of the new product types in `late`.
 
-    First by what goes together, then by what most people ask for.
+    Only a sample of people is tested. Each pair holds the recall of the recommender and then that
+    of the popularity baseline.
     """
     people, kinds = early["person"], early["kind"]
     trial = learn_together(people, kinds)
@@ -343,13 +363,13 @@ def _hits(early: NDArray[Any], late: NDArray[Any]) -> list[tuple[float, float]]:
     return hits
 
 
-# --- prices ----------------------------------------------------------------------------------
+# --- Prices ---
 
 
 def _prices(
     known: History, rows: NDArray[Any], mine: NDArray[Any]
 ) -> tuple[list[KindPrice], dict[tuple[int, int], float]]:
-    """Return what kinds cost, and the usual price by (kind, coin)."""
+    """Return the typical prices in other people's offers, and the medians by (kind, coin) index."""
     priced = rows[
         (rows["deed"] == MarketDeed.OFFERED) & (rows["price"] > 0) & ~np.isin(rows["person"], mine)
     ]
@@ -383,10 +403,13 @@ def _quartiles(prices: NDArray[Any], weights: NDArray[np.float64]) -> list[float
 def _chances(
     known: History, usual: dict[tuple[int, int], float], now_ms: int
 ) -> tuple[NDArray[np.float64], JudgedModel]:
-    """Learn how soon things go at which price, from the days on which each was on offer."""
+    """Estimate and evaluate the daily sale probability by price and days left.
+
+    An offer counts as sold on the day of its first proposal.
+    """
     offers = known.of(MarketDeed.OFFERED)
     offers = offers[_newest(offers["person"], OFFERS_EACH_MAX)][-PRICE_LOTS_MAX:]
-    # A kind and a coin as one number.
+    # Encode each (kind, coin) pair as one integer.
     names = offers["kind"].astype(np.int64) * COINS_MAX + offers["coin"]
     told = np.array([kind * COINS_MAX + coin for kind, coin in usual], np.int64)
     price = np.array(list(usual.values()))
@@ -400,7 +423,7 @@ def _chances(
     until_ms = np.where(is_gone, gone_ms, np.minimum(offers["until_ms"], now_ms))
     lasts = np.clip((offers["until_ms"] - offers["at_ms"]) // DAY_MS + 1, 1, LEARN_DAYS)
     days = np.clip((until_ms - offers["at_ms"]) // DAY_MS + 1, 1, lasts)
-    # One row for each day on which each was there.
+    # Expand each offer into one row for every day on which it was open.
     lot = np.repeat(np.arange(len(offers)), days)
     day = np.arange(len(lot)) - np.repeat(np.cumsum(days) - days, days)
     left, shares = lasts[lot] - day, share[lot]
@@ -414,7 +437,7 @@ def _chances(
 
 
 def _gone(lots: NDArray[np.uint64], took: NDArray[Any]) -> NDArray[np.int64]:
-    """Return when somebody first wanted each lot, 0 for never."""
+    """Return the time of the first proposal for each offer in Unix milliseconds, or 0 if none."""
     wanted, first = np.unique(took["lot"], return_index=True)
     if not len(wanted):
         return np.zeros(len(lots), np.int64)
@@ -430,7 +453,7 @@ def _chances_judged(
     shares: NDArray[Any],
     went: NDArray[np.bool_],
 ) -> JudgedModel:
-    """Judge chances beside one that is the same for all prices and days."""
+    """Compare the sale model with a constant probability by log loss on the held-out days."""
     if not len(early) or not len(went):
         return JudgedModel("price", "log loss", {}, "", len(went))
 

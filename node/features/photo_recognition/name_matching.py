@@ -1,7 +1,7 @@
-"""Which listed things the vector of a photo is nearest to, and whether that can be said.
+"""Matches a photo's embedding against the built-in product list, and rates the confidence.
 
-`scripts/make_photo_names.py` writes the vectors of the things. The thresholds were set on other
-photos than those of the figures in docs/ARCHITECTURE.md.
+`scripts/make_photo_names.py` generates the products' text embeddings. The thresholds were tuned on
+different photos from those behind the results in docs/reference/benchmarks.md.
 """
 
 from __future__ import annotations
@@ -16,18 +16,25 @@ from passby.node.features.photo_recognition.limits import SHOWN
 
 VECTORS: Final = Path(__file__).parent / "data/things.npz"
 STEP: Final = 0.005
-"""A vector is kept as whole steps from the mean of all, which takes half a byte for a number."""
+"""Quantisation step of the stored product embeddings, which are integer offsets from their mean.
+
+After compression, each component takes about half a byte.
+"""
 _SHARPNESS: Final = 117.3
-"""What the model has learnt to multiply a cosine by, before the softmax."""
+"""The model's learnt logit scale, by which cosine similarities are multiplied before the softmax.
+"""
 _KNOWN: Final = 0.06
-"""Cosine below which nothing is said."""
+"""Minimum cosine similarity of the best match. Below this, no name is suggested."""
 _SURE: Final = 0.7
 _CLEAR: Final = 0.08
-"""Share of the softmax, and cosine, from which a name is filled in."""
+"""Minimum cosine similarity for a confident match, whose name is filled in automatically.
+
+The match must also have a softmax probability of at least `_SURE`.
+"""
 
 
 class ThingVectors:
-    """The things that photos can show."""
+    """The text embeddings of all the product types that can be recognised in photos."""
 
     def __init__(self) -> None:
         with np.load(VECTORS) as kept:
@@ -36,13 +43,16 @@ class ThingVectors:
             self._priors = kept["priors"]
 
     def of(self, vector: Floats) -> tuple[list[str], bool]:
-        """Return up to `SHOWN` things, the likeliest first, and whether that one is sure."""
+        """Return the best product types for an embedding, and whether the first is confident.
+
+        The list has up to `SHOWN` elements, most likely first. It is empty if no product fits.
+        """
         cosines = self.vectors @ vector
         logits = _SHARPNESS * cosines + self._priors
         order = np.argsort(-logits)[: 2 * SHOWN]
         if not self.things[order[0]] or cosines[order[0]] < _KNOWN:
             return [], False
-        # Basil is food and a plant, and is named once.
+        # Merge product types with the same name. Basil, for example, is both a food and a plant.
         found: dict[str, str] = {}
         shares = np.exp(logits - logits.max())
         shares /= shares.sum()
