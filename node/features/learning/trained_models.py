@@ -63,22 +63,22 @@ That is ten a week for four years, which is more than any habit needs.
 CELLS_MAX: Final = 500
 """Maximum number of cells in the demand heat map. A town's map cannot usefully colour more."""
 
-_ASKED: Final = [(name, COLUMNS[name]) for name in ("at_ms", "cell", "person", "kind")]
+_REQUEST_COLUMNS: Final = [(name, COLUMNS[name]) for name in ("at_ms", "cell", "person", "kind")]
 """The history columns needed for demand events, which take about half the memory of a full row."""
-_MODEL, _POPULAR, _SAME = "model", "most asked for", "always the same"
+_MODEL, _POPULAR, _CONSTANT = "model", "most asked for", "always the same"
 WEEK: Final = 7
 HEAT_WEEKS: Final = 12
 TOLD: Final = 10
 """Number of suggestions per person on which the recommender's recall is measured."""
-_LATER: Final = 0.2
+_TEST_FRACTION: Final = 0.2
 """Fraction of the data, taken from the newest end, held out to test recommendations and prices."""
-_RATHER: Final = 2.6
+_PEAK_Z_SCORE: Final = 2.6
 """Z-score by which a weekday's demand must exceed its expected share to count as the peak day.
 
 Random variation takes one of the seven days above this about 1 time in 30.
 """
-_PEOPLE_JUDGED: Final = 300
-_SURE: Final = 1e-4
+_TEST_PEOPLE_MAX: Final = 300
+_PROBABILITY_MARGIN: Final = 1e-4
 """Margin by which probabilities are kept from 0 and 1, so one surprise cannot dominate log loss."""
 
 
@@ -183,65 +183,73 @@ def learn(history: History, now_ms: int, own: Collection[bytes] = ()) -> tuple[L
     """
     # Days are counted back from now, so that the last day is complete. Events dated in the future
     # are ignored.
-    known = history.before(now_ms)
+    past = history.before(now_ms)
     since_ms = now_ms - LEARN_DAYS * DAY_MS
-    recent = known.rows[np.searchsorted(known.rows["at_ms"], since_ms) :]
+    recent = past.rows[np.searchsorted(past.rows["at_ms"], since_ms) :]
     # Process two weeks at a time, because sorting needs several times the memory of its input.
-    ends = np.searchsorted(recent["at_ms"], np.arange(since_ms, now_ms, 2 * WEEK * DAY_MS))
-    asked = np.concatenate([_each_heard_once(days, now_ms) for days in np.split(recent, ends)])
-    mine = np.array([number for number, author in enumerate(history.people) if author in own])
-    others = asked[~np.isin(asked["person"], mine)]
-    demand, demand_judged = _demand(others, known.kinds, now_ms)
-    cells = _cells(others, now_ms)
-    del others
-    prices, usual = _prices(known, recent, mine)
-    chances, price_judged = _chances(known, usual, now_ms)
-    own_deeds = _own(asked, known.kinds, mine)
-    asked = asked[["person", "kind"]].astype(_ASKED[-2:])  # free memory for the recommender
-    together, advice_judged = _advice(asked)
+    boundaries = np.searchsorted(recent["at_ms"], np.arange(since_ms, now_ms, 2 * WEEK * DAY_MS))
+    requests = np.concatenate(
+        [_deduplicate_requests(days, now_ms) for days in np.split(recent, boundaries)]
+    )
+    own_people = np.array([number for number, author in enumerate(history.people) if author in own])
+    others_requests = requests[~np.isin(requests["person"], own_people)]
+    demand, demand_evaluation = _demand(others_requests, past.kinds, now_ms)
+    cells = _requests_by_cell(others_requests, now_ms)
+    del others_requests
+    prices, median_prices = _prices(past, recent, own_people)
+    sale_probabilities, price_evaluation = _train_sale_model(past, median_prices, now_ms)
+    own_events = _own_events(requests, past.kinds, own_people)
+    requests = requests[["person", "kind"]].astype(
+        _REQUEST_COLUMNS[-2:]
+    )  # free memory for the recommender
+    recommender, recommender_evaluation = _train_recommender(requests)
     learned = Learned(
         at_ms=now_ms,
-        rows=len(known.rows),
+        rows=len(past.rows),
         demand=demand,
         cells=cells,
         prices=prices,
-        chances=chances.tolist(),
-        judged=[demand_judged, advice_judged, price_judged],
-        own=own_deeds,
+        chances=sale_probabilities.tolist(),
+        judged=[demand_evaluation, recommender_evaluation, price_evaluation],
+        own=own_events,
     )
-    return learned, together
+    return learned, recommender
 
 
-def _each_heard_once(rows: NDArray[Any], now_ms: int) -> NDArray[Any]:
+def _deduplicate_requests(rows: NDArray[Any], now_ms: int) -> NDArray[Any]:
     """Return the requests and proposals in `rows`, deduplicated by person, day and product type.
 
     At most `ASKED_A_DAY_MAX` events are kept per person and day.
     """
-    asked: NDArray[Any] = rows[(rows["kind"] >= 0) & (rows["deed"] != MarketDeed.OFFERED)]
-    asked = asked[[name for name, _ in _ASKED]].astype(_ASKED)
-    day = (now_ms - 1 - asked["at_ms"]) // DAY_MS
-    of_day = asked["person"].astype(np.int64) * (LEARN_DAYS + 1) + day
+    requests: NDArray[Any] = rows[(rows["kind"] >= 0) & (rows["deed"] != MarketDeed.OFFERED)]
+    requests = requests[[name for name, _ in _REQUEST_COLUMNS]].astype(_REQUEST_COLUMNS)
+    day = (now_ms - 1 - requests["at_ms"]) // DAY_MS
+    person_day = requests["person"].astype(np.int64) * (LEARN_DAYS + 1) + day
     # The combined keys fit in 64 bits, because no ledger comes near 2**31 people or product types.
-    same = of_day * (int(asked["kind"].max(initial=0)) + 1) + asked["kind"]
-    first = np.sort(np.unique(same, return_index=True)[1])
-    return asked.take(first[_newest(of_day[first], ASKED_A_DAY_MAX)])
+    person_day_kind = person_day * (int(requests["kind"].max(initial=0)) + 1) + requests["kind"]
+    first = np.sort(np.unique(person_day_kind, return_index=True)[1])
+    return requests.take(first[_newest_per_owner(person_day[first], ASKED_A_DAY_MAX)])
 
 
-def _newest(whose: NDArray[Any], most: int) -> NDArray[np.bool_]:
+def _newest_per_owner(row_owners: NDArray[Any], limit: int) -> NDArray[np.bool_]:
     """Return a mask that selects each owner's last `limit` rows. Rows must be in time order."""
-    order = np.argsort(whose, kind="stable")
-    owners = whose[order]
-    later = np.searchsorted(owners, owners, side="right") - np.arange(len(owners))
-    found = np.zeros(len(whose), bool)
-    found[order] = later <= most
-    return found
+    order = np.argsort(row_owners, kind="stable")
+    sorted_owners = row_owners[order]
+    rank_from_end = np.searchsorted(sorted_owners, sorted_owners, side="right") - np.arange(
+        len(sorted_owners)
+    )
+    mask = np.zeros(len(row_owners), bool)
+    mask[order] = rank_from_end <= limit
+    return mask
 
 
-def _own(asked: NDArray[Any], names: Sequence[str], mine: NDArray[Any]) -> list[OwnDeed]:
-    deeds = asked[np.isin(asked["person"], mine)][-OWN_DEEDS_MAX:]
+def _own_events(
+    requests: NDArray[Any], names: Sequence[str], own_people: NDArray[Any]
+) -> list[OwnDeed]:
+    events = requests[np.isin(requests["person"], own_people)][-OWN_DEEDS_MAX:]
     return [
         OwnDeed(names[kind], round(at_ms / DAY_MS, 3))
-        for kind, at_ms in zip(deeds["kind"].tolist(), deeds["at_ms"].tolist(), strict=True)
+        for kind, at_ms in zip(events["kind"].tolist(), events["at_ms"].tolist(), strict=True)
     ]
 
 
@@ -253,19 +261,23 @@ def _demand(
 ) -> tuple[list[KindDemand], JudgedModel]:
     if not len(asked):
         return [], JudgedModel("demand", "deviance", {}, "", 0)
-    often = np.bincount(asked["kind"], minlength=len(names))
-    kinds = np.argsort(-often, kind="stable")[:DEMAND_KINDS_MAX]
+    request_counts = np.bincount(asked["kind"], minlength=len(names))
+    kinds = np.argsort(-request_counts, kind="stable")[:DEMAND_KINDS_MAX]
     pairs = np.unique(asked["person"].astype(np.int64) * len(names) + asked["kind"])
-    by_people = np.bincount(pairs % len(names), minlength=len(names))
+    people_per_kind = np.bincount(pairs % len(names), minlength=len(names))
     del pairs
-    kinds = kinds[(often[kinds] >= DEMAND_ASKED_MIN) & (by_people[kinds] >= DEMAND_PEOPLE_MIN)]
+    kinds = kinds[
+        (request_counts[kinds] >= DEMAND_ASKED_MIN) & (people_per_kind[kinds] >= DEMAND_PEOPLE_MIN)
+    ]
     counts = daily(asked, kinds, now_ms)
-    verdict = judged(_MODEL, expected_demand, GUESSES, counts)
-    results = {name: round(score.deviance, 4) for name, score in verdict.scores.items()}
-    told = JudgedModel("demand", "deviance", results, verdict.used or "", len(counts))
+    comparison = judged(_MODEL, expected_demand, GUESSES, counts)
+    results = {name: round(score.deviance, 4) for name, score in comparison.scores.items()}
+    evaluation = JudgedModel("demand", "deviance", results, comparison.used or "", len(counts))
     if not len(kinds) or not len(counts):
-        return [], told
-    forecaster = expected_demand if verdict.used == _MODEL else GUESSES[verdict.used or "average"]
+        return [], evaluation
+    forecaster = (
+        expected_demand if comparison.used == _MODEL else GUESSES[comparison.used or "average"]
+    )
     expected = forecaster(counts)
     # The last seven forecasts cover each weekday once. With under two weeks of data, scale up the
     # latest forecast instead.
@@ -273,19 +285,19 @@ def _demand(
     week = expected[-1] * WEEK if is_new else expected[-WEEK:].sum(axis=0)
     factor = spread_factors(counts, expected[:-1])[-1]
     low, high = band(week, np.array(factor))
-    month = asked[asked["at_ms"] >= now_ms - 4 * WEEK * DAY_MS]
+    last_four_weeks = asked[asked["at_ms"] >= now_ms - 4 * WEEK * DAY_MS]
     demand = [
         KindDemand(
             kind=names[kind],
-            week=round(float(week[at]), 2),
-            low=int(low[at]),
-            high=int(high[at]),
-            people=len(np.unique(month["person"][month["kind"] == kind])),
-            weekday=_weekday(counts[:, at], now_ms),
+            week=round(float(week[column]), 2),
+            low=int(low[column]),
+            high=int(high[column]),
+            people=len(np.unique(last_four_weeks["person"][last_four_weeks["kind"] == kind])),
+            weekday=_peak_weekday(counts[:, column], now_ms),
         )
-        for at, kind in enumerate(kinds.tolist())
+        for column, kind in enumerate(kinds.tolist())
     ]
-    return sorted(demand, key=lambda one: -one.week), told
+    return sorted(demand, key=lambda forecast: -forecast.week), evaluation
 
 
 def daily(asked: NDArray[Any], kinds: NDArray[np.int64], now_ms: int) -> Counts:
@@ -295,72 +307,79 @@ def daily(asked: NDArray[Any], kinds: NDArray[np.int64], now_ms: int) -> Counts:
     """
     if not len(asked):
         return np.zeros((0, len(kinds)))
-    back = (now_ms - 1 - asked["at_ms"]) // DAY_MS
-    days = int(back.max()) + 1
+    days_ago = (now_ms - 1 - asked["at_ms"]) // DAY_MS
+    days = int(days_ago.max()) + 1
     order = np.argsort(kinds)
-    at = np.minimum(np.searchsorted(kinds, asked["kind"], sorter=order), len(kinds) - 1)
+    position = np.minimum(np.searchsorted(kinds, asked["kind"], sorter=order), len(kinds) - 1)
     counts = np.zeros((days, len(kinds)))
     if len(kinds):
-        column = order[at]
-        counted = kinds[column] == asked["kind"]
-        np.add.at(counts, (days - 1 - back[counted], column[counted]), 1)
+        column = order[position]
+        is_included = kinds[column] == asked["kind"]
+        np.add.at(counts, (days - 1 - days_ago[is_included], column[is_included]), 1)
     return counts
 
 
-def _weekday(counts: NDArray[np.float64], now_ms: int) -> int | None:
+def _peak_weekday(counts: NDArray[np.float64], now_ms: int) -> int | None:
     """Return the weekday (Monday is 0) with significantly high demand, or None if there is none."""
     total = counts.sum()
     # 1 January 1970 was a Thursday.
-    last = (now_ms // DAY_MS + 3) % WEEK
-    days = (last - np.arange(len(counts))[::-1]) % WEEK
-    part = np.bincount(days, minlength=WEEK) / len(counts)
-    found = np.bincount(days, counts, minlength=WEEK)
-    apart = (found - part * total) / np.sqrt(np.maximum(total * part * (1 - part), 1e-9))
-    best = int(apart.argmax())
-    return best if apart[best] >= _RATHER else None
+    today = (now_ms // DAY_MS + 3) % WEEK
+    weekdays = (today - np.arange(len(counts))[::-1]) % WEEK
+    expected_share = np.bincount(weekdays, minlength=WEEK) / len(counts)
+    observed = np.bincount(weekdays, counts, minlength=WEEK)
+    z_scores = (observed - expected_share * total) / np.sqrt(
+        np.maximum(total * expected_share * (1 - expected_share), 1e-9)
+    )
+    peak = int(z_scores.argmax())
+    return peak if z_scores[peak] >= _PEAK_Z_SCORE else None
 
 
-def _cells(asked: NDArray[Any], now_ms: int) -> dict[int, int]:
-    recent = asked["cell"][asked["at_ms"] >= now_ms - HEAT_WEEKS * WEEK * DAY_MS]
-    cells, often = np.unique(recent[recent > 0], return_counts=True)
-    most = np.argsort(-often, kind="stable")[:CELLS_MAX]
-    return {int(cells[at]): int(often[at]) for at in most}
+def _requests_by_cell(requests: NDArray[Any], now_ms: int) -> dict[int, int]:
+    recent = requests["cell"][requests["at_ms"] >= now_ms - HEAT_WEEKS * WEEK * DAY_MS]
+    cells, counts = np.unique(recent[recent > 0], return_counts=True)
+    busiest = np.argsort(-counts, kind="stable")[:CELLS_MAX]
+    return {int(cells[index]): int(counts[index]) for index in busiest}
 
 
 # --- Recommendations ---
 
 
-def _advice(asked: NDArray[Any]) -> tuple[Together, JudgedModel]:
+def _train_recommender(requests: NDArray[Any]) -> tuple[Together, JudgedModel]:
     """Train the recommender, and evaluate it against the popularity baseline on the newest events."""
-    hits = _hits(*np.split(asked, [int(len(asked) * (1 - _LATER))]))
-    together = learn_together(asked["person"], asked["kind"])
-    if not hits:
-        return together, JudgedModel("advice", "recall", {}, "", 0)
-    model, popularity = np.mean(hits, axis=0).round(4).tolist()
+    recalls = _recalls(*np.split(requests, [int(len(requests) * (1 - _TEST_FRACTION))]))
+    recommender = learn_together(requests["person"], requests["kind"])
+    if not recalls:
+        return recommender, JudgedModel("advice", "recall", {}, "", 0)
+    model, popularity = np.mean(recalls, axis=0).round(4).tolist()
     results = {_MODEL: model, _POPULAR: popularity}
-    gains = np.array([hit - guessed for hit, guessed in hits])
+    gains = np.array([model_recall - baseline_recall for model_recall, baseline_recall in recalls])
     used = chosen(_MODEL, _POPULAR, gains)
-    return together, JudgedModel("advice", "recall", results, used, len(hits))
+    return recommender, JudgedModel("advice", "recall", results, used, len(recalls))
 
 
-def _hits(early: NDArray[Any], late: NDArray[Any]) -> list[tuple[float, float]]:
+def _recalls(early: NDArray[Any], late: NDArray[Any]) -> list[tuple[float, float]]:
     """Train on `early`, and return per-person recall of the new product types in `late`.
 
     Only a sample of people is tested. Each pair holds the recall of the recommender and then that
     of the popularity baseline.
     """
     people, kinds = early["person"], early["kind"]
-    trial = learn_together(people, kinds)
-    hits: list[tuple[float, float]] = []
-    for person in np.unique(late["person"])[-_PEOPLE_JUDGED:].tolist():
-        has = set(kinds[people == person].tolist())
-        new = set(late["kind"][late["person"] == person].tolist()) - has
-        if has and new:
-            told = {one.kind for one in trial.suggest(has, TOLD)}
-            guess = set(popular(kinds, has, TOLD))
-            most = min(TOLD, len(new))
-            hits.append((len(new & told) / most, len(new & guess) / most))
-    return hits
+    recommender = learn_together(people, kinds)
+    recalls: list[tuple[float, float]] = []
+    for person in np.unique(late["person"])[-_TEST_PEOPLE_MAX:].tolist():
+        earlier_kinds = set(kinds[people == person].tolist())
+        new_kinds = set(late["kind"][late["person"] == person].tolist()) - earlier_kinds
+        if earlier_kinds and new_kinds:
+            suggested = {suggestion.kind for suggestion in recommender.suggest(earlier_kinds, TOLD)}
+            popular_kinds = set(popular(kinds, earlier_kinds, TOLD))
+            possible_hits = min(TOLD, len(new_kinds))
+            recalls.append(
+                (
+                    len(new_kinds & suggested) / possible_hits,
+                    len(new_kinds & popular_kinds) / possible_hits,
+                )
+            )
+    return recalls
 
 
 # --- Prices ---
@@ -374,93 +393,112 @@ def _prices(
         (rows["deed"] == MarketDeed.OFFERED) & (rows["price"] > 0) & ~np.isin(rows["person"], mine)
     ]
     priced = priced[np.lexsort((priced["coin"], priced["kind"]))]
-    ends = np.flatnonzero((np.diff(priced["kind"]) != 0) | (np.diff(priced["coin"]) != 0))
-    found: list[KindPrice] = []
-    usual: dict[tuple[int, int], float] = {}
-    for group in np.split(priced, ends + 1):
+    boundaries = np.flatnonzero((np.diff(priced["kind"]) != 0) | (np.diff(priced["coin"]) != 0))
+    prices: list[KindPrice] = []
+    medians: dict[tuple[int, int], float] = {}
+    for group in np.split(priced, boundaries + 1):
         if len(group) < PRICES_MIN:
             continue
-        people, whose, each = np.unique(group["person"], return_inverse=True, return_counts=True)
-        low, middle, high = _quartiles(group["price"], 1 / each[whose])
+        people, seller_indexes, offers_per_seller = np.unique(
+            group["person"], return_inverse=True, return_counts=True
+        )
+        low, median, high = _quartiles(group["price"], 1 / offers_per_seller[seller_indexes])
         kind, coin = int(group["kind"][0]), int(group["coin"][0])
-        usual[kind, coin] = middle
-        found.append(
+        medians[kind, coin] = median
+        prices.append(
             KindPrice(
-                known.kinds[kind], known.coins[coin], middle, low, high, len(group), len(people)
+                known.kinds[kind], known.coins[coin], median, low, high, len(group), len(people)
             )
         )
-    return found, usual
+    return prices, medians
 
 
 def _quartiles(prices: NDArray[Any], weights: NDArray[np.float64]) -> list[float]:
     order = np.argsort(prices, kind="stable")
     weights = weights[order]
-    middles = (np.cumsum(weights) - weights / 2) / weights.sum()
-    found: list[float] = np.interp((0.25, 0.5, 0.75), middles, prices[order]).tolist()
-    return found
+    cumulative = (np.cumsum(weights) - weights / 2) / weights.sum()
+    quartiles: list[float] = np.interp((0.25, 0.5, 0.75), cumulative, prices[order]).tolist()
+    return quartiles
 
 
-def _chances(
-    known: History, usual: dict[tuple[int, int], float], now_ms: int
+def _train_sale_model(
+    history: History, medians: dict[tuple[int, int], float], now_ms: int
 ) -> tuple[NDArray[np.float64], JudgedModel]:
     """Estimate and evaluate the daily sale probability by price and days left.
 
     An offer counts as sold on the day of its first proposal.
     """
-    offers = known.of(MarketDeed.OFFERED)
-    offers = offers[_newest(offers["person"], OFFERS_EACH_MAX)][-PRICE_LOTS_MAX:]
+    offers = history.of(MarketDeed.OFFERED)
+    offers = offers[_newest_per_owner(offers["person"], OFFERS_EACH_MAX)][-PRICE_LOTS_MAX:]
     # Encode each (kind, coin) pair as one integer.
-    names = offers["kind"].astype(np.int64) * COINS_MAX + offers["coin"]
-    told = np.array([kind * COINS_MAX + coin for kind, coin in usual], np.int64)
-    price = np.array(list(usual.values()))
-    order = np.argsort(told)
-    at = np.minimum(np.searchsorted(told, names, sorter=order), max(len(told) - 1, 0))
-    has = np.zeros(len(offers), bool) if not len(told) else told[order][at] == names
-    offers = offers[has]
-    share = offers["price"] / price[order][at[has]] if len(offers) else np.empty(0)
-    gone_ms = _gone(offers["lot"], known.of(MarketDeed.TOOK))
-    is_gone = gone_ms > 0
-    until_ms = np.where(is_gone, gone_ms, np.minimum(offers["until_ms"], now_ms))
-    lasts = np.clip((offers["until_ms"] - offers["at_ms"]) // DAY_MS + 1, 1, LEARN_DAYS)
-    days = np.clip((until_ms - offers["at_ms"]) // DAY_MS + 1, 1, lasts)
+    offer_keys = offers["kind"].astype(np.int64) * COINS_MAX + offers["coin"]
+    price_keys = np.array([kind * COINS_MAX + coin for kind, coin in medians], np.int64)
+    median_prices = np.array(list(medians.values()))
+    order = np.argsort(price_keys)
+    position = np.minimum(
+        np.searchsorted(price_keys, offer_keys, sorter=order), max(len(price_keys) - 1, 0)
+    )
+    has_median = (
+        np.zeros(len(offers), bool)
+        if not len(price_keys)
+        else price_keys[order][position] == offer_keys
+    )
+    offers = offers[has_median]
+    share = (
+        offers["price"] / median_prices[order][position[has_median]] if len(offers) else np.empty(0)
+    )
+    sold_at_ms = _first_proposal_times(offers["lot"], history.of(MarketDeed.TOOK))
+    is_sold = sold_at_ms > 0
+    until_ms = np.where(is_sold, sold_at_ms, np.minimum(offers["until_ms"], now_ms))
+    lifetime_days = np.clip((offers["until_ms"] - offers["at_ms"]) // DAY_MS + 1, 1, LEARN_DAYS)
+    open_days = np.clip((until_ms - offers["at_ms"]) // DAY_MS + 1, 1, lifetime_days)
     # Expand each offer into one row for every day on which it was open.
-    lot = np.repeat(np.arange(len(offers)), days)
-    day = np.arange(len(lot)) - np.repeat(np.cumsum(days) - days, days)
-    left, shares = lasts[lot] - day, share[lot]
-    went = is_gone[lot] & (day == days[lot] - 1)
-    cut = int(len(lot) * (1 - _LATER))
-    market = PastSales()
-    market.note_days(left[:cut], shares[:cut], went[:cut])
-    judged_by = _chances_judged(market.chances(), went[:cut], left[cut:], shares[cut:], went[cut:])
-    market.note_days(left[cut:], shares[cut:], went[cut:])
-    return market.chances(), judged_by
+    offer_index = np.repeat(np.arange(len(offers)), open_days)
+    day = np.arange(len(offer_index)) - np.repeat(np.cumsum(open_days) - open_days, open_days)
+    days_left, shares = lifetime_days[offer_index] - day, share[offer_index]
+    sold = is_sold[offer_index] & (day == open_days[offer_index] - 1)
+    split = int(len(offer_index) * (1 - _TEST_FRACTION))
+    sales = PastSales()
+    sales.note_days(days_left[:split], shares[:split], sold[:split])
+    evaluation = _evaluate_sale_model(
+        sales.chances(), sold[:split], days_left[split:], shares[split:], sold[split:]
+    )
+    sales.note_days(days_left[split:], shares[split:], sold[split:])
+    return sales.chances(), evaluation
 
 
-def _gone(lots: NDArray[np.uint64], took: NDArray[Any]) -> NDArray[np.int64]:
+def _first_proposal_times(lots: NDArray[np.uint64], proposals: NDArray[Any]) -> NDArray[np.int64]:
     """Return the time of the first proposal for each offer in Unix milliseconds, or 0 if none."""
-    wanted, first = np.unique(took["lot"], return_index=True)
-    if not len(wanted):
+    proposed_lots, first = np.unique(proposals["lot"], return_index=True)
+    if not len(proposed_lots):
         return np.zeros(len(lots), np.int64)
-    at = np.minimum(np.searchsorted(wanted, lots), len(wanted) - 1)
-    found: NDArray[np.int64] = np.where(wanted[at] == lots, took["at_ms"][first[at]], 0)
-    return found
+    position = np.minimum(np.searchsorted(proposed_lots, lots), len(proposed_lots) - 1)
+    times_ms: NDArray[np.int64] = np.where(
+        proposed_lots[position] == lots, proposals["at_ms"][first[position]], 0
+    )
+    return times_ms
 
 
-def _chances_judged(
+def _evaluate_sale_model(
     chances: NDArray[np.float64],
-    early: NDArray[np.bool_],
-    left: NDArray[Any],
+    training_sold: NDArray[np.bool_],
+    days_left: NDArray[Any],
     shares: NDArray[Any],
-    went: NDArray[np.bool_],
+    sold: NDArray[np.bool_],
 ) -> JudgedModel:
     """Compare the sale model with a constant probability by log loss on the held-out days."""
-    if not len(early) or not len(went):
-        return JudgedModel("price", "log loss", {}, "", len(went))
+    if not len(training_sold) or not len(sold):
+        return JudgedModel("price", "log loss", {}, "", len(sold))
 
-    def lost(chance: NDArray[np.float64]) -> NDArray[np.float64]:
-        sure = np.clip(chance, _SURE, 1 - _SURE)
-        return -np.log(np.where(went, sure, 1 - sure))
+    def log_loss(probability: NDArray[np.float64]) -> NDArray[np.float64]:
+        clipped = np.clip(probability, _PROBABILITY_MARGIN, 1 - _PROBABILITY_MARGIN)
+        return -np.log(np.where(sold, clipped, 1 - clipped))
 
-    model, same = lost(chances[places(left, shares)]), lost(np.full(len(went), early.mean()))
-    results = {_MODEL: round(float(model.mean()), 4), _SAME: round(float(same.mean()), 4)}
-    return JudgedModel("price", "log loss", results, chosen(_MODEL, _SAME, same - model), len(went))
+    model, baseline = (
+        log_loss(chances[places(days_left, shares)]),
+        log_loss(np.full(len(sold), training_sold.mean())),
+    )
+    results = {_MODEL: round(float(model.mean()), 4), _CONSTANT: round(float(baseline.mean()), 4)}
+    return JudgedModel(
+        "price", "log loss", results, chosen(_MODEL, _CONSTANT, baseline - model), len(sold)
+    )

@@ -20,16 +20,16 @@ STEP: Final = 0.005
 
 After compression, each component takes about half a byte.
 """
-_SHARPNESS: Final = 117.3
+_LOGIT_SCALE: Final = 117.3
 """The model's learnt logit scale, by which cosine similarities are multiplied before the softmax.
 """
-_KNOWN: Final = 0.06
+_MATCH_COSINE_MIN: Final = 0.06
 """Minimum cosine similarity of the best match. Below this, no name is suggested."""
-_SURE: Final = 0.7
-_CLEAR: Final = 0.08
+_CONFIDENT_PROBABILITY_MIN: Final = 0.7
+_CONFIDENT_COSINE_MIN: Final = 0.08
 """Minimum cosine similarity for a confident match, whose name is filled in automatically.
 
-The match must also have a softmax probability of at least `_SURE`.
+The match must also have a softmax probability of at least `_CONFIDENT_PROBABILITY_MIN`.
 """
 
 
@@ -37,10 +37,10 @@ class ThingVectors:
     """The text embeddings of all the product types that can be recognised in photos."""
 
     def __init__(self) -> None:
-        with np.load(VECTORS) as kept:
-            self.things: list[str] = kept["things"].tolist()
-            self.vectors = kept["steps"] * np.float32(STEP) + kept["mean"]
-            self._priors = kept["priors"]
+        with np.load(VECTORS) as archive:
+            self.things: list[str] = archive["things"].tolist()
+            self.vectors = archive["steps"] * np.float32(STEP) + archive["mean"]
+            self._priors = archive["priors"]
 
     def of(self, vector: Floats) -> tuple[list[str], bool]:
         """Return the best product types for an embedding, and whether the first is confident.
@@ -48,17 +48,20 @@ class ThingVectors:
         The list has up to `SHOWN` elements, most likely first. It is empty if no product fits.
         """
         cosines = self.vectors @ vector
-        logits = _SHARPNESS * cosines + self._priors
+        logits = _LOGIT_SCALE * cosines + self._priors
         order = np.argsort(-logits)[: 2 * SHOWN]
-        if not self.things[order[0]] or cosines[order[0]] < _KNOWN:
+        if not self.things[order[0]] or cosines[order[0]] < _MATCH_COSINE_MIN:
             return [], False
         # Merge product types with the same name. Basil, for example, is both a food and a plant.
-        found: dict[str, str] = {}
-        shares = np.exp(logits - logits.max())
-        shares /= shares.sum()
-        share = 0.0
-        for at in order:
-            if name := self.things[at].partition("/")[2]:
-                found.setdefault(name, self.things[at])
-                share += shares[at] * (name == next(iter(found)))
-        return list(found.values())[:SHOWN], bool(share >= _SURE and cosines[order[0]] >= _CLEAR)
+        kinds_by_name: dict[str, str] = {}
+        probabilities = np.exp(logits - logits.max())
+        probabilities /= probabilities.sum()
+        top_probability = 0.0
+        for index in order:
+            if name := self.things[index].partition("/")[2]:
+                kinds_by_name.setdefault(name, self.things[index])
+                top_probability += probabilities[index] * (name == next(iter(kinds_by_name)))
+        return list(kinds_by_name.values())[:SHOWN], bool(
+            top_probability >= _CONFIDENT_PROBABILITY_MIN
+            and cosines[order[0]] >= _CONFIDENT_COSINE_MIN
+        )
