@@ -141,7 +141,7 @@ def taken(address: Multiaddr) -> LocalError:
 def reachable(listening: str) -> list[str]:
     """Expand a wildcard listen multiaddr into one multiaddr per local IP address.
 
-    Link-local and short-lived IPv6 addresses are omitted, and IPv4 loopback comes last. An address
+    Link-local and short-lived addresses are omitted, and IPv4 loopback comes last. An address
     that is not a wildcard is returned as the only element.
     """
     import ifaddr
@@ -284,7 +284,7 @@ class ListenPort:
         return bool(self._sources)
 
     def number(self, version: int) -> int | None:
-        """Return the listening port for IP version 4 or 6, or None if there is none to dial from."""
+        """Return the listening port for IP version 4 or 6, or None if there is none."""
         source = self._sources.get(version)
         return None if source is None else source[1]
 

@@ -60,7 +60,7 @@ class RelayStream:
         await self.stream.send_all(encode_uvarint(len(packed)) + packed)
 
     async def read(self, most: int) -> bytes:
-        """Read up to `most` raw bytes, buffered bytes first. Returns b"" at the end of the stream."""
+        """Read up to `most` raw bytes, buffered bytes first. Returns b"" at end of stream."""
         if self._left:
             data, self._left = self._left[:most], self._left[most:]
             return data

@@ -305,7 +305,10 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
             self._opening_to.discard(peer_id)
 
     async def move(self, peer: ID) -> None:
-        """Move the outbound gossip stream to the peer's best connection, before the old one closes."""
+        """Move the outbound gossip stream to the peer's best connection.
+
+        Call this before the old connection closes.
+        """
         old_stream = self.peers.pop(peer, None)
         if old_stream is None:
             return
@@ -358,7 +361,7 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
             super().handle_subscription(origin_id, sub_message)
 
     def notify_subscriptions(self, publish_message: rpc_pb2.Message) -> None:
-        """Do nothing. The validator delivers messages, so libp2p's subscription queues are unused."""
+        """Do nothing. The validator delivers messages, so libp2p's queues are never read."""
 
 
 def new_pubsub(

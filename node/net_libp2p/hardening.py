@@ -180,7 +180,7 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
                 has_delivered = True
 
     async def _measure_rtt_loop(self) -> None:
-        """Ping the peer regularly and disconnect if it does not respond. TCP would wait for hours."""
+        """Ping the peer regularly and disconnect if it is silent. TCP would wait for hours."""
         while not self.event_shutting_down.is_set():
             self._ping_id = (self._ping_id + 1) % 2**32
             self._ping_event = trio.Event()
@@ -251,7 +251,7 @@ class GuardedSwarm(Swarm):  # type: ignore[misc]  # libp2p's classes are untyped
         """
 
     async def run(self) -> None:
-        """Run the swarm without libp2p's automatic dialler, because passby chooses its own peers."""
+        """Run the swarm without libp2p's automatic dialler. passby chooses its own peers."""
         self.auto_connector.start = _do_nothing
         await super().run()
 

@@ -193,7 +193,7 @@ class WhereSeen:
             return None
 
     async def _open_on(self, connection: Any) -> Libp2pStream:
-        """Open an address query stream on this connection, instead of the one that libp2p prefers."""
+        """Open an address query stream on this connection, not on libp2p's preferred one."""
         protocol = TProtocol(SEEN_PROTOCOL)
         try:
             net_stream = await connection.new_stream()
