@@ -1,13 +1,16 @@
-"""Circuit relay v2: a node that nobody can dial is reached through one that it trusts.
+"""libp2p circuit relay v2, through which a node that cannot be dialled stays reachable.
 
-    target  --RESERVE-->  relay                       and stays connected with it
+    target  --RESERVE-->  relay                       the target then stays connected
     source  --CONNECT-->  relay  --CONNECT-->  target
     source  <==========  bytes both ways  ==========>  target
 
-The wire is libp2p's (`hop` and `stop` of version 0.2.0), spoken over our own streams; py-libp2p's
-services for it are not used, since they dial what the peerstore holds, past the gate. Noise runs
-from end to end: a relay sees who speaks with whom and how much, but not what. Whom a relay serves
-is its owner's choice; what it does for them is bounded by number, time and bytes.
+The wire protocols are libp2p's `hop` and `stop`, version 0.2.0, implemented on passby's own
+streams. py-libp2p's relay services are not used, because they dial addresses from the peer store
+and bypass the connection gate.
+
+Noise runs end to end, so a relay sees which peers communicate and how much, but not the content.
+The relay's operator chooses which peers it serves. Circuits are limited in number, duration and
+size.
 """
 
 from __future__ import annotations
@@ -46,33 +49,51 @@ from passby.protocol.errors import Code, LocalError, RemoteError
 from passby.protocol.i18n import gettext as _
 
 RELAY_CIRCUIT_BYTES: Final = 2**30
-"""Bytes of one circuit in each direction, as circuit relay v2 counts them ("Reservation"): a
-neighbourhood's ledger ten times."""
+"""Maximum number of bytes relayed over one circuit in each direction.
+
+Circuit relay v2 counts per direction (see "Reservation" in its specification). The limit is about
+ten times the size of a neighbourhood's ledger.
+"""
 RELAY_CIRCUIT_LEAST_S: Final = 10
-"""How long a circuit is used at least before another is made in its place."""
+"""Minimum number of seconds that a circuit is used before it is replaced."""
 
 RELAY_ID_MAX: Final = 64
-"""Bytes of a peer id: 38 of an Ed25519 key."""
+"""Maximum size in bytes of a peer id in a relay message. An Ed25519 peer id has 38."""
 RELAY_PLACES_MAX: Final = 32
-"""Peers for which a place is kept: a family and its friends."""
+"""Maximum number of reservations that a relay grants, enough for a family and its friends."""
 RELAY_PLACE_S: Final = 3600
-"""A place is asked for again after half of it, and is gone with the connection."""
+"""Lifetime of a relay reservation in seconds.
+
+The client renews it halfway through. A reservation also ends when its connection closes.
+"""
 RELAY_LOOK_S: Final = 1.0
-"""How often a node looks whether its relay is still there."""
+"""Seconds between checks that this node is still connected to its relay."""
 RELAY_CIRCUITS_MAX: Final = 128
-"""Circuits through one node: each costs two streams and up to STREAM_READ_MAX on its way."""
+"""Maximum number of circuits through one relay.
+
+Each costs two streams and up to STREAM_READ_MAX bytes in transit.
+"""
 RELAY_CIRCUITS_PER_TARGET_MAX: Final = 24
-"""Of the target's STREAMS_PER_PEER_MAX, which its own streams have to share."""
+"""Maximum number of circuits to one target.
+
+They count towards the target's STREAMS_PER_PEER_MAX, which must leave room for other streams.
+"""
 RELAY_CIRCUIT_S: Final = 24 * 3600
-"""A circuit is made anew after a day; a short one would cut sync in the middle."""
+"""Maximum lifetime of a circuit in seconds. A short limit would interrupt sync."""
 RELAY_CIRCUIT_WORN: Final = 0.9
-"""Of a circuit's time or bytes, after which another is made: what is left carries on meanwhile."""
+"""Fraction of a circuit's time or data limit after which a replacement is dialled.
+
+The remainder carries the traffic until the replacement is ready.
+"""
 RELAY_CALLS_PER_S: Final = 0.2
-"""Calls that one source may have a target asked to take; each costs the target a stream."""
+"""Maximum rate of CONNECT requests per second from one source. Each costs the target a stream."""
 RELAY_CALLS_BURST: Final = 24
-"""At once: as many as one target may have circuits."""
+"""Burst size of the CONNECT rate limit, equal to the maximum number of circuits per target."""
 RELAY_SOURCES_MAX: Final = 1024
-"""Sources whose calls are counted; the oldest goes first, and starts afresh."""
+"""Maximum number of sources in the CONNECT rate limiter. The oldest is evicted and reset.
+
+Also bounds the number of relay addresses remembered from outbound circuits.
+"""
 
 HOP: Final = "/libp2p/circuit/relay/0.2.0/hop"
 STOP: Final = "/libp2p/circuit/relay/0.2.0/stop"
@@ -80,16 +101,16 @@ log = logging.getLogger("passby.net")
 
 
 class Relay:
-    """One node's part in relaying: it may serve others, and be served.
+    """All three roles of circuit relay v2 for one node: relay, target and source.
 
     Args:
-        own_id: this node's.
-        open_stream: as `Network.open_stream`.
-        connect: as `Network.connect`.
-        is_here: gives since when a peer is connected, by trio's clock; None if it is not.
-        upgrade: makes a connection of a circuit: (raw, the peer dialled or None, where) -> it.
-        refuses: whether a peer is kept out.
-        relays: addresses of those that keep one for this node.
+        own_id: this node's peer id.
+        open_stream: opens a stream to a peer, like `Network.open_stream`.
+        connect: connects to an address, like `Network.connect`.
+        is_here: returns the trio time at which a peer connected, or None if it is not connected.
+        upgrade: turns a circuit into a connection, like `GuardedSwarm.upgrade_circuit`.
+        refuses: returns whether a peer is banned or blocked.
+        relays: multiaddrs of the configured relays, on which this node holds reservations.
     """
 
     def __init__(
@@ -109,25 +130,25 @@ class Relay:
         self._upgrade = upgrade
         self._refuses = refuses
         self.serves: Callable[[PeerId], bool] = lambda _peer: False
-        """For whom this node keeps a place."""
+        """Callback that returns whether a peer may have a reservation on this node."""
         self._relays = tuple(relays)
         self._places: dict[PeerId, tuple[float, float]] = {}
-        """For whom a place is kept here: connected since, and until; both by trio's clock."""
+        """Reservations granted by this node: peer -> (connected since, expiry), in trio time."""
         self._calls = Buckets[PeerId](RELAY_CALLS_PER_S, RELAY_CALLS_BURST, RELAY_SOURCES_MAX)
         self._circuits: list[tuple[PeerId, PeerId]] = []
-        """(source, target) of those that run through here."""
+        """The (source, target) pair of each circuit that this node is relaying."""
         self._carried = 0
-        """Bytes that went through here since the start, both ways."""
+        """Total bytes relayed in both directions since the node started."""
         self._reserved: dict[PeerId, tuple[str, float, float]] = {}
-        """Where a place is kept for this node: address, connected since, until."""
+        """This node's own reservations: relay -> (its address, connected since, expiry)."""
         self._dialled: dict[PeerId, str] = {}
-        """Relays through which others were dialled -> the address of each."""
+        """The address of each relay through which this node has dialled another peer."""
         self._tasks: trio.Nursery | None = None
 
     # --- relaying for others -----------------------------------------------------------
 
     async def hop(self, stream: Stream) -> None:
-        """Serve a peer that wants a place here, or a connection with a peer that has one."""
+        """Handle a `hop` stream: a request for a reservation, or for a circuit to a target."""
         line = RelayStream(stream)
         asked: HopMessage | None = None
         with trio.move_on_after(ASK_WITHIN_S):
@@ -159,7 +180,7 @@ class Relay:
         await line.send(answer)
 
     def use(self) -> RelayUse:
-        """Return for whom a place is kept, and what was carried."""
+        """Return the peers that hold a reservation on this node, and the bytes relayed."""
         peers = tuple(one for one in self._places if self._has_place(one))
         return RelayUse(peers, RELAY_PLACES_MAX, self._carried)
 
@@ -168,7 +189,7 @@ class Relay:
 
     def _has_place(self, peer: PeerId) -> bool:
         since_s, until_s = self._places.get(peer, (0.0, 0.0))
-        # A place lasts no longer than the connection on which it was given.
+        # A reservation ends with the connection on which it was granted.
         return trio.current_time() < until_s and self._is_here(peer) == since_s
 
     async def _bridge(self, line: RelayStream, target: PeerId | None) -> None:
@@ -211,7 +232,7 @@ class Relay:
         return None
 
     async def _call(self, source: PeerId, target: PeerId) -> RelayStream | None:
-        """Return a stream to the target, if that agrees to speak with the source."""
+        """Ask the target to accept a circuit. Returns its `stop` stream, or None on failure."""
         stream: Stream | None = None
         said = 0
         with trio.move_on_after(ASK_WITHIN_S):
@@ -234,7 +255,7 @@ class Relay:
     # --- being relayed -----------------------------------------------------------------
 
     def addresses(self) -> list[str]:
-        """Return where this node is reached through others, as of now."""
+        """Return the relayed multiaddrs at which this node can currently be dialled."""
         return [
             f"{address}{CIRCUIT}{self._own_id}"
             for peer, (address, since_s, until_s) in self._reserved.items()
@@ -242,17 +263,24 @@ class Relay:
         ]
 
     def start(self, tasks: trio.Nursery) -> None:
-        """Keep a place with each relay of the settings from now on, in `tasks`."""
+        """Start a task in the nursery `tasks` that maintains each configured reservation."""
         self._tasks = tasks
         for address in self._relays:
             tasks.start_soon(self._keep_place, address)
 
     def stop(self) -> None:
-        """Begin nothing more."""
+        """Stop starting background tasks. Running tasks end with their nursery."""
         self._tasks = None
 
     async def ask_place(self, address: str) -> None:
-        """Ask the peer there for a place, and keep it until the peer goes or refuses."""
+        """Request a reservation from the relay at `address`.
+
+        A background task renews it until the relay disconnects or refuses.
+
+        Raises:
+            LocalError: the relay cannot be dialled.
+            RemoteError: the relay refused the request or did not respond.
+        """
         peer = await self._connect(address, keep=False)
         await self._renew(peer, address)
         if self._tasks is not None:
@@ -269,12 +297,12 @@ class Relay:
             log.info("the relay %s keeps no place any more: %s", address, error)
 
     def address_of(self, relay: PeerId) -> str | None:
-        """Return where a relay is that this node is reached through, or reaches others through."""
+        """Return the address of a relay that this node has used, or None for any other peer."""
         kept = self._reserved.get(relay)
         return self._dialled.get(relay) if kept is None else kept[0]
 
     def joins(self, one: PeerId, other: PeerId) -> bool:
-        """Tell whether a circuit between two peers runs through here."""
+        """Return whether this node is relaying a circuit between two peers."""
         return (one, other) in self._circuits or (other, one) in self._circuits
 
     async def _keep_place(self, address: str) -> None:
@@ -295,7 +323,7 @@ class Relay:
             wait_s = min(2 * wait_s, REDIAL_MAX_S)
 
     async def _while_kept(self, peer: PeerId) -> None:
-        """Return when the place is lost, or half of its time is over."""
+        """Wait until a reservation is due for renewal or its connection is lost."""
         _, since_s, until_s = self._reserved[peer]
         renew_at_s = until_s - RELAY_PLACE_S / 2
         while True:
@@ -318,13 +346,13 @@ class Relay:
         if answer is None or answer.status != OK or since_s is None:
             said = "nothing" if answer is None else answer.status
             raise RemoteError(Code.GONE, f"it said {said}", penalty=0)
-        # By how long, not until when: two clocks differ.
+        # Convert the expiry to a bounded duration, because the two clocks may differ.
         left_s = answer.reservation.expire - time.time()
         kept_s = min(RELAY_PLACE_S, max(float(RELAY_LOOK_S), left_s))
         self._reserved[peer] = (address, since_s, trio.current_time() + kept_s)
 
     async def accept(self, stream: Stream) -> None:
-        """Accept a connection that a relay brings."""
+        """Handle a `stop` stream: accept an inbound circuit from one of this node's relays."""
         line = RelayStream(stream)
         asked: StopMessage | None = None
         with trio.move_on_after(ASK_WITHIN_S):
@@ -345,16 +373,17 @@ class Relay:
             connection = await self._upgrade(*as_connection(circuit, stream.peer, None))
         except Exception as error:
             raise RemoteError(Code.GONE, f"no handshake by relay: {error!r}", penalty=0) from error
-        # When this returns the stream is closed.
+        # Returning would close the stream that carries the connection.
         await connection.event_closed.wait()
 
     # --- dialling through a relay ------------------------------------------------------
 
     async def dial(self, relay_address: str, target: ID) -> None:
-        """Connect with a peer through the relay at that address.
+        """Connect to `target` through the relay at `relay_address`.
 
         Raises:
-            Exception: libp2p's, of many kinds, if the other end is not who it should be.
+            LocalError: the relay cannot be reached, or cannot open a circuit to the target.
+            Exception: the handshake with the target failed. libp2p raises many types.
         """
         relay = await self._connect(relay_address, keep=False)
         answer: HopMessage | None = None
@@ -375,7 +404,7 @@ class Relay:
                 "ask the neighbour for a new invite",
             ) from error
         except trio.Cancelled:
-            # Another of the peer's addresses has answered first.
+            # For example, another of the peer's addresses has connected first.
             if stream is not None:
                 with trio.CancelScope(shield=True):
                     await stream.reset()
@@ -408,9 +437,9 @@ class Relay:
     async def _replace_in_time(
         self, connection: Any, circuit: Circuit, most_s: float, relay_address: str, target: ID
     ) -> None:
-        """Dial once more before the relay ends a circuit, so that the peer is never away.
+        """Dial a new circuit before the relay closes this one, so the peer stays connected.
 
-        Whoever sees the second connection closes the first: `Takeover`.
+        `Takeover` closes the old circuit once the new one is up.
         """
         began_s = trio.current_time()
         with trio.move_on_after(most_s * RELAY_CIRCUIT_WORN):
@@ -422,13 +451,13 @@ class Relay:
 
                 first.start_soon(wait, circuit.used_up)
                 first.start_soon(wait, connection.event_closed)
-        # A relay that allows next to nothing must not have us do nothing else.
+        # A relay with tiny limits must not be able to force a tight redial loop.
         await trio.sleep_until(began_s + RELAY_CIRCUIT_LEAST_S)
         if connection.is_closed:
             return
         try:
             await self.dial(relay_address, target)
-        except Exception as error:  # noqa: BLE001  # libp2p's, of many kinds; it is redialled
+        except Exception as error:  # noqa: BLE001 - libp2p raises many types; a redial follows
             log.info("the circuit to %s ends, and there is no other: %r", target, error)
 
 
@@ -451,7 +480,7 @@ async def _answer(
 
 
 def _peer_in(message: HopMessage | StopMessage) -> PeerId | None:
-    """Return the peer that a message names; None for what is no peer id."""
+    """Return the peer id in a relay message, or None if its length is invalid."""
     raw = message.peer.id
     if not 2 <= len(raw) <= RELAY_ID_MAX:
         return None
@@ -459,7 +488,7 @@ def _peer_in(message: HopMessage | StopMessage) -> PeerId | None:
 
 
 async def _carry(near: RelayStream, far: RelayStream, count: Callable[[int], None]) -> None:
-    """Carry bytes both ways until one end breaks, or the circuit's time or bytes are used up."""
+    """Copy bytes both ways until a stream ends or the circuit's time or data limit is hit."""
 
     async def one_way(source: RelayStream, sink: RelayStream, scope: trio.CancelScope) -> None:
         left = RELAY_CIRCUIT_BYTES

@@ -1,4 +1,8 @@
-"""A Stream over one of libp2p's: cancellable where that is safe, and GONE for all that breaks."""
+"""The `Stream` interface over yamux, and the closing of superseded relay circuits.
+
+Streams can be cancelled wherever that is safe, and every transport failure is raised as a
+`RemoteError` with the code GONE.
+"""
 
 from __future__ import annotations
 
@@ -17,20 +21,20 @@ from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import STREAM_WRITE_MAX
 
 TAKEOVER_S: Final = 10
-"""How long a connection lives on beside the better one: a question asked on it gets its answer."""
+"""Seconds that a superseded circuit stays open, so that requests in flight can complete."""
 
 _WINDOW_POLL_S: Final = 0.005
-"""yamux has no event for a window that opens."""
+"""Seconds between polls of a full send window. yamux has no event for window updates."""
 _SHORT: Final = 16 * 1024
-"""Bytes that are written in less time than a look at the scheduler takes in a busy process."""
+"""Size in bytes up to which a write does not yield, because yielding would cost more."""
 
 
 class Libp2pStream:
-    """The contract of `passby.node.network.interface.Stream` over yamux.
+    """Implements `passby.node.network.interface.Stream` on a libp2p yamux stream.
 
-    It looks into the muxer's buffers to wait before it reads or writes: a read of libp2p's
-    that is cancelled loses the bytes it had taken, and a write without window gives up after
-    5 s and never tells the peer.
+    It inspects the multiplexer's buffers and waits itself before it reads or writes. A cancelled
+    libp2p read would lose the bytes that it had consumed, and a libp2p write with a full send
+    window gives up after 5 s without notifying the peer.
     """
 
     def __init__(self, net_stream: Any, protocol: str) -> None:
@@ -43,17 +47,17 @@ class Libp2pStream:
         self.protocol = protocol
 
     def remote_ends(self) -> list[Multiaddr]:
-        """Return where the other end of its connection is: an address, or a relay."""
+        """Return the remote multiaddrs of the stream's connection, either direct or relayed."""
         return list(self._connection.get_transport_addresses())
 
     async def receive_some(self, max_bytes: int = limits.STREAM_READ_MAX) -> bytes:
-        """See `passby.node.network.interface.Stream`."""
+        """Return up to `max_bytes` bytes, or b"" at end of stream. See `Stream.receive_some`."""
         if max_bytes < 1:
             raise ValueError("max_bytes must be at least 1")
         await self._wait_readable()
         unread = self._connection.stream_buffers.get(self._mux.stream_id)
         if unread and not self._mux.recv_closed:
-            # What libp2p does as well, but without its four layers with a lock each.
+            # Equivalent to libp2p's read, without its four layers and their locks.
             data = bytes(unread[:max_bytes])
             del unread[: len(data)]
             await self._mux._auto_tune_and_send_window_update(bytes_read=len(data))
@@ -82,14 +86,14 @@ class Libp2pStream:
             if event is None:
                 break
             if event.is_set():
-                # For what was read since.
+                # The event is stale: the data that set it has already been read.
                 event = events[stream_id] = trio.Event()
             await event.wait()
             has_waited = True
             if events.get(stream_id) is event:
                 events[stream_id] = trio.Event()
         if not has_waited:
-            # Others have their turn, however much is there.
+            # Yield to other tasks even if data is always available.
             await trio.lowlevel.checkpoint()
 
     def _is_broken(self) -> bool:
@@ -100,7 +104,7 @@ class Libp2pStream:
         )
 
     async def send_all(self, data: bytes) -> None:
-        """See `passby.node.network.interface.Stream`."""
+        """Send all of `data`, waiting for the send window as needed. See `Stream.send_all`."""
         async with self._writing:
             sent = 0
             try:
@@ -108,12 +112,12 @@ class Libp2pStream:
                 while sent < len(data):
                     room = await self._wait_window()
                     piece = data[sent : sent + min(room, STREAM_WRITE_MAX)]
-                    # With window at hand this waits for the socket at most, and the ping
-                    # closes the socket of a peer that is frozen. A frame goes whole or not at all.
+                    # The window has room, so this can block only on the socket, which the ping
+                    # timeout closes if the peer hangs. A frame is written completely or not at all.
                     await self._connection.write_data(self._mux, piece)
                     sent += len(piece)
                     if len(piece) > _SHORT:
-                        # Others have their turn, however fast the peer is.
+                        # Yield to other tasks even if the peer reads as fast as we write.
                         await trio.lowlevel.checkpoint()
             except RemoteError:
                 await self.reset()
@@ -122,7 +126,7 @@ class Libp2pStream:
                 await self.reset()
                 raise self._gone(repr(error)) from error
             except BaseException:
-                # Cancelled between pieces: the peer has half of something.
+                # Cancelled between frames, so the peer may have an incomplete message.
                 await self.reset()
                 raise
 
@@ -138,7 +142,7 @@ class Libp2pStream:
             await trio.sleep(_WINDOW_POLL_S)
 
     async def close(self) -> None:
-        """See `passby.node.network.interface.Stream`."""
+        """Close the sending side of the stream. The peer's data can still be read."""
         if self._sent_end:
             return
         self._sent_end = True
@@ -147,22 +151,22 @@ class Libp2pStream:
                 await self._net.close()
             if patience.cancelled_caught:
                 await self.reset()
-        except Exception:  # noqa: BLE001  # gone already, which closes it as well
+        except Exception:  # noqa: BLE001 - the stream is already broken
             await self.reset()
 
     async def reset(self) -> None:
-        """See `passby.node.network.interface.Stream`."""
+        """Abort the stream in both directions. Never raises."""
         self._sent_end = True
         reader = self._connection.stream_events.get(self._mux.stream_id)
         await reset_quietly(self._net)
-        # libp2p forgets the event without setting it: who reads meanwhile would wait for ever.
+        # libp2p discards the event without setting it, so a waiting reader would hang forever.
         if reader is not None:
             reader.set()
 
     async def finish(self) -> None:
-        """Close, wait a while for the peer to do the same, and reset if it does not.
+        """Close the stream, wait briefly for the peer to close too, and reset it otherwise.
 
-        The muxer remembers a stream that only we have closed.
+        The multiplexer would retain a half-closed stream.
         """
         await self.close()
         with trio.move_on_after(limits.STREAM_LINGER_S):
@@ -178,21 +182,21 @@ class Libp2pStream:
         return RemoteError(Code.GONE, f"{self.protocol} with {self.peer}: {why}", penalty=0)
 
 
-# Of several connections with a peer the best takes over, and those through a relay end.
+# When a peer has several connections, the best one takes over and relay circuits are closed.
 #
-# A peer that is reached directly after all, or by a new circuit before the old one is used up, was
-# never away: nobody is told that it has left. Whoever holds a stream of the old connection finds it
-# broken, as by any fault, and opens another.
+# A peer that moves to a direct connection or to a new circuit stays connected throughout, so no
+# disconnect event is emitted. Streams on the old connection break as after any network error, and
+# their users open new ones.
 
 log = logging.getLogger("passby.net")
 
 
 class Takeover:
-    """Ends connections that are no longer needed.
+    """Closes relay circuits that a better connection to the same peer has superseded.
 
     Args:
-        swarm: libp2p's connections.
-        move_gossip: has gossip with a peer go over the best connection.
+        swarm: libp2p's connection manager.
+        move_gossip: moves the gossip stream with a peer to its best connection.
     """
 
     def __init__(self, swarm: GuardedSwarm, move_gossip: Callable[[ID], Awaitable[None]]) -> None:
@@ -201,22 +205,22 @@ class Takeover:
         self._tasks: trio.Nursery | None = None
 
     def start(self, tasks: trio.Nursery) -> None:
-        """Run in `tasks` from now on."""
+        """Start handling new connections, with background tasks in the nursery `tasks`."""
         self._tasks = tasks
 
     def stop(self) -> None:
-        """End no more connections."""
+        """Stop handling new connections."""
         self._tasks = None
 
     def see(self, peer: ID) -> None:
-        """Look at a peer that has got another connection."""
+        """Handle an additional connection to `peer` by scheduling its old circuits to close."""
         if self._tasks is not None and any(map(is_relayed, self._swarm.connections.get(peer, []))):
             self._tasks.start_soon(self._settle, peer)
 
     async def _settle(self, peer: ID) -> None:
         try:
             await self._move_gossip(peer)
-        except Exception:  # ours, or a library's; it moves when the old connection ends
+        except Exception:  # a bug; gossip moves when the old connection closes
             log.exception("a bug in moving the gossip with %s", peer)
         await trio.sleep(TAKEOVER_S)
         alive = [one for one in self._swarm.connections.get(peer, []) if not one.is_closed]
@@ -224,8 +228,8 @@ class Takeover:
             return
         best = self._swarm.best_of(alive)
         for one in alive:
-            # Of two circuits each end closes only its own: both may have dialled at once, and each
-            # would close the one that the other keeps.
+            # Of two circuits, close only one that we dialled. If both ends dialled at once, each
+            # might otherwise close the circuit that the other keeps.
             ours = one.muxed_conn.is_initiator and best.muxed_conn.is_initiator
             if one is not best and is_relayed(one) and (ours or not is_relayed(best)):
                 await self._close(one)
@@ -236,5 +240,5 @@ class Takeover:
                 await connection.close()
             with trio.move_on_after(1):
                 await connection.muxed_conn.secured_conn.close()
-        except Exception as error:  # noqa: BLE001  # closed is closed
+        except Exception as error:  # noqa: BLE001 - the connection is closed either way
             log.debug("closing a circuit: %r", error)

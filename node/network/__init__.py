@@ -1,1 +1,1 @@
-"""Whom to dial and whom to let in; what every network promises the rest of the node."""
+"""The transport-independent network layer: the `Network` interface, discovery and access control."""

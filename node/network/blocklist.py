@@ -1,4 +1,4 @@
-"""Whom the person has blocked, kept in the home until unblocked."""
+"""The user's blocklist, which is stored in the data directory. Blocks do not expire."""
 
 from __future__ import annotations
 
@@ -15,21 +15,22 @@ from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 
 BLOCKED_MAX: Final = 512
-"""Blocks that a person makes; each connection is held against all of them."""
+"""Maximum number of blocks. Every connection is checked against all of them."""
 BLOCKED_PEERS_MAX: Final = 8
-"""Names on the network remembered of one that is blocked."""
+"""Maximum number of peer ids remembered for one blocked person or author."""
 
 BlockKind: TypeAlias = Literal["person", "author", "peer", "subnet"]
 
 
 class Block(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One that is blocked.
+    """A person, author, peer or subnet that the user has blocked.
 
     Attributes:
-        kind: what `value` is: a root or an author in hex, a peer id, a subnet.
-        since_ms: when, Unix milliseconds.
-        name: what it called itself then.
-        peers: names on the network of a person's or an author's nodes, as far as they came by.
+        kind: the type of `value`.
+        value: a root key or device key in hex, a peer id, or a subnet in CIDR notation.
+        since_ms: when the block was added, in Unix milliseconds.
+        name: the display name of the blocked party at that time.
+        peers: the peer ids under which a blocked person or author has connected.
     """
 
     kind: BlockKind
@@ -43,16 +44,16 @@ class Block(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Blocklist:
-    """The blocks, in the order in which they were made."""
+    """The persistent list of the user's blocks, oldest first."""
 
     def __init__(self, path: Path | None = None) -> None:
         self._file: PrivateFile[tuple[Block, ...]] = PrivateFile(path, tuple[Block, ...], ())
         self.on_changed = Callbacks[Callable[[], None]]()
-        """Called whenever one is added or taken out."""
+        """Callbacks to run whenever a block is added, changed or removed."""
         self.on_removed = Callbacks[Callable[[], None]]()
-        """Called whenever one is taken out, after all have heard that something changed."""
+        """Callbacks to run when a block is removed, after those in `on_changed`."""
         self._refused: tuple[frozenset[str], tuple[Subnet, ...]] | None = None
-        """Peers and subnets that are refused; None until the blocks are read again."""
+        """Cache of the blocked peer ids and subnets, or None if it must be rebuilt."""
 
     def all(self) -> tuple[Block, ...]:
         return self._file.read()[:BLOCKED_MAX]
@@ -61,15 +62,15 @@ class Blocklist:
         return tuple(block.value for block in self.all() if block.kind == kind)
 
     def has_peer(self, peer: str) -> bool:
-        """Tell whether connections with the peer are refused."""
+        """Return whether a peer id is blocked, directly or as a node of a blocked person."""
         return peer in self._read_refused()[0]
 
     def has_address(self, address: Address) -> bool:
-        """Tell whether connections with the address are refused, on the home network as well."""
+        """Return whether an IP address is in a blocked subnet. This applies to LAN addresses too."""
         return any(address in subnet for subnet in self._read_refused()[1])
 
     def _read_refused(self) -> tuple[frozenset[str], tuple[Subnet, ...]]:
-        # Kept, since it is needed for each connection, and somebody may dial without end.
+        # Cached, because every connection needs it and an attacker can dial without limit.
         if self._refused is None:
             peers = {peer for block in self.all() for peer in block.peers}
             subnets = (read_subnet(text) for text in self.values("subnet"))
@@ -80,10 +81,10 @@ class Blocklist:
         return self._refused
 
     def add(self, block: Block) -> bool:
-        """Block somebody; False if that is so already. On disk when this returns.
+        """Add a block durably. Returns False if an equivalent block already exists.
 
         Raises:
-            RefusedError: BLOCKED_MAX are blocked.
+            RefusedError: there are already BLOCKED_MAX blocks.
         """
         held = self.all()
         if any((each.kind, each.value) == (block.kind, block.value) for each in held):
@@ -106,7 +107,7 @@ class Blocklist:
             tell()
 
     def note_peer(self, block: Block, peer: str) -> None:
-        """Remember a node of one that is blocked, so that its next connection is refused."""
+        """Record that `peer` belongs to a blocked party, so its next connection is refused."""
         if peer in block.peers:
             return
         peers = (*block.peers, peer)[-BLOCKED_PEERS_MAX:]

@@ -1,7 +1,8 @@
-"""The gate: who may connect. Scores, bans that follow from them, and whom the person has blocked.
+"""The connection gate, which decides who may connect, based on peer scores, bans and blocks.
 
-Scores and bans outlive a restart, or whoever is banned would wait for one. Blocks are made by the
-person, and last until the person ends them.
+Protocol violations lower a peer's score and lead to automatic bans. Scores and bans are persisted,
+or a banned peer could simply wait for a restart. Blocks are added by the user and last until the
+user removes them.
 """
 
 from __future__ import annotations
@@ -24,57 +25,73 @@ from passby.node.network.subnets import Address, is_at_home, owner_of, subnet_of
 from passby.protocol.errors import LocalError
 
 SCORE_CUT: Final = -100
-"""Ten faults within the hour: the connection is closed."""
+"""Peer score at or below which a peer is disconnected and banned: about ten violations."""
 BAN_FIRST_S: Final = 3600
-"""The first time off: as long as a score takes to heal by half."""
+"""Duration of a first ban in seconds, equal to the half-life of a peer score."""
 BAN_MAX_S: Final = 7 * 24 * 3600
-"""The longest: an address has another owner by then."""
+"""Maximum duration of a ban in seconds. By then, an IP address probably has a new owner."""
 BAN_REMEMBERED_S: Final = 30 * 24 * 3600
-"""A ban within so long after the last one lasts twice as long."""
+"""Seconds after a ban ends during which the next ban of the same target lasts twice as long."""
 BANS_MAX: Final = 2048
-"""Bans remembered; of more the one that ends first goes."""
+"""Maximum number of bans remembered. At the limit, the ban with the earliest end is dropped."""
 SUBNET_BANS: Final = 3
-"""Different peers of one subnet that are banned before the subnet is."""
+"""Number of banned peers from one subnet at which the whole subnet is banned."""
 
 SCORE_MUTE: Final = -50
-"""From here on a peer's gossip is ignored, and it is not let in again."""
+"""Peer score at or below which a peer's gossip is ignored and its new connections are refused."""
 SCORE_HALF_LIFE_S: Final = 3600
-"""A cut peer may come back after an hour; an honest node's bug is mended by then or never."""
+"""Half-life of a peer's penalty in seconds.
+
+A disconnected peer may return after an hour. A bug in an honest node is fixed by then or not at
+all.
+"""
 SCORE_KEPT_S: Final = 24 * 3600
-"""After a day without a fault a score of -100 has healed to almost nothing, and is forgotten."""
+"""Seconds after a peer's last violation at which its score may be forgotten.
+
+By then, a score of -100 has decayed to almost zero.
+"""
 SCORES_MAX: Final = 4096
-"""Peers whose score is remembered, for SCORE_KEPT_S after the last fault."""
+"""Maximum number of peer scores in memory. Those older than SCORE_KEPT_S are evicted first."""
 
 SCORES_SAVED_MAX: Final = 512
-"""The worst scores, written down for the next start: 50 kB."""
+"""Maximum number of peer scores saved to disk, worst first. They take about 50 kB."""
 GATE_SAVED_EVERY_S: Final = 5
-"""A flood of faults is one small write each so often."""
+"""Minimum seconds between saves of scores and bans, so that a flood causes few disk writes."""
 SUBNET_BANS_WITHIN_S: Final = 24 * 3600
-"""In that time: over months, three bad peers of a large subnet say nothing about the others."""
-KNOCK_PAUSE_S: Final = 10
-"""How long few are let in from where somebody who is kept out has just shaken hands."""
-KNOCKS_LET_IN: Final = 16
-"""Of so many who dial from there meanwhile one is let in. A handshake costs far more than hanging
-up; but others may share the address, and must not be shut out by whoever dials without end."""
-KNOCKS_MAX: Final = 1024
-"""Addresses that such a pause is remembered for; the oldest goes first."""
+"""Window in seconds within which peer bans count towards a ban of their subnet.
 
-# What breaking the rules costs a peer: a score that time heals, then a ban, then its subnet's.
+Three bad peers over several months would say nothing about the rest of a large subnet.
+"""
+KNOCK_PAUSE_S: Final = 10
+"""Seconds for which an IP address is throttled after a refused peer made a handshake from it."""
+KNOCKS_LET_IN: Final = 16
+"""One in this many connections from a throttled IP address is allowed to make a handshake.
+
+A handshake costs far more than closing the socket. Other peers may share the address, though, and
+an attacker who keeps dialling must not lock them out.
+"""
+KNOCKS_MAX: Final = 1024
+"""Maximum number of throttled IP addresses remembered. The oldest is evicted first."""
+
+# Penalties escalate from a decaying score to a ban of the peer, and then of its subnet.
 #
-# Faults lower a score; a disconnect does not heal it. Whoever falls low enough is disconnected and
-# banned, longer each time. A ban is of a peer id, and ids are free: so when SUBNET_BANS different
-# ids of one subnet were banned within a day, the subnet is. A home network is never banned as a
-# whole: a neighbour's phone shares it with whatever else is in the house.
+# Violations lower a peer's score, and reconnecting does not reset it. A peer whose score falls far
+# enough is disconnected and banned, for longer each time. A ban applies to a peer id, and new ids
+# are free, so a subnet is banned once SUBNET_BANS of its peers have been banned within a day. A
+# private subnet is never banned as a whole, because honest devices share it with everything else on
+# the LAN.
 
 
 @dataclass(frozen=True, slots=True)
 class Ban:
-    """Who is kept out: a peer id, or a subnet as 192.0.2.0/24.
+    """A temporary ban of a peer or a subnet.
 
     Attributes:
-        count: how many times so far; each doubles the time.
-        until_s: its end, by the clock of whoever asks.
-        subnet: where a banned peer was last seen; None for at home, and for a subnet.
+        whom: a peer id, or a subnet such as 192.0.2.0/24.
+        count: the number of bans so far, including this one. Each doubles the duration.
+        since_s: the start of the ban, on the caller's monotonic clock.
+        until_s: the end of the ban, on the same clock.
+        subnet: the banned peer's subnet. None if it is private or unknown, and for subnet bans.
     """
 
     whom: str
@@ -86,17 +103,19 @@ class Ban:
 
 @dataclass(slots=True)
 class Bans:
-    """Bans in force, and former ones that make the next one longer. Any clock that runs on.
+    """Active bans, and expired bans that make a repeat ban longer.
+
+    All `now_s` arguments must come from the same monotonic clock.
 
     Attributes:
-        is_spared: whether an address never pays for who else is there.
+        is_spared: returns whether an address is exempt from subnet bans.
     """
 
     is_spared: Callable[[Address], bool] = is_at_home
     _held: dict[str, Ban] = field(default_factory=dict)
 
     def ban(self, peer: str, address: Address | None, now_s: float) -> list[Ban]:
-        """Ban a peer, and its subnet if that was one too many of it; return the new bans."""
+        """Ban a peer, and its subnet too if that reaches SUBNET_BANS. Returns the new bans."""
         spared = address is None or self.is_spared(address)
         subnet = None if address is None or spared else str(subnet_of(address))
         made = [self._add(peer, subnet, now_s)]
@@ -106,7 +125,7 @@ class Bans:
 
     def _banned_of(self, subnet: str, now_s: float) -> int:
         former = self._held.get(subnet)
-        # After the end of a subnet's ban its peers are counted anew.
+        # Count only peer bans that started after the subnet's last ban ended.
         since_s = max(now_s - SUBNET_BANS_WITHIN_S, former.until_s if former else float("-inf"))
         if former is not None and now_s < former.until_s:
             return 0
@@ -117,14 +136,14 @@ class Bans:
         recent = former is not None and now_s - former.until_s < BAN_REMEMBERED_S
         count = former.count + 1 if former is not None and recent else 1
         while len(self._held) >= BANS_MAX:
-            # Of those that are over the oldest goes, else the one that ends first.
+            # Drop the ban with the earliest end, which is an expired one if there is any.
             del self._held[min(self._held, key=lambda held: self._held[held].until_s)]
         length_s = min(BAN_MAX_S, BAN_FIRST_S * 2 ** min(count - 1, 16))
         ban = self._held[whom] = Ban(whom, count, now_s, now_s + length_s, subnet)
         return ban
 
     def until_s(self, peer: str | None, address: Address | None, now_s: float) -> float | None:
-        """Return until when the peer, or whoever is at that address, is kept out; or None."""
+        """Return when the active bans on a peer or its subnet end, or None if there are none."""
         names = [] if peer is None else [peer]
         if address is not None and not self.is_spared(address):
             names.append(str(subnet_of(address)))
@@ -132,9 +151,9 @@ class Bans:
         return max((end for end in ends if end > now_s), default=None)
 
     def lift(self, whom: str) -> bool:
-        """Forget a ban and those before it; False if there was none.
+        """Remove the ban of a peer or subnet and its history. Returns False if there was none.
 
-        With a subnet's go those of the peers that brought it.
+        Lifting a subnet's ban also lifts the bans of the peers in that subnet.
         """
         if self._held.pop(whom, None) is None:
             return False
@@ -143,14 +162,14 @@ class Bans:
         return True
 
     def in_force(self, now_s: float) -> list[Ban]:
-        """Return the bans that keep somebody out, the newest last."""
+        """Return the active bans, oldest first."""
         return [ban for ban in self._held.values() if ban.until_s > now_s]
 
     def __iter__(self) -> Iterator[Ban]:
         return iter(list(self._held.values()))
 
     def restore(self, bans: Iterable[Ban]) -> None:
-        """Remember what was held before a restart."""
+        """Load bans that were saved before a restart, up to BANS_MAX."""
         for ban in bans:
             if len(self._held) < BANS_MAX:
                 self._held[ban.whom] = ban
@@ -164,16 +183,16 @@ class _PeerFaults:
 
 @dataclass(slots=True)
 class PeerScores:
-    """Peers' scores: lowered by faults, halved towards 0 every SCORE_HALF_LIFE_S.
+    """Peer scores, which violations lower and which decay to 0 with SCORE_HALF_LIFE_S.
 
-    Kept across disconnects, or who reconnects would have no faults. `now_s` is any
-    clock that does not run backwards.
+    Scores survive disconnects, or a peer could clear its score by reconnecting. All `now_s`
+    arguments must come from the same monotonic clock.
     """
 
     _faults: dict[str, _PeerFaults] = field(default_factory=dict)
 
     def score(self, peer: str, now_s: float) -> float:
-        """Return the peer's score, 0 at best."""
+        """Return the peer's current score, which is 0 for a well-behaved peer and else negative."""
         fault = self._faults.get(peer)
         if fault is None:
             return 0.0
@@ -181,7 +200,7 @@ class PeerScores:
         return float(fault.score * 0.5 ** (elapsed_s / SCORE_HALF_LIFE_S))
 
     def penalise(self, peer: str, amount: float, now_s: float) -> float:
-        """Take `amount` off the peer's score and return what is left."""
+        """Subtract `amount` from the peer's score and return the new score."""
         score = self.score(peer, now_s) - amount
         self._faults.pop(peer, None)
         if len(self._faults) >= SCORES_MAX:
@@ -190,26 +209,26 @@ class PeerScores:
         return score
 
     def is_muted(self, peer: str, now_s: float) -> bool:
-        """Whether the peer's gossip is ignored and its connections are refused."""
+        """Return whether the peer's score is so low that its gossip and dials are refused."""
         return self.score(peer, now_s) <= SCORE_MUTE
 
     def forgive(self, peer: str) -> bool:
-        """Forget what the peer did; False if there was nothing."""
+        """Reset the peer's score to 0. Returns False if it had no recorded violations."""
         return self._faults.pop(peer, None) is not None
 
     def restore(self, peer: str, score: float, at_s: float) -> None:
-        """Take over a score as it was at `at_s`."""
+        """Load a saved score, which had the value `score` at the time `at_s`."""
         if len(self._faults) < SCORES_MAX:
             self._faults[peer] = _PeerFaults(min(score, 0.0), at_s)
 
     def worst(self, most: int, now_s: float) -> list[tuple[str, float]]:
-        """Return at most so many peers with their scores as of now, the worst first."""
+        """Return up to `most` (peer, current score) pairs, lowest score first."""
         held = [(peer, self.score(peer, now_s)) for peer in self._faults]
         return sorted(held, key=lambda found: found[1])[:most]
 
     def _forget(self, now_s: float) -> None:
         old = [p for p, fault in self._faults.items() if now_s - fault.at_s > SCORE_KEPT_S]
-        # The dict is in order of the last fault: without old ones the oldest goes.
+        # The dict is ordered by last violation. If no score is stale, evict the oldest.
         for peer in old or [next(iter(self._faults))]:
             del self._faults[peer]
 
@@ -218,7 +237,7 @@ log = logging.getLogger("passby.net")
 
 
 class GateRefusal(Enum):
-    """Why somebody is not let in."""
+    """The reason why the gate refuses a connection."""
 
     BLOCKED = auto()
     BANNED = auto()
@@ -226,7 +245,7 @@ class GateRefusal(Enum):
 
     @property
     def said(self) -> str:
-        """What a person is told who wants to connect with such a peer, behind its id."""
+        """The explanation for the user, worded to follow the peer id in an error message."""
         match self:
             case GateRefusal.BLOCKED:
                 return "is blocked here. Let it in: `passby unblock WHO`."
@@ -257,20 +276,20 @@ class _SavedGate(msgspec.Struct, frozen=True):
 
 @dataclass(slots=True)
 class _Knocked:
-    """An address from which somebody dialled who is kept out: for a while few are let in there."""
+    """The throttling state of an IP address from which a banned or blocked peer has dialled."""
 
     until_s: float
     dials: int
-    """From there, since."""
+    """Number of inbound connections from the address while it was throttled."""
 
 
 class Gate:
-    """Who is let in, and what a fault costs.
+    """Decides which peers and IP addresses may connect, and penalises protocol violations.
 
     Args:
-        path: the private file for scores and bans; None keeps them in memory.
-        blocked: whom the person has blocked; nobody by default.
-        clock: the time of day, for what is kept over a restart.
+        path: the file in which scores and bans are saved, or None to keep them in memory.
+        blocked: the user's blocklist. Empty by default.
+        clock: wall-clock time, used to carry scores and bans across a restart.
     """
 
     def __init__(
@@ -287,22 +306,22 @@ class Gate:
         self._anchors: frozenset[str] = frozenset()
         self._dirty = trio.Event()
         self.on_shut = Callbacks[Callable[[], None]]()
-        """Called when somebody who may be connected is refused from now on."""
+        """Callbacks to run after a new ban or a blocklist change, to drop refused peers."""
         self.on_opened = Callbacks[Callable[[], None]]()
-        """Called when the person has let somebody in again."""
+        """Callbacks to run when the user lifts a ban or removes a block."""
         self._knocked: dict[str, _Knocked] = {}
-        """By address, or the net that one owner has."""
+        """Throttled sources, keyed by IPv4 address or IPv6 subnet."""
         self.blocked.on_changed(self._shut)
         self.blocked.on_removed(self._open)
 
-    # --- asking ------------------------------------------------------------------------
+    # --- queries -----------------------------------------------------------------------
 
     def refuses(self, peer: str | None, address: Address | None) -> GateRefusal | None:
-        """Return why a peer, or whoever is at an address, may not connect; None if it may.
+        """Return why a peer or IP address may not connect, or None if it may.
 
         Args:
-            peer: None before the handshake, when nobody knows.
-            address: None for one that is not known by IP.
+            peer: the peer id, or None before the handshake has revealed it.
+            address: the IP address, or None if it is unknown.
         """
         now_s = trio.current_time()
         if address is not None and self.blocked.has_address(address):
@@ -310,7 +329,7 @@ class Gate:
         if peer is not None and self.blocked.has_peer(peer):
             return GateRefusal.BLOCKED
         if peer in self._anchors:
-            # An anchor is judged by what it does, not by its subnet.
+            # Subnet bans do not apply to anchors.
             address = None
         if self.bans.until_s(peer, address, now_s) is not None:
             return GateRefusal.BANNED
@@ -319,7 +338,10 @@ class Gate:
         return None
 
     def lets_in(self, address: Address) -> bool:
-        """Tell whether somebody who dials from an address may do a handshake; call it once each."""
+        """Return whether an inbound connection from this address may start a handshake.
+
+        Call this once per connection, because it counts connections from throttled addresses.
+        """
         if self.refuses(None, address) is not None:
             return False
         knocked = self._knocked.get(owner_of(str(address)))
@@ -329,11 +351,11 @@ class Gate:
         return knocked.dials % KNOCKS_LET_IN == 0
 
     def turn_away(self, address: Address) -> None:
-        """Note that somebody who is kept out has made a handshake from an address.
+        """Throttle an address from which a banned or blocked peer has made a handshake.
 
-        Who it is shows only then, so that few are let in from there for a while: it may dial
-        without end, and a handshake costs far more than hanging up. At home, and on this machine,
-        the person knows whom to block.
+        A peer's id is known only after the handshake, which costs far more than closing the socket,
+        and the peer can redial without limit. Private and loopback addresses are not throttled,
+        because there the user knows which device to block.
         """
         if self.bans.is_spared(address):
             return
@@ -345,16 +367,16 @@ class Gate:
         self._knocked[owner] = _Knocked(trio.current_time() + KNOCK_PAUSE_S, dials)
 
     def is_muted(self, peer: str) -> bool:
-        """Tell whether the gossip of a peer, which may be connected still, is ignored."""
+        """Return whether a peer's gossip is ignored because of its low score."""
         return self.standing.is_muted(peer, trio.current_time())
 
-    # --- what changes it ---------------------------------------------------------------
+    # --- updates -----------------------------------------------------------------------
 
     def blame(self, peer: str, amount: float, address: Address | None) -> bool:
-        """Take `amount` off a peer's score; True if it is to be disconnected.
+        """Subtract `amount` from a peer's score, and return whether to disconnect the peer.
 
-        It is banned as well, unless it is an anchor: that is kept out by its score alone, which
-        heals in an hour.
+        A peer whose score reaches SCORE_CUT is also banned, unless it is an anchor. An anchor is
+        refused only because of its score, which recovers within about an hour.
         """
         now_s = trio.current_time()
         was = self.standing.score(peer, now_s)
@@ -362,7 +384,7 @@ class Gate:
         self._dirty.set()
         if score > SCORE_CUT:
             return False
-        # What was under way when it was disconnected is no second fault.
+        # Messages that were in flight at the disconnect must not cause a second ban.
         if was > SCORE_CUT and peer not in self._anchors:
             for ban in self.bans.ban(peer, address, now_s):
                 log.warning(
@@ -373,15 +395,18 @@ class Gate:
 
     @property
     def anchors(self) -> frozenset[str]:
-        """The peers that `anchor` was last called with."""
+        """The anchor peers, as last set with `anchor`. They are exempt from new bans."""
         return self._anchors
 
     def anchor(self, peers: Iterable[str]) -> None:
-        """Treat these peers, and no others, as anchors."""
+        """Replace the set of anchors: long-standing peers that are exempt from new bans."""
         self._anchors = frozenset(peers)
 
     def lift(self, whom: str) -> bool:
-        """End a ban of a peer or subnet and forgive what led to it; False if there was none."""
+        """Lift the ban of a peer or subnet, and reset the scores of the affected peers.
+
+        Returns False if there was neither a ban nor a score.
+        """
         peers = [ban.whom for ban in self.bans if ban.subnet == whom]
         lifted = self.bans.lift(whom)
         forgiven = [self.standing.forgive(peer) for peer in (whom, *peers)]
@@ -399,15 +424,15 @@ class Gate:
         for tell in self.on_opened:
             tell()
 
-    # --- over a restart ----------------------------------------------------------------
+    # --- persistence -------------------------------------------------------------------
 
     def restore(self) -> None:
-        """Take over what was saved; within trio, once."""
+        """Load the saved scores and bans. Call this once, from within trio."""
         now_s, now_ms = trio.current_time(), self._clock()
         saved = self._file.read()
         for score in saved.scores:
             age_s = (now_ms - score.at_ms) / 1000
-            # A clock that was set back must not make a fault last longer.
+            # If the clock was set back, the penalty must not last longer.
             if age_s <= SCORE_KEPT_S:
                 self.standing.restore(score.peer, score.score, now_s - max(0.0, age_s))
         self.bans.restore(
@@ -423,7 +448,7 @@ class Gate:
         )
 
     def save(self) -> None:
-        """Write down the worst scores and the bans."""
+        """Write the worst peer scores and all bans to disk."""
         now_s, now_ms = trio.current_time(), self._clock()
 
         def at_ms(at_s: float) -> int:
@@ -445,7 +470,10 @@ class Gate:
         )
 
     async def run(self) -> None:
-        """Save what changes, until cancelled; a crash loses GATE_SAVED_EVERY_S at most."""
+        """Save changed scores and bans periodically, and once more when cancelled.
+
+        A crash loses at most GATE_SAVED_EVERY_S seconds of changes.
+        """
         try:
             while True:
                 await self._dirty.wait()

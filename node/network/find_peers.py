@@ -1,7 +1,7 @@
-"""Finding neighbours: the anchors first, then peers that others tell of, from many subnets.
+"""Peer selection: dial the anchors first, then known peers from many different subnets.
 
-Once there are enough neighbours, from enough places, nobody is dialled any more. What is dialled
-here is not redialled for ever, as what a person joined is: when it has gone, another is looked for.
+Dialling stops once the node has enough peers from enough subnets. Unlike a peer that the user has
+joined, a peer dialled here is not redialled indefinitely. When it disconnects, another is chosen.
 """
 
 from __future__ import annotations
@@ -26,34 +26,38 @@ from passby.node.network.subnets import ip_in
 from passby.protocol.errors import LocalError, RemoteError
 
 ANCHOR_AFTER_S: Final = 600
-"""How long a neighbour that was dialled has been there before it is one."""
+"""Seconds for which an outbound peer must stay connected before it can become an anchor."""
 
 SUBNETS_WANTED: Final = 3
-"""Places of the neighbours dialled, as long as candidates from elsewhere are known."""
+"""Target number of distinct subnets among outbound peers, if candidates are available."""
 OUTBOUND_MAX: Final = 24
-"""Neighbours up to which others are dialled for the places' sake."""
+"""Number of outbound peers at which dialling stops, even if they span too few subnets."""
 CALLERS_PROTECTED: Final = 8
-"""Callers who are here longest, and who are fastest to answer: so many of each are not asked to
-make room."""
+"""Number of inbound peers protected from eviction by age, and again by round-trip time."""
 SEEK_EVERY_S: Final = 10
-"""One dial in so long at most: a liar can have this node dial somebody six times a minute."""
-EXCHANGE_EVERY_S: Final = 600
-"""Between two questions to one neighbour."""
+"""Average seconds between discovery rounds, each of which dials at most one peer.
 
-# Neighbours from many places: whom to dial next, who makes room, and who is an anchor.
+False addresses can therefore make this node dial a third party only about six times a minute.
+"""
+EXCHANGE_EVERY_S: Final = 600
+"""Minimum seconds between two peer exchange requests to the same peer."""
+
+# Subnet diversity: choosing the next peer to dial, the peer to evict, and the anchors.
 #
-# Peer ids are free and addresses of one subnet are cheap, addresses all over the net are not. So
-# room is shared by place: whoever brings a hundred peers from one crowds out itself.
+# Peer ids are free and addresses within one subnet are cheap, but addresses in many subnets are
+# not. Connection slots are therefore shared out by network group ("place"), so an attacker with a
+# hundred peers in one subnet only displaces their own peers.
 
 
 @dataclass(frozen=True, slots=True)
 class ConnectedPeer:
-    """A connected peer, whoever dialled, as far as it matters for the choice.
+    """The details of a connected peer that are needed to choose anchors and evictions.
 
     Attributes:
-        place: where it is; its own id where no IP address is known.
-        since_s: when it came.
-        rtt_ms: None until it has answered a ping.
+        peer: the peer id.
+        place: the peer's network group, usually its subnet. See `place_of`.
+        since_s: the trio time at which the peer connected.
+        rtt_ms: the round-trip time, or None until the peer has answered a ping.
     """
 
     peer: str
@@ -65,12 +69,16 @@ class ConnectedPeer:
 def next_to_dial(
     candidates: Sequence[KnownPeer], places: Collection[str], roll: float
 ) -> KnownPeer | None:
-    """Return whom to dial: one of a new place if there is any, then one that was reached before.
+    """Choose the next peer to dial, or return None if there are no candidates.
+
+    Prefers peers in a network group that has no connection yet, and among those, peers whose last
+    dial succeeded.
 
     Args:
-        candidates: who may be dialled.
-        places: of the neighbours that are there.
-        roll: in [0, 1), decides among equals: of places first, or a full one would win.
+        candidates: the peers that may be dialled.
+        places: the network groups of the connected peers.
+        roll: a random number in [0, 1). It picks a group first and then a peer, so that a group
+            with many candidates has no advantage.
     """
     new = [one for one in candidates if one.place not in places] or list(candidates)
     proven = [one for one in new if one.reached_ms and not one.tries] or new
@@ -83,14 +91,15 @@ def next_to_dial(
 
 
 def who_leaves(guests: Sequence[ConnectedPeer], spared: Collection[str] = ()) -> str | None:
-    """Return which caller makes room for others: the newest of the fullest place.
+    """Choose the inbound peer to evict: the newest one in the most crowded network group.
 
-    Not among them are those who were here longest, and those who answer fastest, CALLERS_PROTECTED
-    each, one of a place: an attacker would have to be old, and near, from many places at once.
+    The CALLERS_PROTECTED longest-connected peers and the CALLERS_PROTECTED fastest peers are
+    protected, counting one peer per group. To displace them, an attacker would need old,
+    low-latency connections from many subnets at once. Returns None if every peer is protected.
 
     Args:
-        guests: the callers: peers that dialled us.
-        spared: who is not to go.
+        guests: the inbound peers.
+        spared: further peers that must not be evicted.
     """
     safe = set(spared)
     by_age = sorted(guests, key=lambda caller: caller.since_s)
@@ -114,12 +123,12 @@ def who_leaves(guests: Sequence[ConnectedPeer], spared: Collection[str] = ()) ->
 def anchors_among(
     dialled: Sequence[ConnectedPeer], held: Collection[str], now_s: float
 ) -> list[str]:
-    """Return the anchors to keep: the oldest of those dialled, each from another place.
+    """Choose the anchors: the longest-connected outbound peers, one per network group.
 
     Args:
-        dialled: neighbours whom this node dialled; nobody becomes an anchor by coming.
-        held: the anchors so far, which stay as long as they are there.
-        now_s: by the clock of `since_s`.
+        dialled: the connected outbound peers. An inbound peer never becomes an anchor.
+        held: the current anchors, which take priority while they are connected.
+        now_s: the current time, on the same clock as `since_s`.
     """
     order = sorted(dialled, key=lambda found: (found.peer not in held, found.since_s))
     anchors: dict[str, str] = {}
@@ -132,19 +141,19 @@ def anchors_among(
 
 log = logging.getLogger("passby.net")
 _SAVE_EVERY: Final = 6
-"""Rounds after which what is known is written down."""
+"""Number of discovery rounds between saves of the known peers."""
 
 
 class PeerFinder:
-    """Sees to it that this node has enough neighbours.
+    """Discovers and dials peers until this node has enough, from enough different subnets.
 
     Args:
-        network: dials.
-        known: whom.
-        exchange: asks neighbours for more.
-        reach: has neighbours test whether this node can be reached.
-        clock: the time of day, for when somebody was reached.
-        dice: decides among equals.
+        network: the network on which to dial.
+        known: the address book of candidate peers.
+        exchange: requests more addresses from connected peers.
+        reach: tests whether other nodes can dial this node.
+        clock: wall-clock time, for recording when a peer was last reached.
+        dice: the random number generator for jitter and for choosing among candidates.
     """
 
     def __init__(
@@ -161,7 +170,7 @@ class PeerFinder:
         self._exchange = exchange
         self._reach = reach
         self._clock = clock
-        self._dice = dice or random.Random()  # noqa: S311  # whom to dial, not a secret
+        self._dice = dice or random.Random()  # noqa: S311 - peer selection, not a secret
         self._asked_s: dict[PeerId, float] = {}
         self._opened = trio.Event()
         network.gate.on_opened(self._look_soon)
@@ -171,7 +180,7 @@ class PeerFinder:
         self._opened.set()
 
     async def run(self) -> None:
-        """Dial the anchors, then look for more until cancelled."""
+        """Dial the anchors, then run discovery rounds until cancelled."""
         try:
             async with trio.open_nursery() as nursery:
                 for anchor in self._known.anchors:
@@ -190,7 +199,11 @@ class PeerFinder:
             self._known.save()
 
     async def look(self) -> None:
-        """Do one round: note who is there, ask one neighbour, dial one candidate."""
+        """Run one discovery round.
+
+        Records the connected peers, asks one of them for addresses, checks reachability if that is
+        due, and dials one candidate if more peers are needed.
+        """
         here = self._network.peers()
         self._note(here)
         await self._ask_one(here)
@@ -199,7 +212,7 @@ class PeerFinder:
         if wants_more(here):
             places = {place_of(peer, one.addresses) for peer, one in here.items()}
             known = self._known.candidates({*here, self._network.peer_id}, trio.current_time())
-            # Whoever is kept out has not failed to answer: it is not forgotten for that.
+            # Skip banned and blocked peers. Failed dials would remove them from the address book.
             candidates = [one for one in known if self._may_enter(one)]
             if len(here) >= NEIGHBOURS_WANTED:
                 candidates = [one for one in candidates if one.place not in places]
@@ -221,7 +234,7 @@ class PeerFinder:
             self._known.reached(found.peer, address, self._clock())
 
     async def _ask_one(self, here: Mapping[PeerId, PeerConnection]) -> None:
-        """Ask the neighbour for others that was not asked for longest."""
+        """Request addresses from the peer that was asked least recently, if one is due."""
         now_s = trio.current_time()
         for gone in self._asked_s.keys() - here.keys():
             del self._asked_s[gone]
@@ -242,7 +255,7 @@ class PeerFinder:
                 self._network.penalise(peer, error.penalty)
 
     def _note(self, here: Mapping[PeerId, PeerConnection]) -> None:
-        """Remember where neighbours were dialled, and who of them are the anchors."""
+        """Record the addresses of the outbound peers, and update the anchors."""
         dialled: list[ConnectedPeer] = []
         for peer, found in here.items():
             if not found.outbound or found.is_punched:
@@ -256,15 +269,16 @@ class PeerFinder:
         held = [one for one in self._known.anchors if gate.refuses(one.peer, None) is None]
         names = anchors_among(dialled, [one.peer for one in held], trio.current_time())
         there = [one for name in names if (one := self._known.get(name)) is not None]
-        # Those of before that are away keep their place until somebody has earned it.
+        # A disconnected anchor keeps its slot until another peer qualifies.
         self._known.set_anchors([*there, *(one for one in held if one.peer not in names)])
         self._network.gate.anchor(one.peer for one in self._known.anchors)
 
 
 def wants_more(here: Mapping[PeerId, PeerConnection]) -> bool:
-    """Tell whether a node with these neighbours looks for another one to dial.
+    """Return whether a node with the connected peers `here` should dial another peer.
 
-    Callers, who dialled us, count for the number, but not for the places: they chose us.
+    Inbound peers count towards the number of peers but not towards subnet diversity, because this
+    node did not choose them.
     """
     outbound = {peer: found for peer, found in here.items() if found.outbound}
     if len(outbound) >= OUTBOUND_MAX:

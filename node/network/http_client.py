@@ -1,6 +1,7 @@
-"""Another program is asked over HTTP: only where it was said, and no more than is of use.
+"""A minimal HTTP client for external services, with protection against request forgery (SSRF).
 
-No redirect is followed, no proxy is used, and an address within a home network has to be allowed.
+It follows no redirects, uses no proxy and limits the size of responses. Private and loopback
+addresses are refused unless the caller allows them.
 """
 
 from __future__ import annotations
@@ -17,18 +18,18 @@ from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 _SHOWN: Final = 200
-"""Characters of an address that are named in an error."""
+"""Maximum length of a URL in an error message, and of the response body read after a POST."""
 
 
 class HttpEndpoint(NamedTuple):
-    """Where a program is reached.
+    """A validated HTTP server address, with the host name already resolved.
 
     Args:
-        host: as typed, for its certificate.
-        port: of its pages.
-        path: before that of its API.
-        is_safe: over TLS.
-        address: the one that is dialled; it is looked up once.
+        host: the host name from the URL, used to verify the TLS certificate.
+        port: the TCP port.
+        path: the base path, which is prepended to each request path.
+        is_safe: whether to use TLS.
+        address: the IP address to connect to. The host name is resolved only once.
     """
 
     host: str
@@ -39,14 +40,14 @@ class HttpEndpoint(NamedTuple):
 
 
 def find_place(url: str, *, at_home: bool) -> HttpEndpoint:
-    """Return where the program at `url` is reached.
+    """Parse, resolve and validate the base URL of an HTTP service.
 
     Args:
-        url: of its pages, as in a browser.
-        at_home: also within a home network, and on this machine.
+        url: the service's URL, without credentials, query or fragment.
+        at_home: whether to allow private and loopback addresses.
 
     Raises:
-        UsageError: no such address, or one within a home network without `at_home`.
+        UsageError: the URL is invalid or does not resolve, or its address is not allowed.
     """
     try:
         parts = urlsplit(url)
@@ -76,7 +77,7 @@ def find_place(url: str, *, at_home: bool) -> HttpEndpoint:
 
 
 class HttpResponse(NamedTuple):
-    """What came back: the status, the headers by their small names, and the body."""
+    """An HTTP response: the status code, the headers by lower-case name, and the body."""
 
     status: int
     headers: Mapping[str, str]
@@ -86,7 +87,13 @@ class HttpResponse(NamedTuple):
 def ask_place(
     place: HttpEndpoint, path: str, headers: Mapping[str, str], *, within_s: float, most: int
 ) -> tuple[int, bytes]:
-    """Return the status of an answer, and its body of at most `most` bytes."""
+    """Send a GET request to the endpoint `place`, and return the status code and body.
+
+    `within_s` is the timeout of each socket operation.
+
+    Raises:
+        LocalError: the request failed, or the body is longer than `most` bytes.
+    """
     answer = _call(place, "GET", path, headers, None, within_s, most)
     if len(answer.data) > most:
         raise _silent(place, _("more than {most:,} bytes", most=most))
@@ -96,7 +103,14 @@ def ask_place(
 def tell_place(
     place: HttpEndpoint, path: str, headers: Mapping[str, str], body: bytes, *, within_s: float
 ) -> HttpResponse:
-    """Post something; return the answer, with as much of its body as an error has."""
+    """Send a POST request to the endpoint `place`, and return the response.
+
+    Only the start of the body is read, enough for an error message. `within_s` is the timeout of
+    each socket operation.
+
+    Raises:
+        LocalError: the request failed.
+    """
     return _call(place, "POST", path, headers, body, within_s, _SHOWN)
 
 
@@ -111,7 +125,7 @@ def _call(
 ) -> HttpResponse:
     link = HTTPConnection(place.host, place.port, timeout=within_s)
     try:
-        # The address that was judged is dialled; another look-up might find another one.
+        # Connect to the validated address. A second lookup could return a different one.
         link.sock = socket.create_connection((place.address, place.port), within_s)
         if place.is_safe:
             safe = ssl.create_default_context()
