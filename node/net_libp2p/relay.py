@@ -126,107 +126,111 @@ class Relay:
         self._own_id = own_id
         self._open_stream = open_stream
         self._connect = connect
-        self._is_here = is_here
+        self._connected_since = is_here
         self._upgrade = upgrade
         self._refuses = refuses
         self.serves: Callable[[PeerId], bool] = lambda _peer: False
         """Callback that returns whether a peer may have a reservation on this node."""
         self._relays = tuple(relays)
-        self._places: dict[PeerId, tuple[float, float]] = {}
+        self._granted: dict[PeerId, tuple[float, float]] = {}
         """Reservations granted by this node: peer -> (connected since, expiry), in trio time."""
-        self._calls = Buckets[PeerId](RELAY_CALLS_PER_S, RELAY_CALLS_BURST, RELAY_SOURCES_MAX)
+        self._connect_buckets = Buckets[PeerId](
+            RELAY_CALLS_PER_S, RELAY_CALLS_BURST, RELAY_SOURCES_MAX
+        )
         self._circuits: list[tuple[PeerId, PeerId]] = []
         """The (source, target) pair of each circuit that this node is relaying."""
-        self._carried = 0
+        self._bytes_relayed = 0
         """Total bytes relayed in both directions since the node started."""
         self._reserved: dict[PeerId, tuple[str, float, float]] = {}
         """This node's own reservations: relay -> (its address, connected since, expiry)."""
-        self._dialled: dict[PeerId, str] = {}
+        self._dialled_relays: dict[PeerId, str] = {}
         """The address of each relay through which this node has dialled another peer."""
-        self._tasks: trio.Nursery | None = None
+        self._nursery: trio.Nursery | None = None
 
     # --- relaying for others -----------------------------------------------------------
 
     async def hop(self, stream: Stream) -> None:
         """Handle a `hop` stream: a request for a reservation, or for a circuit to a target."""
-        line = RelayStream(stream)
-        asked: HopMessage | None = None
+        relay_stream = RelayStream(stream)
+        request: HopMessage | None = None
         with trio.move_on_after(ASK_WITHIN_S):
-            asked = await line.message(HopMessage)
-        if asked is None:
+            request = await relay_stream.message(HopMessage)
+        if request is None:
             return
-        if asked.type == HopMessage.RESERVE:
-            await self._reserve(line)
-        elif asked.type == HopMessage.CONNECT:
-            await self._bridge(line, _peer_in(asked))
+        if request.type == HopMessage.RESERVE:
+            await self._reserve(relay_stream)
+        elif request.type == HopMessage.CONNECT:
+            await self._bridge(relay_stream, _peer_in(request))
         else:
-            await _answer(line, UNEXPECTED_MESSAGE)
+            await _send_status(relay_stream, UNEXPECTED_MESSAGE)
 
-    async def _reserve(self, line: RelayStream) -> None:
-        peer, now_s = line.stream.peer, trio.current_time()
-        since_s = self._is_here(peer)
+    async def _reserve(self, relay_stream: RelayStream) -> None:
+        peer, now_s = relay_stream.stream.peer, trio.current_time()
+        since_s = self._connected_since(peer)
         if since_s is None or not self.serves(peer):
-            await _answer(line, PERMISSION_DENIED)
+            await _send_status(relay_stream, PERMISSION_DENIED)
             return
-        for gone in [one for one in self._places if not self._has_place(one)]:
-            del self._places[gone]
-        if peer not in self._places and len(self._places) >= RELAY_PLACES_MAX:
-            await _answer(line, RESERVATION_REFUSED)
+        for expired_peer in [
+            holder for holder in self._granted if not self._has_reservation(holder)
+        ]:
+            del self._granted[expired_peer]
+        if peer not in self._granted and len(self._granted) >= RELAY_PLACES_MAX:
+            await _send_status(relay_stream, RESERVATION_REFUSED)
             return
-        self._places[peer] = (since_s, now_s + RELAY_PLACE_S)
+        self._granted[peer] = (since_s, now_s + RELAY_PLACE_S)
         expire = int(time.time()) + RELAY_PLACE_S
-        answer = HopMessage(type=HopMessage.STATUS, status=OK, limit=_limit())
-        answer.reservation.CopyFrom(Reservation(expire=expire))
-        await line.send(answer)
+        response = HopMessage(type=HopMessage.STATUS, status=OK, limit=_limit())
+        response.reservation.CopyFrom(Reservation(expire=expire))
+        await relay_stream.send(response)
 
     def use(self) -> RelayUse:
         """Return the peers that hold a reservation on this node, and the bytes relayed."""
-        peers = tuple(one for one in self._places if self._has_place(one))
-        return RelayUse(peers, RELAY_PLACES_MAX, self._carried)
+        peers = tuple(peer for peer in self._granted if self._has_reservation(peer))
+        return RelayUse(peers, RELAY_PLACES_MAX, self._bytes_relayed)
 
-    def _count(self, carried: int) -> None:
-        self._carried += carried
+    def _add_bytes_relayed(self, size: int) -> None:
+        self._bytes_relayed += size
 
-    def _has_place(self, peer: PeerId) -> bool:
-        since_s, until_s = self._places.get(peer, (0.0, 0.0))
+    def _has_reservation(self, peer: PeerId) -> bool:
+        since_s, until_s = self._granted.get(peer, (0.0, 0.0))
         # A reservation ends with the connection on which it was granted.
-        return trio.current_time() < until_s and self._is_here(peer) == since_s
+        return trio.current_time() < until_s and self._connected_since(peer) == since_s
 
-    async def _bridge(self, line: RelayStream, target: PeerId | None) -> None:
-        source = line.stream.peer
-        refusal = CONNECTION_FAILED if target is None else self._refusal(source, target)
+    async def _bridge(self, source_stream: RelayStream, target: PeerId | None) -> None:
+        source = source_stream.stream.peer
+        refusal = CONNECTION_FAILED if target is None else self._refusal_status(source, target)
         if target is None or refusal is not None:
-            await _answer(line, refusal or CONNECTION_FAILED)
+            await _send_status(source_stream, refusal or CONNECTION_FAILED)
             return
         pair = (source, target)
         self._circuits.append(pair)
         try:
-            far = await self._call(source, target)
-            if far is None:
-                await _answer(line, CONNECTION_FAILED)
+            target_stream = await self._call(source, target)
+            if target_stream is None:
+                await _send_status(source_stream, CONNECTION_FAILED)
                 return
             try:
-                await _answer(line, OK, _limit())
-                await _carry(line, far, self._count)
+                await _send_status(source_stream, OK, _limit())
+                await _copy_both_ways(source_stream, target_stream, self._add_bytes_relayed)
             finally:
                 with trio.CancelScope(shield=True):
-                    await far.stream.reset()
-                    await line.stream.reset()
+                    await target_stream.stream.reset()
+                    await source_stream.stream.reset()
         finally:
             self._circuits.remove(pair)
 
-    def _refusal(self, source: PeerId, target: PeerId) -> Status.ValueType | None:
-        if not self._has_place(target):
+    def _refusal_status(self, source: PeerId, target: PeerId) -> Status.ValueType | None:
+        if not self._has_reservation(target):
             return NO_RESERVATION
         if self._refuses(target) or self._refuses(source) or source == target:
             return PERMISSION_DENIED
-        sources = sum(one == source for one, _ in self._circuits)
-        targets = sum(one == target for _, one in self._circuits)
+        source_count = sum(circuit_source == source for circuit_source, _ in self._circuits)
+        target_count = sum(circuit_target == target for _, circuit_target in self._circuits)
         if (
             len(self._circuits) >= RELAY_CIRCUITS_MAX
-            or sources >= limits.RELAY_CIRCUITS_PER_SOURCE_MAX
-            or targets >= RELAY_CIRCUITS_PER_TARGET_MAX
-            or not self._calls.take(source, trio.current_time())
+            or source_count >= limits.RELAY_CIRCUITS_PER_SOURCE_MAX
+            or target_count >= RELAY_CIRCUITS_PER_TARGET_MAX
+            or not self._connect_buckets.take(source, trio.current_time())
         ):
             return RESOURCE_LIMIT_EXCEEDED
         return None
@@ -234,19 +238,21 @@ class Relay:
     async def _call(self, source: PeerId, target: PeerId) -> RelayStream | None:
         """Ask the target to accept a circuit. Returns its `stop` stream, or None on failure."""
         stream: Stream | None = None
-        said = 0
+        status = 0
         with trio.move_on_after(ASK_WITHIN_S):
             try:
                 stream = await self._open_stream(target, STOP)
-                far = RelayStream(stream)
+                target_stream = RelayStream(stream)
                 peer = PeerMessage(id=ID.from_base58(source).to_bytes())
-                await far.send(StopMessage(type=StopMessage.CONNECT, peer=peer, limit=_limit()))
-                said = (await far.message(StopMessage)).status
+                await target_stream.send(
+                    StopMessage(type=StopMessage.CONNECT, peer=peer, limit=_limit())
+                )
+                status = (await target_stream.message(StopMessage)).status
             except RemoteError as error:
                 log.debug("relaying to %s: %s", target, error)
             else:
-                if said == OK:
-                    return far
+                if status == OK:
+                    return target_stream
         if stream is not None:
             with trio.CancelScope(shield=True):
                 await stream.reset()
@@ -259,18 +265,18 @@ class Relay:
         return [
             f"{address}{CIRCUIT}{self._own_id}"
             for peer, (address, since_s, until_s) in self._reserved.items()
-            if self._is_here(peer) == since_s and trio.current_time() < until_s
+            if self._connected_since(peer) == since_s and trio.current_time() < until_s
         ]
 
     def start(self, tasks: trio.Nursery) -> None:
         """Start a task in the nursery `tasks` that maintains each configured reservation."""
-        self._tasks = tasks
+        self._nursery = tasks
         for address in self._relays:
-            tasks.start_soon(self._keep_place, address)
+            tasks.start_soon(self._maintain_reservation, address)
 
     def stop(self) -> None:
         """Stop starting background tasks. Running tasks end with their nursery."""
-        self._tasks = None
+        self._nursery = None
 
     async def ask_place(self, address: str) -> None:
         """Request a reservation from the relay at `address`.
@@ -282,94 +288,94 @@ class Relay:
             RemoteError: the relay refused the request or did not respond.
         """
         peer = await self._connect(address, keep=False)
-        await self._renew(peer, address)
-        if self._tasks is not None:
-            self._tasks.start_soon(self._hold_place, peer, address)
+        await self._request_reservation(peer, address)
+        if self._nursery is not None:
+            self._nursery.start_soon(self._renew_while_connected, peer, address)
 
-    async def _hold_place(self, peer: PeerId, address: str) -> None:
+    async def _renew_while_connected(self, peer: PeerId, address: str) -> None:
         since_s = self._reserved[peer][1]
         try:
-            while self._is_here(peer) == since_s:
-                await self._while_kept(peer)
-                if self._is_here(peer) == since_s:
-                    await self._renew(peer, address)
+            while self._connected_since(peer) == since_s:
+                await self._wait_for_renewal(peer)
+                if self._connected_since(peer) == since_s:
+                    await self._request_reservation(peer, address)
         except RemoteError as error:
             log.info("the relay %s keeps no place any more: %s", address, error)
 
     def address_of(self, relay: PeerId) -> str | None:
         """Return the address of a relay that this node has used, or None for any other peer."""
-        kept = self._reserved.get(relay)
-        return self._dialled.get(relay) if kept is None else kept[0]
+        reservation = self._reserved.get(relay)
+        return self._dialled_relays.get(relay) if reservation is None else reservation[0]
 
     def joins(self, one: PeerId, other: PeerId) -> bool:
         """Return whether this node is relaying a circuit between two peers."""
         return (one, other) in self._circuits or (other, one) in self._circuits
 
-    async def _keep_place(self, address: str) -> None:
-        wait_s = REDIAL_FIRST_S
+    async def _maintain_reservation(self, address: str) -> None:
+        backoff_s = REDIAL_FIRST_S
         while True:
             try:
                 peer = await self._connect(address)
-                await self._renew(peer, address)
+                await self._request_reservation(peer, address)
             except LocalError as error:
                 log.info("the relay %s cannot be used: %s", address, error)
             except RemoteError as error:
                 log.info("the relay %s does not accept this node: %s", address, error)
             else:
-                wait_s = REDIAL_FIRST_S
-                await self._while_kept(peer)
+                backoff_s = REDIAL_FIRST_S
+                await self._wait_for_renewal(peer)
                 continue
-            await trio.sleep(wait_s)
-            wait_s = min(2 * wait_s, REDIAL_MAX_S)
+            await trio.sleep(backoff_s)
+            backoff_s = min(2 * backoff_s, REDIAL_MAX_S)
 
-    async def _while_kept(self, peer: PeerId) -> None:
+    async def _wait_for_renewal(self, peer: PeerId) -> None:
         """Wait until a reservation is due for renewal or its connection is lost."""
         _, since_s, until_s = self._reserved[peer]
         renew_at_s = until_s - RELAY_PLACE_S / 2
         while True:
             await trio.sleep(RELAY_LOOK_S)
-            if self._is_here(peer) != since_s or trio.current_time() >= renew_at_s:
+            if self._connected_since(peer) != since_s or trio.current_time() >= renew_at_s:
                 return
 
-    async def _renew(self, peer: PeerId, address: str) -> None:
-        since_s = self._is_here(peer)
-        answer: HopMessage | None = None
+    async def _request_reservation(self, peer: PeerId, address: str) -> None:
+        since_s = self._connected_since(peer)
+        response: HopMessage | None = None
         stream = await self._open_stream(peer, HOP)
         try:
             with trio.move_on_after(ASK_WITHIN_S):
-                line = RelayStream(stream)
-                await line.send(HopMessage(type=HopMessage.RESERVE))
-                answer = await line.message(HopMessage)
+                relay_stream = RelayStream(stream)
+                await relay_stream.send(HopMessage(type=HopMessage.RESERVE))
+                response = await relay_stream.message(HopMessage)
         finally:
             with trio.CancelScope(shield=True):
                 await stream.reset()
-        if answer is None or answer.status != OK or since_s is None:
-            said = "nothing" if answer is None else answer.status
-            raise RemoteError(Code.GONE, f"it said {said}", penalty=0)
+        if response is None or response.status != OK or since_s is None:
+            status = "nothing" if response is None else response.status
+            raise RemoteError(Code.GONE, f"it said {status}", penalty=0)
         # Convert the expiry to a bounded duration, because the two clocks may differ.
-        left_s = answer.reservation.expire - time.time()
-        kept_s = min(RELAY_PLACE_S, max(float(RELAY_LOOK_S), left_s))
-        self._reserved[peer] = (address, since_s, trio.current_time() + kept_s)
+        remaining_s = response.reservation.expire - time.time()
+        lifetime_s = min(RELAY_PLACE_S, max(float(RELAY_LOOK_S), remaining_s))
+        self._reserved[peer] = (address, since_s, trio.current_time() + lifetime_s)
 
     async def accept(self, stream: Stream) -> None:
         """Handle a `stop` stream: accept an inbound circuit from one of this node's relays."""
-        line = RelayStream(stream)
-        asked: StopMessage | None = None
+        relay_stream = RelayStream(stream)
+        request: StopMessage | None = None
         with trio.move_on_after(ASK_WITHIN_S):
-            asked = await line.message(StopMessage)
-        if asked is None:
+            request = await relay_stream.message(StopMessage)
+        if request is None:
             return
-        source = _peer_in(asked)
-        answer = StopMessage(type=StopMessage.STATUS, status=OK)
-        if asked.type != StopMessage.CONNECT or source is None:
-            answer.status = UNEXPECTED_MESSAGE
+        source = _peer_in(request)
+        response = StopMessage(type=StopMessage.STATUS, status=OK)
+        if request.type != StopMessage.CONNECT or source is None:
+            response.status = UNEXPECTED_MESSAGE
         elif stream.peer not in self._reserved or self._refuses(source):
-            answer.status = PERMISSION_DENIED
-        await line.send(answer)
-        if answer.status != OK:
+            response.status = PERMISSION_DENIED
+        await relay_stream.send(response)
+        if response.status != OK:
             return
         try:
-            circuit = Circuit(line, RELAY_CIRCUIT_BYTES)
+            circuit = Circuit(relay_stream, RELAY_CIRCUIT_BYTES)
             connection = await self._upgrade(*as_connection(circuit, stream.peer, None))
         except Exception as error:
             raise RemoteError(Code.GONE, f"no handshake by relay: {error!r}", penalty=0) from error
@@ -386,15 +392,15 @@ class Relay:
             Exception: the handshake with the target failed. libp2p raises many types.
         """
         relay = await self._connect(relay_address, keep=False)
-        answer: HopMessage | None = None
+        response: HopMessage | None = None
         stream: Stream | None = None
         try:
             stream = await self._open_stream(relay, HOP)
-            line = RelayStream(stream)
+            relay_stream = RelayStream(stream)
             with trio.move_on_after(2 * ASK_WITHIN_S):
                 peer = PeerMessage(id=target.to_bytes())
-                await line.send(HopMessage(type=HopMessage.CONNECT, peer=peer))
-                answer = await line.message(HopMessage)
+                await relay_stream.send(HopMessage(type=HopMessage.CONNECT, peer=peer))
+                response = await relay_stream.message(HopMessage)
         except RemoteError as error:
             if stream is not None:
                 with trio.CancelScope(shield=True):
@@ -409,10 +415,14 @@ class Relay:
                 with trio.CancelScope(shield=True):
                     await stream.reset()
             raise
-        if answer is None or answer.status != OK:
+        if response is None or response.status != OK:
             with trio.CancelScope(shield=True):
                 await stream.reset()
-            why = "it does not answer" if answer is None else _WHY.get(answer.status, "it refuses")
+            why = (
+                "it does not answer"
+                if response is None
+                else _STATUS_TEXTS.get(response.status, "it refuses")
+            )
             raise DialError(
                 _(
                     "{target} cannot be reached through the relay {relay}: {why}.",
@@ -422,37 +432,37 @@ class Relay:
                 ),
                 "try again later",
             )
-        most = answer.limit.data or RELAY_CIRCUIT_BYTES
-        circuit = Circuit(line, most * RELAY_CIRCUIT_WORN)
+        limit_bytes = response.limit.data or RELAY_CIRCUIT_BYTES
+        circuit = Circuit(relay_stream, limit_bytes * RELAY_CIRCUIT_WORN)
         connection = await self._upgrade(*as_connection(circuit, relay, target))
-        self._dialled[relay] = relay_address
-        while len(self._dialled) > RELAY_SOURCES_MAX:
-            del self._dialled[next(iter(self._dialled))]
-        if self._tasks is not None:
-            most_s = answer.limit.duration or RELAY_CIRCUIT_S
-            self._tasks.start_soon(
-                self._replace_in_time, connection, circuit, most_s, relay_address, target
+        self._dialled_relays[relay] = relay_address
+        while len(self._dialled_relays) > RELAY_SOURCES_MAX:
+            del self._dialled_relays[next(iter(self._dialled_relays))]
+        if self._nursery is not None:
+            limit_s = response.limit.duration or RELAY_CIRCUIT_S
+            self._nursery.start_soon(
+                self._replace_before_limit, connection, circuit, limit_s, relay_address, target
             )
 
-    async def _replace_in_time(
-        self, connection: Any, circuit: Circuit, most_s: float, relay_address: str, target: ID
+    async def _replace_before_limit(
+        self, connection: Any, circuit: Circuit, limit_s: float, relay_address: str, target: ID
     ) -> None:
         """Dial a new circuit before the relay closes this one, so the peer stays connected.
 
         `Takeover` closes the old circuit once the new one is up.
         """
-        began_s = trio.current_time()
-        with trio.move_on_after(most_s * RELAY_CIRCUIT_WORN):
-            async with trio.open_nursery() as first:
+        started_s = trio.current_time()
+        with trio.move_on_after(limit_s * RELAY_CIRCUIT_WORN):
+            async with trio.open_nursery() as nursery:
 
                 async def wait(event: trio.Event) -> None:
                     await event.wait()
-                    first.cancel_scope.cancel()
+                    nursery.cancel_scope.cancel()
 
-                first.start_soon(wait, circuit.used_up)
-                first.start_soon(wait, connection.event_closed)
+                nursery.start_soon(wait, circuit.used_up)
+                nursery.start_soon(wait, connection.event_closed)
         # A relay with tiny limits must not be able to force a tight redial loop.
-        await trio.sleep_until(began_s + RELAY_CIRCUIT_LEAST_S)
+        await trio.sleep_until(started_s + RELAY_CIRCUIT_LEAST_S)
         if connection.is_closed:
             return
         try:
@@ -461,7 +471,7 @@ class Relay:
             log.info("the circuit to %s ends, and there is no other: %r", target, error)
 
 
-_WHY: Final = {
+_STATUS_TEXTS: Final = {
     RESOURCE_LIMIT_EXCEEDED: "it relays as much as it may",
     PERMISSION_DENIED: "it does not allow that",
     NO_RESERVATION: "the peer is not connected with it",
@@ -473,10 +483,10 @@ def _limit() -> LimitMessage:
     return LimitMessage(duration=RELAY_CIRCUIT_S, data=RELAY_CIRCUIT_BYTES)
 
 
-async def _answer(
-    line: RelayStream, status: Status.ValueType, limit: LimitMessage | None = None
+async def _send_status(
+    relay_stream: RelayStream, status: Status.ValueType, limit: LimitMessage | None = None
 ) -> None:
-    await line.send(HopMessage(type=HopMessage.STATUS, status=status, limit=limit))
+    await relay_stream.send(HopMessage(type=HopMessage.STATUS, status=status, limit=limit))
 
 
 def _peer_in(message: HopMessage | StopMessage) -> PeerId | None:
@@ -487,23 +497,25 @@ def _peer_in(message: HopMessage | StopMessage) -> PeerId | None:
     return str(ID(raw).to_base58())
 
 
-async def _carry(near: RelayStream, far: RelayStream, count: Callable[[int], None]) -> None:
+async def _copy_both_ways(
+    source_stream: RelayStream, target_stream: RelayStream, on_relayed: Callable[[int], None]
+) -> None:
     """Copy bytes both ways until a stream ends or the circuit's time or data limit is hit."""
 
-    async def one_way(source: RelayStream, sink: RelayStream, scope: trio.CancelScope) -> None:
-        left = RELAY_CIRCUIT_BYTES
+    async def copy(source: RelayStream, sink: RelayStream, scope: trio.CancelScope) -> None:
+        remaining = RELAY_CIRCUIT_BYTES
         try:
             while data := await source.read(STREAM_READ_MAX):
-                left -= len(data)
-                if left < 0:
+                remaining -= len(data)
+                if remaining < 0:
                     break
                 await sink.stream.send_all(data)
-                count(len(data))
+                on_relayed(len(data))
         except RemoteError as error:
             log.debug("a circuit ends: %s", error)
         scope.cancel()
 
     with trio.move_on_after(RELAY_CIRCUIT_S):
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(one_way, near, far, nursery.cancel_scope)
-            nursery.start_soon(one_way, far, near, nursery.cancel_scope)
+            nursery.start_soon(copy, source_stream, target_stream, nursery.cancel_scope)
+            nursery.start_soon(copy, target_stream, source_stream, nursery.cancel_scope)

@@ -25,7 +25,7 @@ TAKEOVER_S: Final = 10
 
 _WINDOW_POLL_S: Final = 0.005
 """Seconds between polls of a full send window. yamux has no event for window updates."""
-_SHORT: Final = 16 * 1024
+_NO_YIELD_BYTES: Final = 16 * 1024
 """Size in bytes up to which a write does not yield, because yielding would cost more."""
 
 
@@ -41,8 +41,8 @@ class Libp2pStream:
         self._net = net_stream
         self._mux = net_stream.muxed_stream
         self._connection = self._mux.conn
-        self._writing = QuickLock()
-        self._sent_end = False
+        self._send_lock = QuickLock()
+        self._is_send_closed = False
         self.peer = str(net_stream.muxed_conn.peer_id)
         self.protocol = protocol
 
@@ -65,12 +65,12 @@ class Libp2pStream:
         if not unread:
             if self._mux.recv_closed and not self._is_broken():
                 return b""
-            raise self._gone("the peer reset the stream or went away")
+            raise self._gone_error("the peer reset the stream or went away")
         try:
             with trio.CancelScope(shield=True):
                 data = await self._net.read(min(max_bytes, limits.STREAM_READ_MAX))
         except Exception as error:
-            raise self._gone(repr(error)) from error
+            raise self._gone_error(repr(error)) from error
         return bytes(data)
 
     async def _wait_readable(self) -> None:
@@ -105,18 +105,18 @@ class Libp2pStream:
 
     async def send_all(self, data: bytes) -> None:
         """Send all of `data`, waiting for the send window as needed. See `Stream.send_all`."""
-        async with self._writing:
+        async with self._send_lock:
             sent = 0
             try:
                 await trio.lowlevel.checkpoint_if_cancelled()
                 while sent < len(data):
-                    room = await self._wait_window()
-                    piece = data[sent : sent + min(room, STREAM_WRITE_MAX)]
+                    window = await self._wait_window()
+                    chunk = data[sent : sent + min(window, STREAM_WRITE_MAX)]
                     # The window has room, so this can block only on the socket, which the ping
                     # timeout closes if the peer hangs. A frame is written completely or not at all.
-                    await self._connection.write_data(self._mux, piece)
-                    sent += len(piece)
-                    if len(piece) > _SHORT:
+                    await self._connection.write_data(self._mux, chunk)
+                    sent += len(chunk)
+                    if len(chunk) > _NO_YIELD_BYTES:
                         # Yield to other tasks even if the peer reads as fast as we write.
                         await trio.lowlevel.checkpoint()
             except RemoteError:
@@ -124,44 +124,49 @@ class Libp2pStream:
                 raise
             except Exception as error:
                 await self.reset()
-                raise self._gone(repr(error)) from error
+                raise self._gone_error(repr(error)) from error
             except BaseException:
                 # Cancelled between frames, so the peer may have an incomplete message.
                 await self.reset()
                 raise
 
     async def _wait_window(self) -> int:
-        give_up_at_s = trio.current_time() + limits.STREAM_STALL_S
+        deadline_s = trio.current_time() + limits.STREAM_STALL_S
         while True:
-            if self._sent_end or self._mux.send_closed or self._mux.closed or self._is_broken():
-                raise self._gone("the stream is closed for sending")
+            if (
+                self._is_send_closed
+                or self._mux.send_closed
+                or self._mux.closed
+                or self._is_broken()
+            ):
+                raise self._gone_error("the stream is closed for sending")
             if self._mux.send_window > 0:
                 return int(self._mux.send_window)
-            if trio.current_time() > give_up_at_s:
-                raise self._gone("the peer does not read")
+            if trio.current_time() > deadline_s:
+                raise self._gone_error("the peer does not read")
             await trio.sleep(_WINDOW_POLL_S)
 
     async def close(self) -> None:
         """Close the sending side of the stream. The peer's data can still be read."""
-        if self._sent_end:
+        if self._is_send_closed:
             return
-        self._sent_end = True
+        self._is_send_closed = True
         try:
-            with trio.CancelScope(shield=True), trio.move_on_after(1) as patience:
+            with trio.CancelScope(shield=True), trio.move_on_after(1) as timeout_scope:
                 await self._net.close()
-            if patience.cancelled_caught:
+            if timeout_scope.cancelled_caught:
                 await self.reset()
         except Exception:  # noqa: BLE001 - the stream is already broken
             await self.reset()
 
     async def reset(self) -> None:
         """Abort the stream in both directions. Never raises."""
-        self._sent_end = True
-        reader = self._connection.stream_events.get(self._mux.stream_id)
+        self._is_send_closed = True
+        read_event = self._connection.stream_events.get(self._mux.stream_id)
         await reset_quietly(self._net)
         # libp2p discards the event without setting it, so a waiting reader would hang forever.
-        if reader is not None:
-            reader.set()
+        if read_event is not None:
+            read_event.set()
 
     async def finish(self) -> None:
         """Close the stream, wait briefly for the peer to close too, and reset it otherwise.
@@ -178,8 +183,8 @@ class Libp2pStream:
         if not self._mux.recv_closed:
             await self.reset()
 
-    def _gone(self, why: str) -> RemoteError:
-        return RemoteError(Code.GONE, f"{self.protocol} with {self.peer}: {why}", penalty=0)
+    def _gone_error(self, reason: str) -> RemoteError:
+        return RemoteError(Code.GONE, f"{self.protocol} with {self.peer}: {reason}", penalty=0)
 
 
 # When a peer has several connections, the best one takes over and relay circuits are closed.
@@ -202,37 +207,47 @@ class Takeover:
     def __init__(self, swarm: GuardedSwarm, move_gossip: Callable[[ID], Awaitable[None]]) -> None:
         self._swarm = swarm
         self._move_gossip = move_gossip
-        self._tasks: trio.Nursery | None = None
+        self._nursery: trio.Nursery | None = None
 
     def start(self, tasks: trio.Nursery) -> None:
         """Start handling new connections, with background tasks in the nursery `tasks`."""
-        self._tasks = tasks
+        self._nursery = tasks
 
     def stop(self) -> None:
         """Stop handling new connections."""
-        self._tasks = None
+        self._nursery = None
 
     def see(self, peer: ID) -> None:
         """Handle an additional connection to `peer` by scheduling its old circuits to close."""
-        if self._tasks is not None and any(map(is_relayed, self._swarm.connections.get(peer, []))):
-            self._tasks.start_soon(self._settle, peer)
+        if self._nursery is not None and any(
+            map(is_relayed, self._swarm.connections.get(peer, []))
+        ):
+            self._nursery.start_soon(self._close_superseded, peer)
 
-    async def _settle(self, peer: ID) -> None:
+    async def _close_superseded(self, peer: ID) -> None:
         try:
             await self._move_gossip(peer)
         except Exception:  # a bug; gossip moves when the old connection closes
             log.exception("a bug in moving the gossip with %s", peer)
         await trio.sleep(TAKEOVER_S)
-        alive = [one for one in self._swarm.connections.get(peer, []) if not one.is_closed]
-        if not alive:
+        open_connections = [
+            connection
+            for connection in self._swarm.connections.get(peer, [])
+            if not connection.is_closed
+        ]
+        if not open_connections:
             return
-        best = self._swarm.best_of(alive)
-        for one in alive:
+        best = self._swarm.best_of(open_connections)
+        for connection in open_connections:
             # Of two circuits, close only one that we dialled. If both ends dialled at once, each
             # might otherwise close the circuit that the other keeps.
-            ours = one.muxed_conn.is_initiator and best.muxed_conn.is_initiator
-            if one is not best and is_relayed(one) and (ours or not is_relayed(best)):
-                await self._close(one)
+            dialled_both = connection.muxed_conn.is_initiator and best.muxed_conn.is_initiator
+            if (
+                connection is not best
+                and is_relayed(connection)
+                and (dialled_both or not is_relayed(best))
+            ):
+                await self._close(connection)
 
     async def _close(self, connection: Any) -> None:
         try:

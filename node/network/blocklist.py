@@ -86,36 +86,38 @@ class Blocklist:
         Raises:
             RefusedError: there are already BLOCKED_MAX blocks.
         """
-        held = self.all()
-        if any((each.kind, each.value) == (block.kind, block.value) for each in held):
+        blocks = self.all()
+        if any((existing.kind, existing.value) == (block.kind, block.value) for existing in blocks):
             return False
-        if len(held) >= BLOCKED_MAX:
+        if len(blocks) >= BLOCKED_MAX:
             raise RefusedError(
                 _("You have blocked {blocked_max} already.", blocked_max=BLOCKED_MAX),
                 "Unblock one first: `passby unblock WHO`.",
             )
-        self._write((*held, block))
+        self._write((*blocks, block))
         return True
 
     def remove(self, block: Block) -> None:
         self._write(
             tuple(
-                each for each in self.all() if (each.kind, each.value) != (block.kind, block.value)
+                existing
+                for existing in self.all()
+                if (existing.kind, existing.value) != (block.kind, block.value)
             )
         )
-        for tell in self.on_removed:
-            tell()
+        for callback in self.on_removed:
+            callback()
 
     def note_peer(self, block: Block, peer: str) -> None:
         """Record that `peer` belongs to a blocked party, so its next connection is refused."""
         if peer in block.peers:
             return
         peers = (*block.peers, peer)[-BLOCKED_PEERS_MAX:]
-        noted = msgspec.structs.replace(block, peers=peers)
-        self._write(tuple(noted if each == block else each for each in self.all()))
+        updated = msgspec.structs.replace(block, peers=peers)
+        self._write(tuple(updated if existing == block else existing for existing in self.all()))
 
     def _write(self, blocks: tuple[Block, ...]) -> None:
         self._file.write(blocks)
         self._refused = None
-        for tell in self.on_changed:
-            tell()
+        for callback in self.on_changed:
+            callback()

@@ -112,71 +112,79 @@ class Bans:
     """
 
     is_spared: Callable[[Address], bool] = is_at_home
-    _held: dict[str, Ban] = field(default_factory=dict)
+    _by_target: dict[str, Ban] = field(default_factory=dict)
 
     def ban(self, peer: str, address: Address | None, now_s: float) -> list[Ban]:
         """Ban a peer, and its subnet too if that reaches SUBNET_BANS. Returns the new bans."""
         spared = address is None or self.is_spared(address)
         subnet = None if address is None or spared else str(subnet_of(address))
-        made = [self._add(peer, subnet, now_s)]
-        if subnet is not None and self._banned_of(subnet, now_s) >= SUBNET_BANS:
-            made.append(self._add(subnet, None, now_s))
-        return made
+        new_bans = [self._add(peer, subnet, now_s)]
+        if subnet is not None and self._recent_bans_in(subnet, now_s) >= SUBNET_BANS:
+            new_bans.append(self._add(subnet, None, now_s))
+        return new_bans
 
-    def _banned_of(self, subnet: str, now_s: float) -> int:
-        former = self._held.get(subnet)
+    def _recent_bans_in(self, subnet: str, now_s: float) -> int:
+        previous = self._by_target.get(subnet)
         # Count only peer bans that started after the subnet's last ban ended.
-        since_s = max(now_s - SUBNET_BANS_WITHIN_S, former.until_s if former else float("-inf"))
-        if former is not None and now_s < former.until_s:
+        since_s = max(now_s - SUBNET_BANS_WITHIN_S, previous.until_s if previous else float("-inf"))
+        if previous is not None and now_s < previous.until_s:
             return 0
-        return sum(ban.subnet == subnet and ban.since_s >= since_s for ban in self._held.values())
+        return sum(
+            ban.subnet == subnet and ban.since_s >= since_s for ban in self._by_target.values()
+        )
 
-    def _add(self, whom: str, subnet: str | None, now_s: float) -> Ban:
-        former = self._held.pop(whom, None)
-        recent = former is not None and now_s - former.until_s < BAN_REMEMBERED_S
-        count = former.count + 1 if former is not None and recent else 1
-        while len(self._held) >= BANS_MAX:
+    def _add(self, target_name: str, subnet: str | None, now_s: float) -> Ban:
+        previous = self._by_target.pop(target_name, None)
+        recent = previous is not None and now_s - previous.until_s < BAN_REMEMBERED_S
+        count = previous.count + 1 if previous is not None and recent else 1
+        while len(self._by_target) >= BANS_MAX:
             # Drop the ban with the earliest end, which is an expired one if there is any.
-            del self._held[min(self._held, key=lambda held: self._held[held].until_s)]
-        length_s = min(BAN_MAX_S, BAN_FIRST_S * 2 ** min(count - 1, 16))
-        ban = self._held[whom] = Ban(whom, count, now_s, now_s + length_s, subnet)
+            del self._by_target[
+                min(self._by_target, key=lambda target: self._by_target[target].until_s)
+            ]
+        duration_s = min(BAN_MAX_S, BAN_FIRST_S * 2 ** min(count - 1, 16))
+        ban = self._by_target[target_name] = Ban(
+            target_name, count, now_s, now_s + duration_s, subnet
+        )
         return ban
 
     def until_s(self, peer: str | None, address: Address | None, now_s: float) -> float | None:
         """Return when the active bans on a peer or its subnet end, or None if there are none."""
-        names = [] if peer is None else [peer]
+        targets = [] if peer is None else [peer]
         if address is not None and not self.is_spared(address):
-            names.append(str(subnet_of(address)))
-        ends = [self._held[name].until_s for name in names if name in self._held]
-        return max((end for end in ends if end > now_s), default=None)
+            targets.append(str(subnet_of(address)))
+        end_times = [
+            self._by_target[target].until_s for target in targets if target in self._by_target
+        ]
+        return max((end for end in end_times if end > now_s), default=None)
 
     def lift(self, whom: str) -> bool:
         """Remove the ban of a peer or subnet and its history. Returns False if there was none.
 
         Lifting a subnet's ban also lifts the bans of the peers in that subnet.
         """
-        if self._held.pop(whom, None) is None:
+        if self._by_target.pop(whom, None) is None:
             return False
-        for peer in [ban.whom for ban in self._held.values() if ban.subnet == whom]:
-            del self._held[peer]
+        for peer in [ban.whom for ban in self._by_target.values() if ban.subnet == whom]:
+            del self._by_target[peer]
         return True
 
     def in_force(self, now_s: float) -> list[Ban]:
         """Return the active bans, oldest first."""
-        return [ban for ban in self._held.values() if ban.until_s > now_s]
+        return [ban for ban in self._by_target.values() if ban.until_s > now_s]
 
     def __iter__(self) -> Iterator[Ban]:
-        return iter(list(self._held.values()))
+        return iter(list(self._by_target.values()))
 
     def restore(self, bans: Iterable[Ban]) -> None:
         """Load bans that were saved before a restart, up to BANS_MAX."""
         for ban in bans:
-            if len(self._held) < BANS_MAX:
-                self._held[ban.whom] = ban
+            if len(self._by_target) < BANS_MAX:
+                self._by_target[ban.whom] = ban
 
 
 @dataclass(slots=True)
-class _PeerFaults:
+class _ScoreRecord:
     score: float
     at_s: float
 
@@ -189,23 +197,23 @@ class PeerScores:
     arguments must come from the same monotonic clock.
     """
 
-    _faults: dict[str, _PeerFaults] = field(default_factory=dict)
+    _records: dict[str, _ScoreRecord] = field(default_factory=dict)
 
     def score(self, peer: str, now_s: float) -> float:
         """Return the peer's current score, which is 0 for a well-behaved peer and else negative."""
-        fault = self._faults.get(peer)
-        if fault is None:
+        record = self._records.get(peer)
+        if record is None:
             return 0.0
-        elapsed_s = max(0.0, now_s - fault.at_s)
-        return float(fault.score * 0.5 ** (elapsed_s / SCORE_HALF_LIFE_S))
+        elapsed_s = max(0.0, now_s - record.at_s)
+        return float(record.score * 0.5 ** (elapsed_s / SCORE_HALF_LIFE_S))
 
     def penalise(self, peer: str, amount: float, now_s: float) -> float:
         """Subtract `amount` from the peer's score and return the new score."""
         score = self.score(peer, now_s) - amount
-        self._faults.pop(peer, None)
-        if len(self._faults) >= SCORES_MAX:
-            self._forget(now_s)
-        self._faults[peer] = _PeerFaults(score, now_s)
+        self._records.pop(peer, None)
+        if len(self._records) >= SCORES_MAX:
+            self._evict(now_s)
+        self._records[peer] = _ScoreRecord(score, now_s)
         return score
 
     def is_muted(self, peer: str, now_s: float) -> bool:
@@ -214,23 +222,27 @@ class PeerScores:
 
     def forgive(self, peer: str) -> bool:
         """Reset the peer's score to 0. Returns False if it had no recorded violations."""
-        return self._faults.pop(peer, None) is not None
+        return self._records.pop(peer, None) is not None
 
     def restore(self, peer: str, score: float, at_s: float) -> None:
         """Load a saved score, which had the value `score` at the time `at_s`."""
-        if len(self._faults) < SCORES_MAX:
-            self._faults[peer] = _PeerFaults(min(score, 0.0), at_s)
+        if len(self._records) < SCORES_MAX:
+            self._records[peer] = _ScoreRecord(min(score, 0.0), at_s)
 
     def worst(self, most: int, now_s: float) -> list[tuple[str, float]]:
         """Return up to `most` (peer, current score) pairs, lowest score first."""
-        held = [(peer, self.score(peer, now_s)) for peer in self._faults]
-        return sorted(held, key=lambda found: found[1])[:most]
+        scores = [(peer, self.score(peer, now_s)) for peer in self._records]
+        return sorted(scores, key=lambda pair: pair[1])[:most]
 
-    def _forget(self, now_s: float) -> None:
-        old = [p for p, fault in self._faults.items() if now_s - fault.at_s > SCORE_KEPT_S]
+    def _evict(self, now_s: float) -> None:
+        stale = [
+            peer_id
+            for peer_id, record in self._records.items()
+            if now_s - record.at_s > SCORE_KEPT_S
+        ]
         # The dict is ordered by last violation. If no score is stale, evict the oldest.
-        for peer in old or [next(iter(self._faults))]:
-            del self._faults[peer]
+        for peer in stale or [next(iter(self._records))]:
+            del self._records[peer]
 
 
 log = logging.getLogger("passby.net")
@@ -275,7 +287,7 @@ class _SavedGate(msgspec.Struct, frozen=True):
 
 
 @dataclass(slots=True)
-class _Knocked:
+class _Throttle:
     """The throttling state of an IP address from which a banned or blocked peer has dialled."""
 
     until_s: float
@@ -309,10 +321,10 @@ class Gate:
         """Callbacks to run after a new ban or a blocklist change, to drop refused peers."""
         self.on_opened = Callbacks[Callable[[], None]]()
         """Callbacks to run when the user lifts a ban or removes a block."""
-        self._knocked: dict[str, _Knocked] = {}
+        self._knocked: dict[str, _Throttle] = {}
         """Throttled sources, keyed by IPv4 address or IPv6 subnet."""
-        self.blocked.on_changed(self._shut)
-        self.blocked.on_removed(self._open)
+        self.blocked.on_changed(self._notify_shut)
+        self.blocked.on_removed(self._notify_opened)
 
     # --- queries -----------------------------------------------------------------------
 
@@ -344,11 +356,11 @@ class Gate:
         """
         if self.refuses(None, address) is not None:
             return False
-        knocked = self._knocked.get(owner_of(str(address)))
-        if knocked is None or trio.current_time() >= knocked.until_s:
+        throttle = self._knocked.get(owner_of(str(address)))
+        if throttle is None or trio.current_time() >= throttle.until_s:
             return True
-        knocked.dials += 1
-        return knocked.dials % KNOCKS_LET_IN == 0
+        throttle.dials += 1
+        return throttle.dials % KNOCKS_LET_IN == 0
 
     def turn_away(self, address: Address) -> None:
         """Throttle an address from which a banned or blocked peer has made a handshake.
@@ -360,11 +372,11 @@ class Gate:
         if self.bans.is_spared(address):
             return
         owner = owner_of(str(address))
-        before = self._knocked.pop(owner, None)
+        previous = self._knocked.pop(owner, None)
         while len(self._knocked) >= KNOCKS_MAX:
             del self._knocked[next(iter(self._knocked))]
-        dials = before.dials if before is not None else 0
-        self._knocked[owner] = _Knocked(trio.current_time() + KNOCK_PAUSE_S, dials)
+        dials = previous.dials if previous is not None else 0
+        self._knocked[owner] = _Throttle(trio.current_time() + KNOCK_PAUSE_S, dials)
 
     def is_muted(self, peer: str) -> bool:
         """Return whether a peer's gossip is ignored because of its low score."""
@@ -379,18 +391,18 @@ class Gate:
         refused only because of its score, which recovers within about an hour.
         """
         now_s = trio.current_time()
-        was = self.standing.score(peer, now_s)
+        previous_score = self.standing.score(peer, now_s)
         score = self.standing.penalise(peer, amount, now_s)
         self._dirty.set()
         if score > SCORE_CUT:
             return False
         # Messages that were in flight at the disconnect must not cause a second ban.
-        if was > SCORE_CUT and peer not in self._anchors:
+        if previous_score > SCORE_CUT and peer not in self._anchors:
             for ban in self.bans.ban(peer, address, now_s):
                 log.warning(
                     "%s is banned for %.0f hours", ban.whom, (ban.until_s - ban.since_s) / 3600
                 )
-            self._shut()
+            self._notify_shut()
         return True
 
     @property
@@ -412,17 +424,17 @@ class Gate:
         forgiven = [self.standing.forgive(peer) for peer in (whom, *peers)]
         if lifted or any(forgiven):
             self._dirty.set()
-            self._open()
+            self._notify_opened()
         return lifted or any(forgiven)
 
-    def _shut(self) -> None:
-        for tell in self.on_shut:
-            tell()
+    def _notify_shut(self) -> None:
+        for callback in self.on_shut:
+            callback()
 
-    def _open(self) -> None:
+    def _notify_opened(self) -> None:
         self._knocked.clear()
-        for tell in self.on_opened:
-            tell()
+        for callback in self.on_opened:
+            callback()
 
     # --- persistence -------------------------------------------------------------------
 
@@ -479,12 +491,12 @@ class Gate:
                 await self._dirty.wait()
                 await trio.sleep(GATE_SAVED_EVERY_S)
                 self._dirty = trio.Event()
-                self._save()
+                self._try_save()
         finally:
             if self._dirty.is_set():
-                self._save()
+                self._try_save()
 
-    def _save(self) -> None:
+    def _try_save(self) -> None:
         try:
             self.save()
         except LocalError as error:

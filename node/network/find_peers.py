@@ -80,14 +80,14 @@ def next_to_dial(
         roll: a random number in [0, 1). It picks a group first and then a peer, so that a group
             with many candidates has no advantage.
     """
-    new = [one for one in candidates if one.place not in places] or list(candidates)
-    proven = [one for one in new if one.reached_ms and not one.tries] or new
+    diverse = [peer for peer in candidates if peer.place not in places] or list(candidates)
+    proven = [peer for peer in diverse if peer.reached_ms and not peer.tries] or diverse
     if not proven:
         return None
-    among = sorted({one.place for one in proven})
-    place = among[int(roll * len(among))]
-    within = [one for one in proven if one.place == place]
-    return within[int(roll * len(among) % 1 * len(within))]
+    groups = sorted({peer.place for peer in proven})
+    group = groups[int(roll * len(groups))]
+    in_group = [peer for peer in proven if peer.place == group]
+    return in_group[int(roll * len(groups) % 1 * len(in_group))]
 
 
 def who_leaves(guests: Sequence[ConnectedPeer], spared: Collection[str] = ()) -> str | None:
@@ -101,23 +101,25 @@ def who_leaves(guests: Sequence[ConnectedPeer], spared: Collection[str] = ()) ->
         guests: the inbound peers.
         spared: further peers that must not be evicted.
     """
-    safe = set(spared)
-    by_age = sorted(guests, key=lambda caller: caller.since_s)
-    by_nearness = sorted(
-        (caller for caller in guests if caller.rtt_ms is not None),
-        key=lambda caller: caller.rtt_ms or 0.0,
+    protected = set(spared)
+    by_age = sorted(guests, key=lambda inbound: inbound.since_s)
+    by_rtt = sorted(
+        (inbound for inbound in guests if inbound.rtt_ms is not None),
+        key=lambda inbound: inbound.rtt_ms or 0.0,
     )
-    for order in (by_age, by_nearness):
-        seen: set[str] = set()
-        for caller in order:
-            if len(seen) < CALLERS_PROTECTED and caller.place not in seen:
-                seen.add(caller.place)
-                safe.add(caller.peer)
-    crowd = Counter(caller.place for caller in guests)
-    leaving = [caller for caller in guests if caller.peer not in safe]
-    if not leaving:
+    for ranking in (by_age, by_rtt):
+        protected_groups: set[str] = set()
+        for inbound in ranking:
+            if len(protected_groups) < CALLERS_PROTECTED and inbound.place not in protected_groups:
+                protected_groups.add(inbound.place)
+                protected.add(inbound.peer)
+    group_sizes = Counter(inbound.place for inbound in guests)
+    evictable = [inbound for inbound in guests if inbound.peer not in protected]
+    if not evictable:
         return None
-    return max(leaving, key=lambda caller: (crowd[caller.place], caller.since_s, caller.peer)).peer
+    return max(
+        evictable, key=lambda inbound: (group_sizes[inbound.place], inbound.since_s, inbound.peer)
+    ).peer
 
 
 def anchors_among(
@@ -130,17 +132,17 @@ def anchors_among(
         held: the current anchors, which take priority while they are connected.
         now_s: the current time, on the same clock as `since_s`.
     """
-    order = sorted(dialled, key=lambda found: (found.peer not in held, found.since_s))
+    ranking = sorted(dialled, key=lambda peer: (peer.peer not in held, peer.since_s))
     anchors: dict[str, str] = {}
-    for neighbour in order:
-        old_enough = neighbour.peer in held or now_s - neighbour.since_s >= ANCHOR_AFTER_S
-        if old_enough and neighbour.place not in anchors and len(anchors) < ANCHORS:
-            anchors[neighbour.place] = neighbour.peer
+    for candidate in ranking:
+        old_enough = candidate.peer in held or now_s - candidate.since_s >= ANCHOR_AFTER_S
+        if old_enough and candidate.place not in anchors and len(anchors) < ANCHORS:
+            anchors[candidate.place] = candidate.peer
     return list(anchors.values())
 
 
 log = logging.getLogger("passby.net")
-_SAVE_EVERY: Final = 6
+_SAVE_EVERY_ROUNDS: Final = 6
 """Number of discovery rounds between saves of the known peers."""
 
 
@@ -170,14 +172,14 @@ class PeerFinder:
         self._exchange = exchange
         self._reach = reach
         self._clock = clock
-        self._dice = dice or random.Random()  # noqa: S311 - peer selection, not a secret
+        self._rng = dice or random.Random()  # noqa: S311 - peer selection, not a secret
         self._asked_s: dict[PeerId, float] = {}
-        self._opened = trio.Event()
-        network.gate.on_opened(self._look_soon)
-        network.gate.anchor(one.peer for one in known.anchors)
+        self._wakeup = trio.Event()
+        network.gate.on_opened(self._wake)
+        network.gate.anchor(anchor.peer for anchor in known.anchors)
 
-    def _look_soon(self) -> None:
-        self._opened.set()
+    def _wake(self) -> None:
+        self._wakeup.set()
 
     async def run(self) -> None:
         """Dial the anchors, then run discovery rounds until cancelled."""
@@ -189,11 +191,11 @@ class PeerFinder:
             while True:
                 await self.look()
                 rounds += 1
-                if rounds % _SAVE_EVERY == 0:
+                if rounds % _SAVE_EVERY_ROUNDS == 0:
                     self._known.save()
-                with trio.move_on_after(SEEK_EVERY_S * (0.5 + self._dice.random())):
-                    await self._opened.wait()
-                self._opened = trio.Event()
+                with trio.move_on_after(SEEK_EVERY_S * (0.5 + self._rng.random())):
+                    await self._wakeup.wait()
+                self._wakeup = trio.Event()
         finally:
             self._note(self._network.peers())
             self._known.save()
@@ -204,25 +206,27 @@ class PeerFinder:
         Records the connected peers, asks one of them for addresses, checks reachability if that is
         due, and dials one candidate if more peers are needed.
         """
-        here = self._network.peers()
-        self._note(here)
-        await self._ask_one(here)
+        connected = self._network.peers()
+        self._note(connected)
+        await self._exchange_with_one_peer(connected)
         await self._reach.look()
-        here = self._network.peers()
-        if wants_more(here):
-            places = {place_of(peer, one.addresses) for peer, one in here.items()}
-            known = self._known.candidates({*here, self._network.peer_id}, trio.current_time())
+        connected = self._network.peers()
+        if wants_more(connected):
+            places = {place_of(peer, one.addresses) for peer, one in connected.items()}
+            known = self._known.candidates({*connected, self._network.peer_id}, trio.current_time())
             # Skip banned and blocked peers. Failed dials would remove them from the address book.
-            candidates = [one for one in known if self._may_enter(one)]
-            if len(here) >= NEIGHBOURS_WANTED:
+            candidates = [one for one in known if self._is_allowed(one)]
+            if len(connected) >= NEIGHBOURS_WANTED:
                 candidates = [one for one in candidates if one.place not in places]
-            found = next_to_dial(candidates, places, self._dice.random())
-            if found is not None:
-                await self._dial(found)
+            chosen = next_to_dial(candidates, places, self._rng.random())
+            if chosen is not None:
+                await self._dial(chosen)
 
-    def _may_enter(self, found: KnownPeer) -> bool:
+    def _is_allowed(self, candidate: KnownPeer) -> bool:
         gate = self._network.gate
-        return any(gate.refuses(found.peer, ip_in(text)) is None for text in found.addresses)
+        return any(
+            gate.refuses(candidate.peer, ip_in(address)) is None for address in candidate.addresses
+        )
 
     async def _dial(self, found: KnownPeer) -> None:
         try:
@@ -233,19 +237,19 @@ class PeerFinder:
         else:
             self._known.reached(found.peer, address, self._clock())
 
-    async def _ask_one(self, here: Mapping[PeerId, PeerConnection]) -> None:
+    async def _exchange_with_one_peer(self, connected: Mapping[PeerId, PeerConnection]) -> None:
         """Request addresses from the peer that was asked least recently, if one is due."""
         now_s = trio.current_time()
-        for gone in self._asked_s.keys() - here.keys():
-            del self._asked_s[gone]
+        for disconnected in self._asked_s.keys() - connected.keys():
+            del self._asked_s[disconnected]
         due = [
             peer
-            for peer in here
+            for peer in connected
             if now_s - self._asked_s.get(peer, -EXCHANGE_EVERY_S) >= EXCHANGE_EVERY_S
         ]
         if not due:
             return
-        peer = min(due, key=lambda one: self._asked_s.get(one, float("-inf")))
+        peer = min(due, key=lambda candidate: self._asked_s.get(candidate, float("-inf")))
         self._asked_s[peer] = now_s
         try:
             await self._exchange.ask(peer)
@@ -257,21 +261,31 @@ class PeerFinder:
     def _note(self, here: Mapping[PeerId, PeerConnection]) -> None:
         """Record the addresses of the outbound peers, and update the anchors."""
         dialled: list[ConnectedPeer] = []
-        for peer, found in here.items():
-            if not found.outbound or found.is_punched:
+        for peer, connection in here.items():
+            if not connection.outbound or connection.is_punched:
                 continue
-            ends = [end for end in found.addresses if ip_in(end) is not None]
-            address = next((f"{end}/p2p/{peer}" for end in ends), None)
+            direct_addresses = [end for end in connection.addresses if ip_in(end) is not None]
+            address = next((f"{end}/p2p/{peer}" for end in direct_addresses), None)
             if address is not None:
                 self._known.reached(peer, address, self._clock())
-                dialled.append(ConnectedPeer(peer, place_of(peer, found.addresses), found.since_s))
+                dialled.append(
+                    ConnectedPeer(peer, place_of(peer, connection.addresses), connection.since_s)
+                )
         gate = self._network.gate
-        held = [one for one in self._known.anchors if gate.refuses(one.peer, None) is None]
-        names = anchors_among(dialled, [one.peer for one in held], trio.current_time())
-        there = [one for name in names if (one := self._known.get(name)) is not None]
+        old_anchors = [
+            anchor for anchor in self._known.anchors if gate.refuses(anchor.peer, None) is None
+        ]
+        anchor_ids = anchors_among(
+            dialled, [anchor.peer for anchor in old_anchors], trio.current_time()
+        )
+        new_anchors = [
+            anchor for anchor_id in anchor_ids if (anchor := self._known.get(anchor_id)) is not None
+        ]
         # A disconnected anchor keeps its slot until another peer qualifies.
-        self._known.set_anchors([*there, *(one for one in held if one.peer not in names)])
-        self._network.gate.anchor(one.peer for one in self._known.anchors)
+        self._known.set_anchors(
+            [*new_anchors, *(anchor for anchor in old_anchors if anchor.peer not in anchor_ids)]
+        )
+        self._network.gate.anchor(anchor.peer for anchor in self._known.anchors)
 
 
 def wants_more(here: Mapping[PeerId, PeerConnection]) -> bool:
@@ -280,8 +294,10 @@ def wants_more(here: Mapping[PeerId, PeerConnection]) -> bool:
     Inbound peers count towards the number of peers but not towards subnet diversity, because this
     node did not choose them.
     """
-    outbound = {peer: found for peer, found in here.items() if found.outbound}
+    outbound = {peer: connection for peer, connection in here.items() if connection.outbound}
     if len(outbound) >= OUTBOUND_MAX:
         return False
-    places = len({place_of(peer, one.addresses) for peer, one in outbound.items()})
-    return len(here) < NEIGHBOURS_WANTED or places < SUBNETS_WANTED
+    group_count = len(
+        {place_of(peer, connection.addresses) for peer, connection in outbound.items()}
+    )
+    return len(here) < NEIGHBOURS_WANTED or group_count < SUBNETS_WANTED

@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
-_SHOWN: Final = 200
+_EXCERPT_MAX: Final = 200
 """Maximum length of a URL in an error message, and of the response body read after a POST."""
 
 
@@ -56,19 +56,19 @@ def find_place(url: str, *, at_home: bool) -> HttpEndpoint:
         if not host or parts.username is not None or parts.query or parts.fragment:
             raise ValueError(url)
         port = port or (443 if is_safe else 80)
-        found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+        results = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
     except (OSError, ValueError, UnicodeError):
         raise UsageError(
-            _("Nothing is found at {url}.", url=url[:_SHOWN]),
+            _("Nothing is found at {url}.", url=url[:_EXCERPT_MAX]),
             "Give the address of its pages, as your browser shows it.",
         ) from None
-    address = str(found[0][4][0]).partition("%")[0]
-    place = ip_address(address)
-    if isinstance(place, IPv6Address):
-        place = place.ipv4_mapped or place
-    if place.is_link_local or place.is_multicast or place.is_unspecified or place.is_reserved:
-        raise UsageError(_("{url} is no address of a program.", url=url[:_SHOWN]))
-    if not place.is_global and not at_home:
+    address = str(results[0][4][0]).partition("%")[0]
+    ip = ip_address(address)
+    if isinstance(ip, IPv6Address):
+        ip = ip.ipv4_mapped or ip
+    if ip.is_link_local or ip.is_multicast or ip.is_unspecified or ip.is_reserved:
+        raise UsageError(_("{url} is no address of a program.", url=url[:_EXCERPT_MAX]))
+    if not ip.is_global and not at_home:
         raise UsageError(
             _("{host} is within a home network.", host=host),
             "Allow that with --at-home, if it is the one that you mean.",
@@ -94,10 +94,10 @@ def ask_place(
     Raises:
         LocalError: the request failed, or the body is longer than `most` bytes.
     """
-    answer = _call(place, "GET", path, headers, None, within_s, most)
-    if len(answer.data) > most:
-        raise _silent(place, _("more than {most:,} bytes", most=most))
-    return answer.status, answer.data
+    response = _request(place, "GET", path, headers, None, within_s, most)
+    if len(response.data) > most:
+        raise _request_error(place, _("more than {most:,} bytes", most=most))
+    return response.status, response.data
 
 
 def tell_place(
@@ -111,37 +111,39 @@ def tell_place(
     Raises:
         LocalError: the request failed.
     """
-    return _call(place, "POST", path, headers, body, within_s, _SHOWN)
+    return _request(place, "POST", path, headers, body, within_s, _EXCERPT_MAX)
 
 
-def _call(
-    place: HttpEndpoint,
+def _request(
+    endpoint: HttpEndpoint,
     method: str,
     path: str,
     headers: Mapping[str, str],
     body: bytes | None,
-    within_s: float,
-    most: int,
+    timeout_s: float,
+    max_bytes: int,
 ) -> HttpResponse:
-    link = HTTPConnection(place.host, place.port, timeout=within_s)
+    connection = HTTPConnection(endpoint.host, endpoint.port, timeout=timeout_s)
     try:
         # Connect to the validated address. A second lookup could return a different one.
-        link.sock = socket.create_connection((place.address, place.port), within_s)
-        if place.is_safe:
-            safe = ssl.create_default_context()
-            link.sock = safe.wrap_socket(link.sock, server_hostname=place.host)
-        link.request(method, place.path + path, body, {"Accept": "*/*", **headers})
-        answer = link.getresponse()
-        found = {name.casefold(): value for name, value in answer.getheaders()}
-        return HttpResponse(answer.status, found, answer.read(most + 1))
+        connection.sock = socket.create_connection((endpoint.address, endpoint.port), timeout_s)
+        if endpoint.is_safe:
+            tls_context = ssl.create_default_context()
+            connection.sock = tls_context.wrap_socket(
+                connection.sock, server_hostname=endpoint.host
+            )
+        connection.request(method, endpoint.path + path, body, {"Accept": "*/*", **headers})
+        response = connection.getresponse()
+        response_headers = {name.casefold(): value for name, value in response.getheaders()}
+        return HttpResponse(response.status, response_headers, response.read(max_bytes + 1))
     except (OSError, HTTPException, ValueError) as error:
-        raise _silent(place, error) from None
+        raise _request_error(endpoint, error) from None
     finally:
-        link.close()
+        connection.close()
 
 
-def _silent(place: HttpEndpoint, why: object) -> LocalError:
+def _request_error(endpoint: HttpEndpoint, reason: object) -> LocalError:
     return LocalError(
-        _("{host} does not answer: {why}.", host=place.host, why=why),
+        _("{host} does not answer: {why}.", host=endpoint.host, why=reason),
         "See whether your browser opens it.",
     )
