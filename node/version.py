@@ -1,9 +1,10 @@
-"""Which version of passby this is.
+"""Determine the version of passby from git, the sdist or the installed package.
 
-A commit with the tag `v1.2.3` is 1.2.3. Any other is the last release, the time of the commit in
-UTC and its id, as in `0.1.0+20261225182749.g5594911`: pip and dpkg put these in the right order,
-and it needs neither tags nor history, which a clone may lack. An installed package says what it
-was built from. An unpacked sdist has no git data, so its version comes from PKG-INFO.
+A commit tagged `v1.2.3` has version 1.2.3. Any other commit gets the last release, the commit time
+in UTC and the commit id, as in `0.1.0+20261225182749.g5594911`. pip and dpkg sort these versions
+correctly, and they need neither tags nor history, which a clone may lack. An installed package
+reports the version that it was built from. An unpacked sdist has no git data, so its version comes
+from PKG-INFO.
 """
 
 from __future__ import annotations
@@ -18,15 +19,15 @@ from pathlib import Path
 from typing import Final
 
 RELEASE: Final = "0.1.0"
-"""The last version that was handed out; it is raised in the commit that gets the tag."""
+"""The latest released version. Update it in the commit that gets the release tag."""
 _ARCHIVED: Final = "$Format:%ct %H %D$"
-"""`git archive` writes its commit here, see gitattributes(5)."""
+"""Placeholder that `git archive` replaces with the commit's details. See gitattributes(5)."""
 _GIT_WITHIN_S: Final = 10
 
 
 @cache
 def own_version() -> str:
-    """Return the version of the code that this process began with."""
+    """Return passby's version. The result is cached, so a later upgrade does not change it."""
     found = of_checkout(Path(__file__).resolve().parent.parent) or _of_commit(_ARCHIVED)
     found = found or _of_sdist()
     with suppress(metadata.PackageNotFoundError):
@@ -35,13 +36,13 @@ def own_version() -> str:
 
 
 def of_checkout(folder: Path) -> str | None:
-    """Return the version that git has checked out in this very folder; None if git cannot tell."""
+    """Return the version of the git checkout whose root is `folder`, or None if unknown."""
     if not (folder / ".git").exists():
         return None
     asked = ["log", "-1", "--no-show-signature", "--decorate=short", "--format=%ct %H %D"]
     try:
-        said = subprocess.run(  # noqa: S603 - our own words
-            ["git", "--git-dir", str(folder / ".git"), *asked],  # noqa: S607 - wherever it is
+        said = subprocess.run(  # noqa: S603 - fixed arguments
+            ["git", "--git-dir", str(folder / ".git"), *asked],  # noqa: S607 - git is found on PATH
             capture_output=True,
             check=True,
             stdin=subprocess.DEVNULL,
@@ -73,7 +74,7 @@ def _of_commit(said: str) -> str | None:
 
 
 def __getattr__(name: str) -> str:
-    """Give `VERSION` to the build, which can read a name but call nothing."""
+    """Provide `VERSION` for the build backend, which can read attributes but not call functions."""
     if name != "VERSION":
         raise AttributeError(name)
     return own_version()

@@ -1,10 +1,10 @@
-"""What the rest of the node may ask of a network, whichever one it is.
+"""The `Network` interface, through which the rest of the node communicates with peers.
 
-Two implementations keep this contract: `net_libp2p` over real sockets, `simulate.network` inside
-one process on virtual time. Both pass `tests/node/network/test_conformance.py`.
+There are two implementations. `net_libp2p` uses real sockets, and `lab.simulate.memory_network`
+runs in one process on virtual time. Both pass `tests/node/network/test_conformance.py`.
 
-A network announces (gossip: unordered, may be lost, may be late) and carries (streams:
-ordered, reliable until they break). Losing any gossip message must cost nothing but time.
+A network offers gossip, which is unordered and may be lost or late, and streams, which are ordered
+and reliable until they break. Losing a gossip message must cause nothing worse than a delay.
 """
 
 from __future__ import annotations
@@ -26,37 +26,37 @@ from passby.protocol.errors import LocalError, RemoteError
 _log = logging.getLogger("passby.net")
 
 PeerId: TypeAlias = str
-"""A peer's libp2p id in base58: the hash or copy of its transport key."""
+"""A libp2p peer id in base58. It contains the peer's public transport key or a hash of it."""
 
 
 class GossipVerdict(Enum):
-    """What becomes of a gossip message that was seen for the first time."""
+    """The result of validating a new gossip message."""
 
     ACCEPT = auto()
-    """Forward it."""
+    """Forward the message to other peers."""
     IGNORE = auto()
-    """Do not forward it; nobody is to blame."""
+    """Drop the message without penalising the sender."""
     REJECT = auto()
-    """Do not forward it; it lowers the score of whoever sent it."""
+    """Drop the message and lower the sender's score."""
 
 
 Judge: TypeAlias = Callable[[str, bytes, PeerId], GossipVerdict]
-"""(topic, data, the neighbour that sent it) -> verdict. Synchronous and cheap."""
+"""A gossip validator: (topic, data, forwarding peer) -> verdict. Must be synchronous and fast."""
 
 
 @dataclass(frozen=True, slots=True)
 class PeerConnected:
-    """A first connection to the peer stands."""
+    """Network event: the first connection to a peer has been established."""
 
     peer: PeerId
     address: str | None
-    """Where it was dialled; None when it came to us."""
+    """The multiaddr that this node dialled, or None for an inbound connection."""
     outbound: bool
 
 
 @dataclass(frozen=True, slots=True)
 class PeerDisconnected:
-    """The last connection to the peer is gone."""
+    """Network event: the last connection to a peer has closed."""
 
     peer: PeerId
 
@@ -65,12 +65,12 @@ NetEvent: TypeAlias = PeerConnected | PeerDisconnected
 
 
 class RelayUse(NamedTuple):
-    """What a node relays.
+    """Usage statistics of a node's relay service.
 
     Attributes:
-        peers: for whom it keeps a place.
-        most: how many those may be.
-        bytes: what went through it since the start, both ways.
+        peers: the peers that currently hold a reservation.
+        most: the maximum number of reservations.
+        bytes: the total bytes relayed in both directions since the node started.
     """
 
     peers: tuple[PeerId, ...]
@@ -80,202 +80,216 @@ class RelayUse(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class PeerConnection:
-    """A connected peer, as of the moment of asking."""
+    """A snapshot of the state of a connected peer."""
 
     addresses: tuple[str, ...]
-    """Remote ends of its connections; of an inbound one the port is not where it listens."""
+    """Remote multiaddrs of the connections. An inbound one does not show the listening port."""
     outbound: bool
     since_s: float
-    """`trio.current_time()` of the first connection."""
+    """The `trio.current_time()` at which the first connection was established."""
     rtt_ms: float | None
-    """None until the first answer to a ping."""
+    """Round-trip time in milliseconds, or None until the peer has answered a ping."""
     score: float
     is_punched: bool = False
-    """Whether its router lets us in only because both ends dialled: its address is no door."""
+    """Whether the connection was made by hole punching, so its address cannot be dialled again."""
     is_let_in: bool = False
-    """Whether this node has called it from the port on which it listens. Some routers let in
-    whatever comes from an address that was called so."""
+    """Whether this node has dialled the peer from its own listening port.
+
+    Some routers then admit all traffic from that peer, even if they block other peers.
+    """
 
 
 class Stream(Protocol):
-    """An ordered, reliable stream of bytes to one peer.
+    """An ordered, reliable byte stream to one peer.
 
-    Let it go with `close` at both ends, or with `reset` at one. Cancelling a read loses
-    nothing. Cancelling a write resets the stream, since nobody could tell how much of it left.
+    A stream is released when both ends call `close` or one end calls `reset`. Cancelling a read
+    loses no data. Cancelling a write resets the stream, because it is unknown how much was sent.
     """
 
     @property
     def peer(self) -> PeerId:
-        """Whom it leads to; proven by the handshake."""
+        """The id of the remote peer, authenticated by the connection's handshake."""
 
     @property
     def protocol(self) -> str:
-        """What both ends agreed to speak."""
+        """The id of the protocol that was negotiated for this stream."""
 
     async def receive_some(self, max_bytes: int = limits.STREAM_READ_MAX) -> bytes:
-        """Return at least one byte, at most `max_bytes`; b"" when the peer has closed its end.
+        """Return between 1 and `max_bytes` bytes, or b"" once the peer has closed its end.
 
         Raises:
-            RemoteError: GONE, penalty 0, when the stream was reset or the peer went away.
+            RemoteError: the stream was reset or the peer disconnected (code GONE, penalty 0).
         """
 
     async def send_all(self, data: bytes) -> None:
-        """Send `data`, never mixed with another task's; returns when it has left, not arrived.
+        """Send all of `data`, without interleaving it with other tasks' writes.
 
-        A peer that does not read for STREAM_STALL_S loses the stream.
+        Returns when the data has been sent, which does not mean that it has arrived. The stream is
+        reset if the peer does not read for STREAM_STALL_S.
 
         Raises:
-            RemoteError: GONE, penalty 0.
+            RemoteError: the stream is closed, reset or stalled (code GONE, penalty 0).
         """
 
     async def close(self) -> None:
-        """Send no more. The peer's last bytes can still be read. Never raises."""
+        """Close the sending side. The peer's remaining data can still be read. Never raises."""
 
     async def reset(self) -> None:
-        """Break the stream at both ends. Never raises."""
+        """Abort the stream in both directions. Never raises."""
 
 
 StreamHandler: TypeAlias = Callable[[Stream], Awaitable[None]]
 
 
 class Network(Protocol):
-    """Neighbours, streams to them and gossip among them. Runs once."""
+    """Connections, streams and gossip with peers. An instance can be run only once."""
 
     @property
     def peer_id(self) -> PeerId:
-        """Our own."""
+        """This node's own peer id."""
 
     @property
     def events(self) -> trio.MemoryReceiveChannel[NetEvent]:
-        """Comings and goings, for one reader. When NET_EVENTS_MAX wait, new ones are dropped."""
+        """The channel of peer connect and disconnect events, for a single reader.
+
+        New events are dropped while NET_EVENTS_MAX are unread.
+        """
 
     @property
     def gate(self) -> Gate:
-        """Who is let in."""
+        """The connection gate, which decides which peers may connect."""
 
     def addresses(self) -> list[str]:
-        """Where we can be dialled, as full multiaddrs; empty unless running."""
+        """Return the full multiaddrs at which this node can be dialled. Empty unless running."""
 
     def run(self) -> AbstractAsyncContextManager[None]:
-        """Listen, and keep the peers, until the block is left; owns every task of the network.
+        """Listen and maintain connections until the block exits. Owns all network tasks.
 
         Raises:
-            LocalError: it cannot listen there; the text names the port.
+            LocalError: the node cannot listen on an address. The message names the port.
         """
 
     async def connect(self, address: str, *, keep: bool = True) -> PeerId:
-        """Dial, prove the peer's id, and from then on redial it whenever it is lost.
+        """Dial and authenticate a peer, and return its id.
 
-        Returns at once when the peer is connected already; the address is kept all the same.
+        Returns immediately if the peer is already connected. The address is stored for redialling
+        even then.
 
         Args:
             address: a full multiaddr.
-            keep: False to let it go when it is lost.
+            keep: whether to redial the peer whenever the connection is lost.
 
         Raises:
-            UsageError: no multiaddr that ends in /p2p/ID, or our own.
-            LocalError: nobody answers there, somebody else does, or it is refused at the gate.
+            UsageError: `address` is not a multiaddr ending in /p2p/ID, or is this node's own.
+            LocalError: the dial failed, a different peer responded, or the gate refuses the peer.
         """
 
     async def probe(self, address: str) -> None:
-        """Dial a peer, prove its id and hang up, whether it is connected or not.
+        """Check that a peer can be dialled at `address`, using a temporary connection.
+
+        This dials and authenticates the peer even if it is already connected.
 
         Raises:
-            UsageError: no multiaddr that ends in /p2p/ID.
-            LocalError: nobody answers there, or somebody else does.
+            UsageError: `address` is not a multiaddr ending in /p2p/ID.
+            LocalError: the dial failed, or a different peer responded.
         """
 
     async def disconnect(self, peer: PeerId, *, forget: bool = True) -> None:
-        """Close every connection to the peer and redial it no more. Never raises.
+        """Close every connection to a peer. Never raises.
 
         Args:
-            peer: whom to leave.
-            forget: False to redial it at once if it is kept, so that nobody loses it.
+            peer: the peer to disconnect.
+            forget: whether to stop redialling the peer. If False, a peer that was connected with
+                `keep` is redialled promptly.
         """
 
     async def open_stream(self, peer: PeerId, protocol: str) -> Stream:
-        """Open a stream to a connected peer.
+        """Open a stream for `protocol` to a connected peer.
 
         Raises:
-            RemoteError: GONE when it is not connected or goes away, VERSION when it does not
-                speak the protocol; penalty 0 both.
+            RemoteError: with code GONE if the peer is not connected or disconnects, and VERSION if
+                it does not support the protocol. The penalty is 0 in both cases.
         """
 
     def handle(self, protocol: str, handler: StreamHandler) -> None:
-        """Serve streams of a protocol that peers open; call it before `run`.
+        """Register the handler for inbound streams of a protocol. Call this before `run`.
 
-        When the handler returns the stream is closed; when it raises, the stream is reset
-        and a RemoteError's penalty is taken from the peer's score.
+        The stream is closed when the handler returns, and reset if it raises. The penalty of a
+        `RemoteError` is subtracted from the peer's score.
         """
 
     async def subscribe(self, topic: str) -> None:
-        """Take part in a topic. Again is the same."""
+        """Subscribe to a gossip topic. Idempotent."""
 
     async def unsubscribe(self, topic: str) -> None:
-        """Leave a topic. Again is the same."""
+        """Unsubscribe from a gossip topic. Idempotent."""
 
     async def publish(self, topic: str, data: bytes) -> None:
-        """Announce to the topic's neighbours, at most GOSSIP_PUBLISH_PER_S on average.
+        """Publish a message on a gossip topic. Delivery is not guaranteed.
 
-        Our own messages are not judged. It may reach nobody.
+        The caller must stay within GOSSIP_PUBLISH_PER_S on average. This node's own messages do not
+        pass through its validator.
         """
 
     def on_gossip(self, judge: Judge) -> None:
-        """Let `judge` decide on each new message; without a judge all are ignored.
+        """Set the validator for incoming gossip. Without one, all messages are ignored.
 
-        Called once a message, for subscribed topics only. When it raises, the message is
-        ignored, and the log says so.
+        `judge` is called once per new message, and only for subscribed topics. If it raises, the
+        error is logged and the message is ignored.
         """
 
     def peers(self) -> dict[PeerId, PeerConnection]:
-        """Who is connected now."""
+        """Return a snapshot of the connected peers and their connection details."""
 
     def connected_since(self) -> dict[PeerId, float]:
-        """Who is connected now, and since which `trio.current_time()`: cheap, as `peers` is not."""
+        """Return the trio time at which each connected peer connected. Cheaper than `peers`."""
 
     def penalise(self, peer: PeerId, amount: float) -> None:
-        """Lower a peer's score; at SCORE_CUT it is disconnected and banned, as `Gate.blame`."""
+        """Lower a peer's score. At SCORE_CUT it is disconnected and banned. See `Gate.blame`."""
 
 
 class RelayingNetwork(Network, Protocol):
-    """One that also keeps places by which others are reached."""
+    """A `Network` that can also act as a relay for peers that cannot be dialled directly."""
 
     def relay_for(self, serves: Callable[[PeerId], bool]) -> None:
-        """Keep a place for those peers that `serves` approves of, from now on."""
+        """Start acting as a relay for the peers for which `serves` returns True."""
 
     def relay_use(self) -> RelayUse:
-        """Return what is relayed now."""
+        """Return this node's current relay reservations and the total bytes relayed."""
 
     async def turn_away(self) -> None:
-        """Hang up on peers whose place this node no longer keeps."""
+        """Disconnect peers that hold a relay reservation but are no longer allowed one."""
 
 
 def ip_of(network: Network, peer: PeerId) -> Address | None:
-    """Return the IP address at which a connected peer is; None if a relay stands between."""
+    """Return a peer's IP address, or None if it is disconnected or only relayed."""
     found = network.peers().get(peer)
     ends = () if found is None else found.addresses
     return next((ip for end in ends if (ip := ip_in(end)) is not None), None)
 
 
 class DialError(LocalError):
-    """Whoever was dialled does not answer there: nobody does, or somebody else."""
+    """A dial failed: there was no response, or a different peer responded."""
 
 
 class PortTakenError(LocalError):
-    """Somebody else listens on our port."""
+    """The listening port is already in use by another process."""
 
 
 class ServedStream(Stream, Protocol):
-    """A stream that a peer opened, as the implementations hold it."""
+    """An inbound stream, as the network implementations pass it to `serve_stream`."""
 
     async def finish(self) -> None:
-        """Close, wait at most STREAM_LINGER_S for the peer's end, and reset if it stays."""
+        """Close the stream, and reset it unless the peer closes too within STREAM_LINGER_S."""
 
 
 async def serve_stream(
     stream: ServedStream, handler: StreamHandler, penalise: Callable[[PeerId, float], None]
 ) -> None:
-    """Run a handler on a stream; whatever it raises costs this stream and nothing else."""
+    """Run a handler on an inbound stream. An exception resets only this stream.
+
+    A `RemoteError` also lowers the peer's score by the error's penalty.
+    """
     try:
         await handler(stream)
     except RemoteError as error:
@@ -283,7 +297,7 @@ async def serve_stream(
         await stream.reset()
         if error.penalty:
             penalise(stream.peer, error.penalty)
-    except Exception:  # noqa: BLE001  # ours or a library's bug, and not worth the node
+    except Exception:  # noqa: BLE001 - a bug must not bring down the node
         _log.exception("a bug in the handler of %s", stream.protocol)
         await stream.reset()
     else:
@@ -291,11 +305,11 @@ async def serve_stream(
 
 
 def judge_safely(judge: Judge | None, topic: str, data: bytes, sender: PeerId) -> GossipVerdict:
-    """Ask the judge; without one, or when it fails, the message is ignored."""
+    """Call the gossip validator `judge`. Returns IGNORE if there is none or it raises."""
     if judge is None:
         return GossipVerdict.IGNORE
     try:
         return judge(topic, data, sender)
-    except Exception:  # noqa: BLE001  # as above
+    except Exception:  # noqa: BLE001 - a bug must not bring down the node
         _log.exception("a bug in the judge of gossip")
         return GossipVerdict.IGNORE

@@ -1,9 +1,11 @@
-"""Peers that are known of: where they may be dialled, and the two that are dialled first.
+"""The node's address books: candidate peers to dial, and peers that were connected before.
 
-What others tell is hearsay until a dial has proven it. Each who tells has a share of the places, so
-that a liar fills its own and no more; who was once reached is given up last. The anchors are two
-neighbours that have proven themselves: dialled first at the next start, so that whoever surrounds
-this node has to outlast its restart.
+An address reported by another peer is unverified until a dial to it succeeds. Each reporting peer
+has a quota of entries, so a malicious peer can fill only its own share. Verified peers are evicted
+last.
+
+The anchors are two long-standing peers that are dialled first at the next start. An eclipse attack
+therefore cannot take over all connections just because the node restarts.
 """
 
 from __future__ import annotations
@@ -30,30 +32,48 @@ from passby.protocol.errors import LocalError, RemoteError
 from passby.protocol.limits import EXCHANGE_OWN_MAX, MULTIADDR_MAX, PEER_RECORD_MAX
 
 KNOWN_MAX: Final = 1024
-"""Peers known of, a few hundred bytes each; hearsay makes room for what was reached."""
+"""Maximum number of known peers, at a few hundred bytes each. Unverified ones are evicted first."""
 KNOWN_PER_TELLER_MAX: Final = 64
-"""Of hearsay, what one neighbour may fill with its inventions."""
+"""Maximum number of unverified peers that one reporting peer may add to the address book."""
 KNOWN_ADDRESSES_MAX: Final = 4
-"""Addresses of one peer, as many as it may give of itself (EXCHANGE_OWN_MAX)."""
+"""Maximum number of addresses stored per peer, as many as it may announce (EXCHANGE_OWN_MAX)."""
 PAST_MAX: Final = 256
-"""Neighbours remembered, a kilobyte each with what they signed. Strangers make room first."""
+"""Maximum number of past peers remembered, at about 1 kB each with their signed records.
+
+Peers of people whom the user does not know are evicted first.
+"""
 SEEK_BACKOFF_FIRST_S: Final = 60
-"""Until a peer that did not answer is dialled again; doubled each time."""
+"""Seconds before a known peer is dialled again after a failure. Doubles with each failure."""
 SEEK_TRIES_MAX: Final = 4
-"""Dials in vain after which hearsay is dropped; of one that was reached before twice as many."""
+"""Number of failed dials after which an unverified peer is dropped. Doubled for verified peers."""
 
 KNOWN_SAVED_MAX: Final = 256
-"""Of those, how many are written down, the last reached first: a start needs a few that answer."""
+"""Maximum number of known peers saved to disk, most recently reached first.
+
+A restart needs only a few peers that respond.
+"""
 PAST_FOR_S: Final = 60 * 24 * 3600
-"""Strangers, and signed addresses, are kept for so long: a summer away, and a late return."""
+"""Seconds for which absent strangers and signed peer records are retained.
+
+This covers a node that is away for a summer and returns late.
+"""
 PAST_SAVED_EVERY_S: Final = 3600
-"""How often it is written down who is still here; who has come or moved is at once."""
+"""Seconds between saves of the past peers' last-seen times. Other changes are saved at once."""
 PAST_DIALLED_MAX: Final = 3
-"""Addresses of one neighbour at which it was dialled: one may be a name, which moves with it."""
+"""Maximum number of successfully dialled addresses stored per past peer.
+
+More than one is stored because a host name keeps working when the peer's IP address changes.
+"""
 FUTURE_MS: Final = 24 * 3600 * 1000
-"""How far ahead another's clock may be: a word from next year would outlive all later ones."""
+"""Maximum milliseconds by which a peer record may be dated in the future.
+
+A record dated next year would otherwise override all the genuine records until then.
+"""
 SEEK_BACKOFF_MAX_S: Final = 6 * 3600
-"""The longest such wait: who is up in the evening only is still found."""
+"""Maximum backoff in seconds between dials of a known peer.
+
+It is short enough to find a peer that is online only in the evenings.
+"""
 
 log = logging.getLogger("passby.net")
 _AddressText = Annotated[str, msgspec.Meta(max_length=MULTIADDR_MAX)]
@@ -72,14 +92,15 @@ class _File(msgspec.Struct, frozen=True):
 
 @dataclass(slots=True)
 class KnownPeer:
-    """One peer that is known of.
+    """An address book entry for a peer that may be dialled.
 
     Attributes:
-        addresses: full multiaddrs, the latest first.
-        teller: who told where it is; empty for what was learnt otherwise.
-        reached_ms: when a dial last proved one of them, Unix milliseconds; 0 for never.
-        tries: dials that failed since.
-        not_before_s: when it may be dialled again, by trio's clock.
+        peer: the peer id.
+        addresses: full multiaddrs, most recent first.
+        teller: the peer that reported the address, or "" once it is verified.
+        reached_ms: the time of the last successful dial in Unix milliseconds, or 0 for never.
+        tries: the number of failed dials since then.
+        not_before_s: the earliest trio time for the next dial.
     """
 
     peer: str
@@ -91,21 +112,22 @@ class KnownPeer:
 
     @property
     def place(self) -> str:
-        """Where it lies; a peer that is known by no IP address is a place of its own."""
+        """The peer's network group: its subnet, or its peer id if no IP address is known."""
         return place_in(self.addresses) or self.peer
 
 
 def place_of(peer: str, ends: Sequence[str]) -> str:
-    """Return where a connected peer is: by its IP address, its relay, or else itself.
+    """Return a connected peer's network group, given its remote multiaddrs `ends`.
 
-    Whoever comes through a relay stands with all who do, or one relay would be many places.
+    The group is the peer's subnet, or else its relay, or else its own id. All peers behind one
+    relay share a group, or a single relay could pose as many networks.
     """
     through = (end for end in ends if "/p2p-circuit" in end)
     return place_in(ends) or next(through, peer)
 
 
 def place_in(addresses: Iterable[str]) -> str | None:
-    """Return the place of the first address that has an IP, as `place_at` counts them."""
+    """Return the subnet (see `place_at`) of the first multiaddr with an IP address, or None."""
     return next((found for text in addresses if (found := _place(text)) is not None), None)
 
 
@@ -116,7 +138,7 @@ def _place(text: str) -> str | None:
 
 
 class KnownPeers:
-    """The peers known of, within KNOWN_MAX."""
+    """The address book of candidate peers to dial, limited to KNOWN_MAX entries."""
 
     def __init__(self, path: Path | None = None, dice: random.Random | None = None) -> None:
         self._file: PrivateFile[_File] = PrivateFile(path, _File, _File())
@@ -138,10 +160,12 @@ class KnownPeers:
         return self._held.get(peer)
 
     def tell(self, peer: str, addresses: Sequence[str], teller: str) -> bool:
-        """Take hearsay of where a peer is; False where the teller's share is used up.
+        """Record unverified addresses for `peer`, as reported by the peer `teller`.
 
-        What a dial has proven is not replaced by what somebody says, nor pushed out by it; and
-        what a peer says of itself, where it was seen, not by others' word.
+        Returns False if a new peer was not added because it has no addresses, the reporter's quota
+        is used up, or the address book is full of verified peers. A report never displaces a
+        verified address, and a third party's report never displaces addresses that the peer gave
+        itself.
         """
         fresh = tuple(dict.fromkeys(addresses))[:KNOWN_ADDRESSES_MAX]
         held = self._held.get(peer)
@@ -162,14 +186,14 @@ class KnownPeers:
             hearsay = [one for one in self._held.values() if not one.reached_ms]
             if not hearsay:
                 return False
-            # Of the fullest place the oldest: many tellers from one place push out their own.
+            # Evict the oldest entry of the largest group, so a flood from one subnet evicts itself.
             crowd = Counter(one.place for one in hearsay)
             del self._held[max(hearsay, key=lambda one: crowd[one.place]).peer]
         self._held[peer] = KnownPeer(peer, fresh, teller)
         return True
 
     def reached(self, peer: str, address: str, now_ms: int) -> None:
-        """Note that a peer was dialled there with success."""
+        """Record a successful dial of `peer` at `address`, which verifies that address."""
         held = self._held.pop(peer, None) or KnownPeer(peer, ())
         held.addresses = tuple(dict.fromkeys((address, *held.addresses)))[:KNOWN_ADDRESSES_MAX]
         held.reached_ms, held.tries, held.teller = now_ms, 0, ""
@@ -179,9 +203,9 @@ class KnownPeers:
             del self._held[oldest.peer]
 
     def failed(self, peer: str, now_s: float) -> None:
-        """Note that a peer could not be reached: it waits longer each time, and then is forgotten.
+        """Record a failed dial, and back off exponentially with a jitter of ±50%.
 
-        The wait has a jitter of a half either way.
+        The peer is removed after too many failures. See SEEK_TRIES_MAX.
         """
         held = self._held.get(peer)
         if held is None:
@@ -194,7 +218,7 @@ class KnownPeers:
         held.not_before_s = now_s + wait_s * (0.5 + self._dice.random())
 
     def candidates(self, connected: Collection[str], now_s: float) -> list[KnownPeer]:
-        """Return who may be dialled now."""
+        """Return the known peers that are neither connected nor in their backoff period."""
         return [
             one
             for one in self._held.values()
@@ -202,13 +226,14 @@ class KnownPeers:
         ]
 
     def set_anchors(self, anchors: Iterable[KnownPeer]) -> None:
-        """Dial these first at the next start."""
+        """Set the anchors: the peers to dial first at the next start."""
         self.anchors = tuple(anchors)[:ANCHORS]
 
     def save(self) -> None:
-        """Write down the anchors, and whom a dial has proven, the latest first.
+        """Save the anchors and the verified peers to disk, most recently reached first.
 
-        Hearsay is not saved: neighbours will tell it again.
+        Unverified addresses are not saved, because peers will report them again. A write error is
+        logged.
         """
         proven = sorted(
             (one for one in self._held.values() if one.reached_ms), key=lambda one: -one.reached_ms
@@ -226,7 +251,7 @@ class KnownPeers:
 
 
 def _sure(held: KnownPeer, teller: str) -> tuple[str, ...]:
-    """Return the addresses that stay first, whatever is told of others."""
+    """Return the addresses of a known peer that a report from `teller` must not displace."""
     if held.reached_ms:
         return held.addresses[:1]
     return held.addresses if held.teller == held.peer != teller else ()
@@ -236,10 +261,11 @@ def _saved(one: KnownPeer) -> _SavedPeer:
     return _SavedPeer(one.peer, one.addresses, one.reached_ms)
 
 
-# The neighbours that this node was connected with, whoever dialled: who they are, and where.
+# Past peers: the identities and addresses of peers that this node has been connected to.
 #
-# What makes one is a connection, never hearsay; so nobody is pushed out by what others tell. Known
-# people stay whatever happens, and strangers make room, of the fullest place first.
+# Only an inbound or outbound connection creates an entry, so reports from other peers cannot evict
+# one. Strangers are evicted before people whom the user knows, starting with the largest network
+# group.
 
 _Signed = Annotated[bytes, msgspec.Meta(max_length=PEER_RECORD_MAX)]
 
@@ -260,17 +286,18 @@ class _NeighboursFile(msgspec.Struct, frozen=True):
 
 @dataclass(slots=True)
 class PastNeighbour:
-    """One peer that was, or is, a neighbour.
+    """A peer that is connected to this node or has been in the past.
 
     Attributes:
-        seen_ms: when it was last connected, Unix milliseconds.
-        author: whose node it has proven to be, in hexadecimal; empty for nobody's.
-        dialled: where it was dialled with success, the latest first.
-        told: where it says it is; only what it was seen at counts, or what it has signed.
-        told_ms: when it said so, by its own clock if it was signed.
-        records: its signed words on `told`, which others may hear.
-        tries: dials in vain since it went.
-        not_before_s: when it may be dialled again, by trio's clock.
+        peer: the peer id.
+        seen_ms: when it was last connected, in Unix milliseconds.
+        author: the device key that it has proved to hold, in hex, or "" if none.
+        dialled: addresses at which it was dialled successfully, most recent first.
+        told: addresses that it announced, and that matched its connection or were signed.
+        told_ms: the time of that announcement, by the peer's own clock if it was signed.
+        records: its signed peer records for `told`, which may be forwarded to other peers.
+        tries: the number of failed dials since it disconnected.
+        not_before_s: the earliest trio time for the next dial.
     """
 
     peer: str
@@ -285,12 +312,12 @@ class PastNeighbour:
 
     @property
     def addresses(self) -> tuple[str, ...]:
-        """Where to dial it: what it said last comes first."""
+        """All addresses at which to dial the peer, its own latest announcement first."""
         return tuple(dict.fromkeys((*self.told, *self.dialled)))
 
 
 class PastNeighbours:
-    """The neighbours remembered, PAST_MAX at most."""
+    """The persistent store of peers that have been connected, limited to PAST_MAX entries."""
 
     def __init__(self, path: Path | None = None) -> None:
         self._file: PrivateFile[_NeighboursFile] = PrivateFile(
@@ -301,22 +328,22 @@ class PastNeighbours:
         self._saved_ms = 0
         self._has_news = False
         self.is_known: Callable[[bytes], bool] = lambda _author: False
-        """Whether the person knows an author, as by a vouch or an open trade."""
+        """Callback: whether the user knows an author, for example by a vouch or an open trade."""
 
     def knows(self, one: PastNeighbour) -> bool:
-        """Tell whether the person knows whose node it is."""
+        """Return whether a past peer has proved that it belongs to someone the user knows."""
         return bool(one.author) and self.is_known(bytes.fromhex(one.author))
 
     def get(self, peer: str) -> PastNeighbour | None:
         return self._held.get(peer)
 
     def away(self, here: Collection[str]) -> list[PastNeighbour]:
-        """Return those not connected: known people first, then whoever was here last."""
+        """Return the past peers not in `here`: known people first, then most recently seen."""
         away = [one for one in self._held.values() if one.peer not in here]
         return sorted(away, key=lambda one: (not self.knows(one), -one.seen_ms))
 
     def begin_with(self, known: Iterable[KnownPeer]) -> None:
-        """Take over whom an earlier version has dialled, if nobody is remembered yet."""
+        """Seed an empty store with verified known peers, as saved by older versions of passby."""
         if not self._held:
             for one in known:
                 if one.reached_ms:
@@ -326,9 +353,9 @@ class PastNeighbours:
     def seen(
         self, peer: str, now_ms: int, author: bytes | None = None, dialled: str | None = None
     ) -> None:
-        """Note that a peer is connected, whose node it is, and where it was dialled.
+        """Record that a peer is connected, with its proven author and dialled address if known.
 
-        One that is remembered stays so; of others, only who was dialled or is known becomes it.
+        A new entry is created only if this node dialled the peer or the user knows its author.
         """
         held = self._held.get(peer)
         if held is None:
@@ -345,7 +372,7 @@ class PastNeighbours:
     def says(
         self, peer: str, addresses: Sequence[str], records: Sequence[PeerRecord], now_ms: int
     ) -> None:
-        """Note where a connected peer says it is, and what of that others may hear."""
+        """Record the addresses that a connected peer announced, and its signed records of them."""
         held = self._held.get(peer)
         if held is None:
             if not addresses:
@@ -369,10 +396,10 @@ class PastNeighbours:
         return held
 
     def hear(self, records: Iterable[PeerRecord], now_ms: int) -> set[str]:
-        """Take signed addresses that others hand on; return whose are new.
+        """Store peer records that another peer has forwarded, and return the updated peers.
 
-        Only those of past neighbours count, and only a later word than the last: what somebody was
-        seen at is not replaced by an older one.
+        A record is accepted only if it is about a past peer, has a plausible date and is newer than
+        that peer's last announcement.
         """
         fresh: dict[str, list[PeerRecord]] = {}
         for record in records:
@@ -387,16 +414,16 @@ class PastNeighbours:
         return set(fresh)
 
     def records_of(self, peer: str, now_ms: int) -> tuple[PeerRecord, ...]:
-        """Return a past neighbour's signed addresses, if they are not too old to tell."""
+        """Return a past peer's signed address records, or () if they are too old to forward."""
         held = self._held.get(peer)
         if held is None or held.told_ms < now_ms - PAST_FOR_S * 1000:
             return ()
         return held.records
 
     async def save(self, now_ms: int, *, at_end: bool = False) -> None:
-        """Write down who is new or has moved, and now and then who is still here.
+        """Save the store if it has changed, if a periodic save is due, or if `at_end` is set.
 
-        Strangers who have been away for PAST_FOR_S are forgotten.
+        Also removes strangers that have been away for PAST_FOR_S. A write error is logged.
         """
         since_ms = now_ms - self._saved_ms
         if not (self._has_news or at_end or since_ms >= PAST_SAVED_EVERY_S * 1000):
@@ -415,7 +442,7 @@ class PastNeighbours:
 
 
 def _latest(records: Sequence[PeerRecord]) -> tuple[PeerRecord, ...]:
-    """Return those that were signed last, all at once."""
+    """Return the records that share the latest timestamp, at most EXCHANGE_OWN_MAX."""
     at_ms = max((record.at_ms for record in records), default=0)
     return tuple(one for one in records if one.at_ms == at_ms)[:EXCHANGE_OWN_MAX]
 
@@ -429,7 +456,7 @@ def _opened(one: _SavedNeighbour) -> PastNeighbour:
     for raw in one.records:
         try:
             records.append(PeerRecord.parse(raw))
-        except RemoteError as error:  # of a later version, perhaps
+        except RemoteError as error:  # perhaps written by a newer version
             log.info("a saved address of %s is passed over: %s", one.peer, error)
     return PastNeighbour(
         one.peer, one.seen_ms, one.author, one.dialled, one.told, one.told_ms, tuple(records)
@@ -443,19 +470,25 @@ def _to_save(one: PastNeighbour) -> _SavedNeighbour:
     )
 
 
-# Whom a home calls that is restored from a backup: nobody knows its new name on the network.
+# Bootstrap addresses for a node restored from a backup, whose new peer id no peer knows yet.
 
 TO_CALL_MAX: Final = 8
-"""Each is dialled until it answers; one who does tells of the others."""
+"""Maximum number of past peers that a restored node gets as bootstrap addresses.
+
+Each is dialled until it responds, and one that responds reports the others.
+"""
 
 
 def to_call(home: Home) -> list[str]:
-    """Return an address each of neighbours who have said who they are, also of who only called."""
+    """Return one address each for up to TO_CALL_MAX past peers, to be stored in a backup.
+
+    Only peers that have proved their identity are included, whether inbound or outbound.
+    """
     found: list[str] = []
     for one in PastNeighbours(home.neighbours_path).away(()):
         if one.author and one.addresses and len(found) < TO_CALL_MAX:
             at = (one.dialled or one.addresses)[0]
-            with suppress(msgspec.ValidationError):  # it would spoil the settings
+            with suppress(msgspec.ValidationError):  # an invalid address would break the settings
                 whole = at if at.endswith(f"/p2p/{one.peer}") else f"{at}/p2p/{one.peer}"
                 found.append(msgspec.convert(whole, DialAddress))
     return found

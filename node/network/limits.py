@@ -1,52 +1,58 @@
-"""How many peers are known, dialled, let in and kept out, each with its reason.
+"""Limits and timeouts for streams, gossip, redialling, peer scores and peer selection.
 
-Sizes are bytes, times carry their unit in the name.
+Sizes are in bytes, and durations have their unit in the name.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
-# --- streams and questions ---------------------------------------------------------------
+# --- streams and requests ----------------------------------------------------------------
 STREAM_READ_MAX: Final = 64 * 1024
-"""One read from a stream; the muxer would hand out megabytes at once."""
+"""Maximum bytes returned by one stream read. The multiplexer could return megabytes at once."""
 STREAMS_PER_PEER_MAX: Final = 64
-"""Streams that a peer has open to us; sync, trade and gossip need under ten."""
+"""Maximum number of open inbound streams per peer. Sync, trades and gossip need fewer than ten."""
 STREAM_STALL_S: Final = 20
-"""A peer that leaves a write without window for so long is not reading: the stream is reset."""
+"""Seconds that a write waits for a peer to read before the stream is reset."""
 STREAM_LINGER_S: Final = 10
-"""How long a stream whose handler is done waits for the peer's end before it is reset."""
+"""Seconds to wait for the peer to close a stream after its handler ends, before resetting it."""
 ASK_WITHIN_S: Final = 10
-"""One request and its answer, at either end: a round trip, a sync to disk."""
+"""Timeout in seconds for one request and its response, at either end.
+
+This allows for a network round trip and a sync to disk.
+"""
 
 # --- gossip ------------------------------------------------------------------------------
 GOSSIP_SEEN_S: Final = 120
-"""How long a message id is remembered; copies arrive within seconds."""
+"""Seconds for which a gossip message id is cached for deduplication. Copies arrive in seconds."""
 GOSSIP_PEERS_METERED_MAX: Final = 1024
-"""Buckets kept, one per peer; the oldest goes first, and its peer starts afresh."""
+"""Maximum number of peers in each gossip rate limiter. The oldest is evicted and reset."""
 
-# --- connections that are kept -----------------------------------------------------------
+# --- redialling and shutdown -------------------------------------------------------------
 REDIAL_FIRST_S: Final = 0.5
-"""The first pause before a lost neighbour is dialled again: most were lost by a short fault."""
+"""Initial delay in seconds before redialling a lost peer. Most outages are brief."""
 REDIAL_MAX_S: Final = 60
-"""A neighbour that was away for the night is back within a minute of its return."""
+"""Maximum redial backoff in seconds, so a peer that was off overnight reconnects in a minute."""
 NET_EVENTS_MAX: Final = 256
-"""Comings and goings nobody has looked at; Network.peers() is always the truth."""
+"""Maximum number of unread connect and disconnect events.
+
+Further events are dropped, but `Network.peers()` is always accurate.
+"""
 LEAVE_WITHIN_S: Final = 1.5
-"""Leaving the network politely; after that the sockets are simply closed."""
+"""Seconds allowed for a graceful network shutdown, after which the sockets are just closed."""
 
 # --- scores ------------------------------------------------------------------------------
 SCORE_FLOOD: Final = 2
-"""What each RPC or stream above a peer's bound costs it: fifty, and it is cut."""
+"""Penalty for each RPC or stream above a peer's limit. Fifty of them disconnect the peer."""
 SCORE_REJECT: Final = 10
-"""What a rejected gossip message or broken RPC costs its sender."""
+"""Penalty for sending a rejected gossip message or a malformed RPC."""
 
-# --- whom to dial, and who makes room ----------------------------------------------------
+# --- peer selection ----------------------------------------------------------------------
 NEIGHBOURS_WANTED: Final = 8
-"""Enough for the feed's degree of 4 when half of them are lost."""
+"""Target number of connected peers. Losing half still leaves the minimum gossip degree of 4."""
 ANCHORS: Final = 2
-"""Neighbours that are dialled first after a restart: two, so that one may be down."""
+"""Number of anchors: long-standing peers dialled first after a restart. One may be down."""
 
-# --- whether strangers can reach this node -----------------------------------------------
+# --- reachability ------------------------------------------------------------------------
 REACH_BURST: Final = 3
-"""Of those, at once."""
+"""Burst size of the per-peer rate limit on dial-back requests."""

@@ -1,13 +1,14 @@
-"""Peer exchange: neighbours of a cell tell each other where others of it are.
+"""Peer exchange, in which peers share the addresses of nearby nodes, and address updates.
 
-    asker     cell u64, 0 for none; its own addresses, none if nobody is to be told of it
-    answerer  addresses of others, at most EXCHANGE_TOLD_MAX
+    request   the client's cell (u64, 0 for none) and its own addresses (none to stay unlisted)
+    response  addresses of other nodes, at most EXCHANGE_TOLD_MAX
 
-The bytes are `protocol.whereabouts`'s, behind their length. A node tells
-only of peers that are connected with it now and have given their own address for that. Such an
-address counts only with the IP that its owner is connected from: nobody can have strangers dial
-somebody else. Nothing is signed, since the id in an address is proven by who answers there. An
-address on a home network is told only to peers there.
+Both messages are length-prefixed and encoded by `passby.protocol.discovery_messages`.
+
+A node shares only peers that are currently connected and that gave it their own addresses. Such an
+address must have the IP from which its owner is connected, so that a peer cannot direct other nodes
+to dial a third party. Nothing is signed, because the handshake verifies the peer id in an address.
+A private address is shared only with peers in the same subnet.
 """
 
 from __future__ import annotations
@@ -54,39 +55,45 @@ from passby.protocol.limits import (
 )
 
 NEWS_AT_ONCE: Final = 8
-"""Neighbours told at a time."""
+"""Maximum number of address updates that are sent concurrently."""
 EXCHANGE_ASKS_BURST: Final = 4
-"""At once: a node that is started several times in a row still gets an answer."""
+"""Burst size of the limit on peer exchange requests, which allows for several quick restarts."""
 EXCHANGE_TAKEN_PER_HOUR: Final = 64
-"""Addresses taken of one neighbour."""
+"""Maximum number of addresses accepted from one peer per hour through peer exchange."""
 
 NEWS_EVERY_S: Final = 24 * 3600
-"""How often a neighbour hears where this node is if nothing has changed: the word stays fresh."""
+"""Seconds between address updates to a peer when nothing has changed, to keep records fresh."""
 NEWS_AGAIN_S: Final = 30
-"""Between two messages about addresses to one neighbour, but for news of an own change."""
+"""Minimum seconds between address updates to one peer, unless this node's address has changed."""
 NEWS_PER_HOUR: Final = 120
-"""Such messages taken of one peer; an honest one sends one every NEWS_AGAIN_S at most."""
+"""Maximum number of address updates accepted from one peer per hour.
+
+An honest peer sends at most one every NEWS_AGAIN_S.
+"""
 NEWS_BURST: Final = 20
-"""Of those, at once: a node that is started again and again while it is set up."""
+"""Burst size of the limit on address updates, which allows for many restarts during setup."""
 NEWS_PEERS_MAX: Final = 1024
-"""Peers whose messages are counted; the oldest goes first, and starts afresh."""
+"""Maximum number of peers in the address update rate limiter. The oldest is evicted and reset."""
 EXCHANGE_ASKS_PER_HOUR: Final = 12
-"""Answers that a neighbour gets; twice what an honest one asks for."""
+"""Maximum number of peer exchange requests answered per peer per hour, twice the honest rate."""
 EXCHANGE_PEERS_MAX: Final = 1024
-"""Neighbours of whom it is remembered what they asked and gave; the oldest goes first."""
+"""Maximum number of peers for which peer exchange stores addresses and rate limits.
+
+The oldest is evicted first.
+"""
 
 EXCHANGE_PROTOCOL: Final = "/passby/peers/1"
 log = logging.getLogger("passby.net")
 
 
 class PeerExchange:
-    """Answers neighbours, and asks them.
+    """Client and server of the peer exchange protocol.
 
     Args:
-        network: carries the streams; its handler is set at once.
-        known: keeps what is told.
-        cell: the own topic cell.
-        own: gives the addresses of this node that neighbours may tell others; none if they may not.
+        network: the network. The stream handler is registered immediately.
+        known: the address book in which received addresses are stored.
+        cell: this node's topic cell.
+        own: returns the addresses of this node that peers may share, or none to stay unlisted.
     """
 
     def __init__(
@@ -98,7 +105,7 @@ class PeerExchange:
         self._around = frozenset(topics_around(cell))
         self._own = own
         self._willing: dict[PeerId, tuple[int, tuple[str, ...]]] = {}
-        """Who may be told of: its cell, and its addresses."""
+        """The cell and addresses of each peer that has agreed to be shared."""
         self._asks = Buckets[PeerId](
             EXCHANGE_ASKS_PER_HOUR / 3600, EXCHANGE_ASKS_BURST, EXCHANGE_PEERS_MAX
         )
@@ -107,7 +114,7 @@ class PeerExchange:
         )
         network.handle(EXCHANGE_PROTOCOL, self._serve)
 
-    # --- answering ---------------------------------------------------------------------
+    # --- server ------------------------------------------------------------------------
 
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S):
@@ -120,7 +127,7 @@ class PeerExchange:
             await stream.send_all(encode_uvarint(len(packed)) + packed)
 
     def _note(self, peer: PeerId, cell: int, addresses: Sequence[str]) -> None:
-        """Remember of a peer what may be told of it; the newest word counts."""
+        """Store the shareable addresses from a peer's request, replacing its earlier ones."""
         self._willing.pop(peer, None)
         seen = ip_of(self._network, peer)
         fair = tuple(
@@ -136,7 +143,7 @@ class PeerExchange:
         self._known.tell(peer, fair, peer)
 
     def _told_to(self, asker: PeerId, cell: int) -> list[str]:
-        """Return addresses of others around the asker's cell, the newest word first."""
+        """Return addresses of connected peers around `cell`, most recently announced first."""
         seen, here = ip_of(self._network, asker), self._network.peers()
         around = frozenset(topics_around(cell)) if cell else frozenset[int]()
         told: list[str] = []
@@ -145,10 +152,14 @@ class PeerExchange:
                 told.extend(text for text in addresses if may_hear(seen, text))
         return told[:EXCHANGE_TOLD_MAX]
 
-    # --- asking ------------------------------------------------------------------------
+    # --- client ------------------------------------------------------------------------
 
     async def ask(self, peer: PeerId) -> int:
-        """Ask a neighbour whom it knows; return how many addresses were taken."""
+        """Request addresses from a peer, store them, and return how many were accepted.
+
+        Raises:
+            RemoteError: the request failed or the response is malformed.
+        """
         packed = encode_peers_asked(PeersAsked(self._cell, tuple(self._own())))
         framed = encode_uvarint(len(packed)) + packed
         answer = await ask(self._network, peer, EXCHANGE_PROTOCOL, framed, EXCHANGE_MAX)
@@ -166,9 +177,10 @@ class PeerExchange:
 
 
 def may_hear(seen: Address | None, text: str) -> bool:
-    """Tell whether a peer that was seen at `seen` may be told an address.
+    """Return whether the multiaddr `text` may be exchanged with a peer at the IP `seen`.
 
-    One on a home network means something only in the same subnet.
+    A public address always may. A private address is meaningful only within its own subnet, and a
+    multiaddr that does not start with an IP address is never exchanged.
     """
     address = ip_in(text)
     if address is None:
@@ -182,26 +194,28 @@ def _is_topic(cell: int) -> bool:
     return is_cell(cell) and resolution_of(cell) == TOPIC_RESOLUTION
 
 
-# Neighbours tell each other where they are now, and where those are whom the other misses.
+# Address updates: peers exchange their current addresses, and those of each other's lost peers.
 #
-# One question and one answer of the same form, `protocol.whereabouts`'s, behind their length. What
-# a neighbour says of itself counts only with the IP that it is connected from, or through a relay
-# that is known here at that address. What it has signed may be handed on, to those who were its
-# neighbours and ask for it. Whoever hands it on has seen it there, if honest: two who conspire can
-# name any address, as a single liar can in peer exchange. It is dialled with the pauses of every
-# redial, and nothing is said there before the peer has proven its id.
+# The request and the response have the same length-prefixed format (`AddressNews`). A peer's own
+# address is accepted only if it has the IP from which the peer is connected, or goes through a
+# relay that this node already knows at that address.
+#
+# Signed peer records may be forwarded to the signer's former peers on request. An honest forwarder
+# has seen the signer at that address, but two colluding nodes can name any address, as a single
+# node can in peer exchange. Such an address is dialled with the usual backoff, and nothing is sent
+# to it before the peer has proved its id.
 
 NEWS_PROTOCOL: Final = "/passby/where/1"
 
 
 @dataclass(slots=True)
 class _NeighbourTold:
-    """What a neighbour that is here has been told and asked.
+    """The last address update that was sent to a connected peer.
 
     Attributes:
-        at_s: when, by trio's clock.
-        again_s: when it is told again though nothing is new.
-        missed: whom it was asked for.
+        at_s: the trio time at which it was sent.
+        again_s: the trio time at which to send another even if nothing has changed.
+        missed: the lost peers whose addresses it requested.
     """
 
     at_s: float
@@ -210,14 +224,14 @@ class _NeighbourTold:
 
 
 class NewsExchange:
-    """Tells neighbours, and hears from them.
+    """Client and server of the address update protocol, which helps peers find each other again.
 
     Args:
-        network: carries the streams; its handler is set at once.
-        past: keeps what is told.
-        own: gives where this node can be dialled, the best first.
-        key: gives the transport key, or None while others are not to be told of this node.
-        clock: dates what is signed.
+        network: the network. The stream handler is registered immediately.
+        past: the store of past peers, in which received addresses are recorded.
+        own: returns this node's dialable addresses, best first.
+        key: returns the transport key for signing, or None if addresses must not be forwarded.
+        clock: wall-clock time, for dating peer records.
     """
 
     def __init__(
@@ -234,30 +248,30 @@ class NewsExchange:
         self._key = key
         self._clock = clock
         self.missed: Callable[[], Sequence[PeerId]] = tuple
-        """Gives whom this node would like to find again."""
+        """Callback that returns the lost peers that this node wants to find again."""
         self.on_moved: Callable[[Collection[PeerId]], None] = lambda _peers: None
-        """Hears of past neighbours, away from here, of whom a later address has come."""
+        """Called with the disconnected past peers for which a newer address has arrived."""
         self.on_seen: Callable[[Address], None] = lambda _address: None
-        """Hears at which IP address a neighbour sees this node."""
+        """Called with the IP address at which a peer observes this node."""
         self._signed: dict[str, PeerRecord] = {}
         self._told: dict[PeerId, _NeighbourTold] = {}
         self._telling: set[PeerId] = set()
-        """Who is being told, or has to wait for that while others are slow to answer."""
+        """Peers with an update in progress, or queued behind updates to slow peers."""
         self._missed_by: dict[PeerId, dict[PeerId, int]] = {}
-        """Neighbour -> whom it misses -> the date of the address that it was told last."""
+        """Maps peer -> each of its lost peers -> timestamp of the last record forwarded."""
         self._at_once = trio.CapacityLimiter(NEWS_AT_ONCE)
         self._takes = Buckets[PeerId](NEWS_PER_HOUR / 3600, NEWS_BURST, NEWS_PEERS_MAX)
         network.handle(NEWS_PROTOCOL, self._serve)
 
-    # --- when --------------------------------------------------------------------------
+    # --- scheduling --------------------------------------------------------------------
 
     def begin_anew(self) -> None:
-        """Sign anew where this node is, and tell everybody."""
+        """Discard this node's signed records, and make an update due for every peer."""
         self._signed.clear()
         self._told.clear()
 
     def due(self, here: Collection[PeerId]) -> list[PeerId]:
-        """Return the neighbours for whom there is something new, or a question."""
+        """Return the peers among the connected peers `here` that are due an address update."""
         for held in (self._told, self._missed_by):
             for gone in held.keys() - here:
                 del held[gone]
@@ -274,7 +288,7 @@ class NewsExchange:
         return has_news and now_s >= told.at_s + NEWS_AGAIN_S
 
     def _found_for(self, peer: PeerId) -> list[PeerRecord]:
-        """Return where those are whom a neighbour misses, if it has not been told."""
+        """Return the records of a peer's lost peers that have not been sent to it yet."""
         missed, now_ms = self._missed_by.get(peer, {}), self._clock()
         return [
             record
@@ -283,10 +297,13 @@ class NewsExchange:
             if record.at_ms > told_ms
         ]
 
-    # --- telling -----------------------------------------------------------------------
+    # --- sending -----------------------------------------------------------------------
 
     async def tell(self, peer: PeerId) -> None:
-        """Tell a neighbour, and take its answer; never raises for what the neighbour does."""
+        """Send an address update to a peer and process its response.
+
+        Peer errors are logged and penalised, not raised.
+        """
         self._telling.add(peer)
         try:
             async with self._at_once:
@@ -318,7 +335,7 @@ class NewsExchange:
             await stream.send_all(encode_uvarint(len(packed)) + packed)
 
     def _news_for(self, peer: PeerId) -> AddressNews:
-        """Return what a neighbour is to hear now, and note that it has."""
+        """Build the address update for a peer, and record it as sent."""
         seen, now_s, now_ms, key = (
             ip_of(self._network, peer),
             trio.current_time(),
@@ -337,7 +354,7 @@ class NewsExchange:
         return AddressNews(str(seen or ""), tuple(own), tuple(records), missed)
 
     def _sign(self, key: SigningKey, own: Sequence[str], now_ms: int) -> list[PeerRecord]:
-        """Return signed addresses, all of one date, which is at most NEWS_EVERY_S old."""
+        """Return signed records for `own`, all with one timestamp at most NEWS_EVERY_S old."""
         at_ms = next((record.at_ms for record in self._signed.values()), now_ms)
         if not now_ms - NEWS_EVERY_S * 1000 < at_ms <= now_ms:
             self._signed.clear()
@@ -347,7 +364,7 @@ class NewsExchange:
                 self._signed[text] = PeerRecord.issue(key, text, at_ms)
         return [self._signed[text] for text in own]
 
-    # --- hearing -----------------------------------------------------------------------
+    # --- receiving ---------------------------------------------------------------------
 
     def _take(self, peer: PeerId, news: AddressNews) -> None:
         seen, now_ms, here = (
@@ -369,7 +386,7 @@ class NewsExchange:
             self.on_seen(seen_at)
 
     def _is_fair(self, address: str, seen: Address | None) -> bool:
-        """Tell whether a peer that is seen at `seen` may say that it is at an address."""
+        """Return whether a peer connected from the IP `seen` may claim `address` as its own."""
         relay = relay_in(address)
         if relay is None:
             return seen is not None and ip_in(address) == seen

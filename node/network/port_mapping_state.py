@@ -1,4 +1,4 @@
-"""A port that a router has opened for this node, or why it has not."""
+"""Types for NAT port mapping: requests to the router, granted mappings and the overall state."""
 
 from __future__ import annotations
 
@@ -9,12 +9,15 @@ from typing import Final
 from passby.node.network.subnets import Address, Router, is_at_home
 
 LEASE_S: Final = 1200
-"""For how long a port is asked for. It is renewed at half of it, so a router that was switched off
-and on has lost it for ten minutes at most, and a node that was killed leaves none for long."""
+"""Lease duration in seconds that is requested for a port mapping.
+
+The lease is renewed halfway, so a rebooted router lacks the mapping for at most ten minutes. The
+mapping of a killed node also expires soon.
+"""
 
 
 class AskedBy(StrEnum):
-    """How a router is asked."""
+    """A protocol with which a router is asked to map a port."""
 
     PCP = "PCP"
     NAT_PMP = "NAT-PMP"
@@ -22,17 +25,17 @@ class AskedBy(StrEnum):
 
 
 class NotOpened(Enum):
-    """Why there is no port."""
+    """The reason why a port mapping request failed."""
 
     SILENT = auto()
-    """The router does not speak this."""
+    """The router does not respond to this protocol."""
     REFUSED = auto()
-    """It does, and does not open the port."""
+    """The router supports the protocol but did not grant a usable mapping."""
 
 
 @dataclass(frozen=True, slots=True)
 class WantedPort:
-    """What a router is asked for: `port` of `own`, an address of this machine."""
+    """A port mapping request: ask `router` to forward to `port` on the local address `own`."""
 
     router: Router
     own: Address
@@ -41,10 +44,10 @@ class WantedPort:
 
 @dataclass(frozen=True, slots=True)
 class OpenedPort:
-    """What it has given: `outer_port` of `outer` leads to the wanted port, for `lifetime_s`.
+    """A granted port mapping from `outer`:`outer_port` to the local port, for `lifetime_s`.
 
-    `service` is by what UPnP has opened it, its type and its URL: a search for that may take a
-    second, which a node that stops does not have.
+    `way` is the protocol that was used. For UPnP, `service` is the service's type and URL. It is
+    stored because discovering it again can take a second, which is too long during shutdown.
     """
 
     wanted: WantedPort
@@ -56,18 +59,18 @@ class OpenedPort:
 
     @property
     def is_outside(self) -> bool:
-        """Whether the world can dial it: behind a second router, `outer` is that one's inside."""
+        """Whether the external address is public. It is private behind a second NAT."""
         return not is_at_home(self.outer)
 
 
 def read_opened(
     wanted: WantedPort, way: AskedBy, outer: Address | None, outer_port: int, lifetime_s: int
 ) -> OpenedPort | NotOpened:
-    """Return what a router says that it has opened; REFUSED if that cannot be."""
+    """Validate a router's response and return the mapping, or REFUSED if it is implausible."""
     is_one = outer is not None and not (
         outer.is_unspecified or outer.is_multicast or outer.is_loopback or outer.is_link_local
     )
-    # 240.0.0.0/4 and what else nobody has is `is_reserved`.
+    # `is_reserved` covers 240.0.0.0/4 and other unassigned ranges.
     if outer is None or not is_one or outer.is_reserved or not outer_port or not lifetime_s:
         return NotOpened.REFUSED
     if wanted.own.version != outer.version:
@@ -76,46 +79,49 @@ def read_opened(
 
 
 class PortState(StrEnum):
-    """How the home's router stands to this node."""
+    """The status of port mapping on the local router."""
 
     UNNEEDED = "unneeded"
-    """No router is in between: the node listens on this machine alone, or is on the internet."""
+    """No mapping is needed, because the node listens only on loopback or has a public address."""
     LEFT = "left"
-    """The person's settings say that the router is not asked."""
+    """Port mapping is turned off in the settings."""
     ASKING = "asking"
     OPEN = "open"
-    """The router lets others in."""
+    """The router forwards the port, so other nodes can dial in."""
     BEHIND = "behind"
-    """It would, but is behind another router itself: the provider's, or a second one at home."""
+    """The router forwards the port, but is itself behind NAT (carrier-grade or a second router)."""
     REFUSED = "refused"
     SILENT = "silent"
-    """It speaks none of the ways to ask."""
+    """The router responds to none of PCP, NAT-PMP and UPnP."""
 
 
 class OpenedPorts:
-    """The ports that routers have opened for this node: none, as long as nobody asks for one."""
+    """The node's current port mappings.
+
+    This base class never requests a mapping. The discovery feature provides a subclass that does.
+    """
 
     def __init__(self) -> None:
         self._opened: dict[Address, OpenedPort] = {}
         self.state = PortState.UNNEEDED
-        """What became of IPv4, which nearly always needs it."""
+        """The port mapping status for IPv4, which nearly always needs a mapping."""
 
     def opened(self, version: int = 4) -> OpenedPort | None:
-        """Return the port that leads to this node by IPv4 or IPv6, if a router has opened one."""
+        """Return the port mapping for IP version 4 or 6, or None if there is none."""
         return next((one for own, one in self._opened.items() if own.version == version), None)
 
     def outer_port(self, version: int) -> int:
-        """Return at which port the router lets others in, by IPv4 or IPv6; 0 if it does not."""
+        """Return the mapped external port for IP version 4 or 6, or 0 if there is none."""
         opened = self.opened(version)
         return 0 if opened is None else opened.outer_port
 
     def outside(self) -> list[tuple[Address, int]]:
-        """Return (address, port) of what routers have opened towards the world."""
+        """Return the external (address, port) of each mapping whose address is public."""
         return [(one.outer, one.outer_port) for one in self._opened.values() if one.is_outside]
 
     def leave(self) -> None:
-        """Ask no router: the person wants it so."""
+        """Record that port mapping is turned off in the settings."""
         self.state = PortState.LEFT
 
     async def answered(self) -> None:
-        """Wait until it is known what the router does."""
+        """Wait until the result of port mapping is known. The base class returns at once."""

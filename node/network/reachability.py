@@ -1,11 +1,11 @@
-"""Whether strangers can reach this node: a neighbour dials back, where it sees us come from.
+"""Dial-back tests of whether other nodes can reach this one, and finding relays if they cannot.
 
-    asker     port u16, the one that it listens on
-    answerer  status u8 ‖ text of the IP address at which it sees the asker
+    request   port u16, on which the client wants to be dialled
+    response  status u8 ‖ the client's observed IP address as text
 
-The answerer dials that one address, and no other, whatever it is asked: so nobody can have it dial
-somebody else. It asks for nothing but the asker's own id there, hangs up, and does so
-for one asker at a time and a few times an hour.
+The server dials only the IP address from which the client is connected, so it cannot be made to
+dial a third party. It verifies the client's peer id there and disconnects. It runs one dial-back at
+a time, and only a few per hour for each client.
 """
 
 from __future__ import annotations
@@ -32,31 +32,44 @@ from passby.protocol.discovery_messages import (
 from passby.protocol.errors import LocalError, RemoteError
 
 REACH_EVERY_S: Final = 3600
-"""How often a node has it looked at by itself whether it can be reached."""
+"""Seconds between automatic reachability tests."""
 REACH_AGAIN_FIRST_S: Final = 7
-"""How soon it asks again if nobody could say: who dials back for somebody else is then done."""
+"""Initial delay in seconds before repeating an inconclusive reachability test.
+
+By then, a peer that was busy with another node's dial-back has finished.
+"""
 REACH_AGAIN_MAX_S: Final = 600
-"""The longest such wait; it doubles."""
+"""Maximum delay in seconds between inconclusive reachability tests. The delay doubles each time."""
 REACH_DIAL_S: Final = 6
-"""One dial back: within the asker's ASK_WITHIN_S."""
+"""Timeout in seconds for one dial-back. Must be less than the client's ASK_WITHIN_S."""
 REACH_KNOWN_S: Final = 10
-"""For how long an invite waits for that: one dial back in vain, and the question to a relay."""
+"""Maximum seconds that creating an invite waits for the reachability result.
+
+This allows for one failed dial-back and one request to a relay.
+"""
 REACH_ASKED_MAX: Final = 3
-"""Neighbours asked in turn: one may be behind the same router."""
+"""Maximum number of peers asked to dial back in one test. One may be behind the same router."""
 REACH_PER_HOUR: Final = 6
-"""Dials back for one neighbour; a person who sets up a router tries a few times."""
+"""Maximum number of dial-backs per peer per hour. Setting up a router takes a few attempts."""
 REACH_PEERS_MAX: Final = 1024
-"""Peers whose questions are counted; the oldest goes first, and starts afresh."""
+"""Maximum number of peers in the dial-back rate limiter. The oldest is evicted and reset."""
 REACH_ANSWER_MAX: Final = 64
-"""Bytes of one answer: a status, and an IP address as text, 45 characters at most."""
+"""Maximum size in bytes of a dial-back response: a status and up to 45 characters of address."""
 RELAYS_WANTED: Final = 2
-"""So that one may be down; more would only make invites longer."""
+"""Number of relays that an unreachable node uses.
+
+Two allow for one to be down, and more would only make invites longer.
+"""
 RELAY_SEEK_S: Final = 2
-"""How soon a relay is asked once it is known that one is needed."""
+"""Seconds between checks of whether this node needs another relay."""
 RELAY_AGAIN_FIRST_S: Final = 4
-"""Until a neighbour that keeps no place is asked again: after an invite it knows us in a moment."""
+"""Initial delay in seconds before asking a peer for a relay reservation again.
+
+It is short because an inviter starts to trust this node moments after the invite is used.
+"""
 RELAY_AGAIN_MAX_S: Final = 600
-"""The longest such wait; it doubles."""
+"""Maximum delay in seconds between reservation requests to one peer. The delay doubles each time.
+"""
 
 REACH_PROTOCOL: Final = "/passby/reach/1"
 log = logging.getLogger("passby.net")
@@ -64,13 +77,13 @@ log = logging.getLogger("passby.net")
 
 @dataclass(frozen=True, slots=True)
 class ReachResult:
-    """What neighbours found out.
+    """The result of a reachability test.
 
     Attributes:
-        address: where the node was seen from outside, None where nobody said.
-        port: what was asked for; 0 for a node that listens nowhere.
-        reached: True, False, or None where nobody outside the house could say.
-        from_home: whether only neighbours of the own house could be asked.
+        address: this node's IP address as a peer observed it, or None if no peer reported one.
+        port: the port that was tested, or 0 if the node does not listen.
+        reached: whether the dial-back succeeded, or None if no peer outside the LAN ran one.
+        from_home: whether all connected peers were on the LAN or had no known IP address.
     """
 
     address: Address | None
@@ -80,12 +93,12 @@ class ReachResult:
 
 
 class Reachability:
-    """Dials back for others, and has others dial back.
+    """Tests whether this node can be dialled from the internet, and runs that test for peers.
 
     Args:
-        network: carries the streams; its handler is set at once.
-        is_home: whether an address says nothing about strangers.
-        outer_port: the port that a router has opened, for IPv4 (4) or IPv6 (6); 0 for none.
+        network: the network. The stream handler is registered immediately.
+        is_home: returns whether an IP address is private, so that its peer is useless for a test.
+        outer_port: returns the router's mapped port for IP version 4 or 6, or 0 if there is none.
     """
 
     def __init__(
@@ -100,12 +113,12 @@ class Reachability:
         self._buckets = Buckets[PeerId](REACH_PER_HOUR / 3600, REACH_BURST, REACH_PEERS_MAX)
         self._dialling = trio.CapacityLimiter(1)
         self.is_known = trio.Event()
-        """Set by whoever looks for relays, once one was asked or none is needed."""
+        """Set by `RelayFinder` once reachability is known and any needed relay was asked."""
         self._looking = trio.Lock()
         self._next_s = 0.0
         self._again_s: float = REACH_AGAIN_FIRST_S
         self.found: ReachResult | None = None
-        """The latest."""
+        """The latest test result, or None if there is none yet."""
         network.handle(REACH_PROTOCOL, self._serve)
 
     async def _serve(self, stream: Stream) -> None:
@@ -119,7 +132,7 @@ class Reachability:
     async def _dial_back(self, peer: PeerId, seen: Address | None, port: int) -> ReachStatus:
         if (
             seen is None
-            # Who is asked while busy takes nothing of what the peer may ask for.
+            # Checked first, so that a request made while busy does not use up the peer's quota.
             or self._dialling.available_tokens < 1
             or not self._buckets.take(peer, trio.current_time())
         ):
@@ -135,16 +148,20 @@ class Reachability:
         return ReachStatus.REACHED
 
     async def known(self) -> None:
-        """Wait until it is known how strangers get here, REACH_KNOWN_S at most.
+        """Wait up to REACH_KNOWN_S until it is known how other nodes can reach this node.
 
-        Whoever is invited within seconds of the start would else get an address that leads nowhere.
+        Otherwise an invite created just after startup could contain only unusable addresses.
+        Returns immediately if no peer outside the LAN is connected.
         """
         if self._far():
             with trio.move_on_after(REACH_KNOWN_S):
                 await self.is_known.wait()
 
     async def look(self) -> None:
-        """Ask if it is time: once there is somebody outside the house, then each REACH_EVERY_S."""
+        """Run a reachability test if one is due and a peer outside the LAN is connected.
+
+        A conclusive test is repeated every REACH_EVERY_S, and an inconclusive one with backoff.
+        """
         now_s = trio.current_time()
         if self.found is not None and now_s < self._next_s:
             return
@@ -164,14 +181,18 @@ class Reachability:
         ]
 
     async def ask(self) -> ReachResult:
-        """Let up to REACH_ASKED_MAX neighbours dial back; those outside the house first."""
+        """Ask up to REACH_ASKED_MAX peers outside the LAN to dial back, and return the result.
+
+        If none of them can run the test now, the previous result is returned.
+        """
         listening = _port(self._network.addresses())
         port = listening and (self._outer_port(4) or listening)
         peers = self._network.peers()
         far = self._far()
         finding = ReachResult(None, port, from_home=bool(peers) and not far)
         for peer in far[:REACH_ASKED_MAX] if port else ():
-            # Each neighbour dials where it sees this node: by IPv6 no router changes the port.
+            # A peer dials back over the IP version that it is connected by, so use that version's
+            # port.
             seen = ip_of(self._network, peer)
             opened = 0 if seen is None else self._outer_port(seen.version)
             port = opened or listening
@@ -194,23 +215,24 @@ class Reachability:
             if finding.reached:
                 if opened or not peers[peer].is_let_in or finding == self.found:
                     break
-                # Its router may let that neighbour in alone, since it was called from this port.
+                # Our router may admit only this peer, because we dialled it from the listening
+                # port.
                 finding = replace(finding, reached=False)
         if finding.reached is not None or not far or self.found is None:
-            self.found = finding  # nobody has time just now: what was found before still holds
+            self.found = finding  # otherwise all peers were busy, so keep the previous result
         return self.found
 
     def forget(self) -> None:
-        """Have it looked at again soon: the router now lets others in elsewhere, or no more."""
+        """Discard the last result so that a new test runs soon, as after a port mapping change."""
         self.found = None
 
     def outside(self, opened: Sequence[tuple[Address, int]]) -> list[str]:
-        """Return the multiaddrs at which strangers can dial this node, the surest first.
+        """Return this node's public multiaddrs, most reliable first.
 
         Args:
-            opened: (address, port) of what routers say that they have opened. A neighbour who has
-                reached this node somewhere else knows better: the router is behind another one, or
-                lies.
+            opened: the external (address, port) of each port mapping. A successful dial-back
+                overrides the mappings of its IP version, because the router may be behind another
+                NAT or may be wrong.
         """
         found, ends = self.found, list(opened)
         if found is not None and found.address is not None and found.reached:
@@ -221,7 +243,7 @@ class Reachability:
 
 
 def _port(addresses: list[str]) -> int:
-    """Return the port that this node listens on; 0 for none."""
+    """Return the first TCP port in this node's multiaddrs, or 0 if there is none."""
     for text in addresses:
         parts = text.split("/")
         if len(parts) > 4 and parts[3] == "tcp" and parts[4].isdigit():
@@ -229,21 +251,21 @@ def _port(addresses: list[str]) -> int:
     return 0
 
 
-# A node that strangers cannot reach asks neighbours who can be reached to keep a place for it.
+# An unreachable node asks its reachable peers for relay reservations.
 #
-# Whom a neighbour serves is its own choice: people it knows, unless its settings say otherwise. So
-# each is asked, again and again at growing intervals, since somebody may get to know us. A place is
-# given up by nobody but the relay: once there are enough, no more are asked for.
+# Each peer chooses whom it relays for, by default the people in its web of trust. Every candidate
+# is therefore asked repeatedly with backoff, because it may come to trust this node. Only the relay
+# ends a reservation, and no more are requested once there are enough.
 
 
 class RelayFinder:
-    """Sees to it that a node behind a closed router can be reached through others.
+    """Obtains relay reservations when this node cannot be dialled directly.
 
     Args:
-        network: knows who is connected, and by which relays this node is reached already.
-        reach: knows whether it can be reached directly.
-        ask_relay: asks the peer at an address for a place; raises LocalError or RemoteError.
-        is_home: whether an address means nothing to strangers.
+        network: provides the connected peers and this node's current relayed addresses.
+        reach: tests whether this node can be dialled directly.
+        ask_relay: requests a reservation at an address. Raises `LocalError` or `RemoteError`.
+        is_home: returns whether an IP address is private, and so useless for a relay.
     """
 
     def __init__(
@@ -258,10 +280,10 @@ class RelayFinder:
         self._ask_relay = ask_relay
         self._is_home = is_home
         self._again: dict[PeerId, tuple[float, float]] = {}
-        """Who has kept no place: when it is asked again, and how long after that once more."""
+        """Retry schedule of each peer already asked: (time of the next request, next delay)."""
 
     async def run(self) -> None:
-        """Look for relays whenever they are needed, until cancelled."""
+        """Test reachability and request relay reservations as needed, until cancelled."""
         while True:
             await self._reach.look()
             await self.look()
@@ -270,7 +292,7 @@ class RelayFinder:
             await trio.sleep(RELAY_SEEK_S)
 
     async def look(self) -> None:
-        """Ask neighbours for a place if there are too few."""
+        """Request reservations from peers if this node is unreachable and has too few relays."""
         found = self._reach.found
         if found is None or found.reached is not False:
             return
@@ -294,12 +316,12 @@ class RelayFinder:
                 log.info("others reach this node through %s", address)
 
     def _relays(self) -> set[str]:
-        """Return by whom this node is reached now."""
+        """Return the peer ids of the relays through which this node is currently reachable."""
         ways = [text.partition("/p2p-circuit/") for text in self._network.addresses()]
         return {relay.rpartition("/")[2] for relay, found, _ in ways if found}
 
     def _candidates(self) -> Iterator[tuple[PeerId, str]]:
-        """Yield who was dialled at an address that others can dial as well, and that address."""
+        """Yield (peer, address) for each possible new relay: outbound peers with a public IP."""
         kept = self._relays()
         for peer, found in self._network.peers().items():
             if found.outbound and not found.is_punched and peer not in kept:

@@ -1,4 +1,4 @@
-"""One request and one answer on a stream: both ends of it, within bounds of bytes and time."""
+"""Helpers for talking to peers: bounded requests, rate limiters and multi-address dialling."""
 
 from __future__ import annotations
 
@@ -15,21 +15,26 @@ from passby.protocol.errors import Code, LocalError, RemoteError
 from passby.protocol.i18n import gettext as _
 
 HEAD_START_S: Final = 0.25
-"""How long each address of a peer is tried alone before the next one joins in (RFC 8305, 5)."""
+"""Seconds for which one address is tried before the next is started too (RFC 8305, section 5)."""
 RELAY_HEAD_START_S: Final = 1.5
-"""How long direct addresses are tried before one through a relay: three round trips of a slow line.
-What a relay carries costs its owner."""
+"""Seconds to wait for direct addresses before falling back to a relayed one.
+
+This is three round trips on a slow link. Direct is preferred because relaying costs the relay's
+owner bandwidth.
+"""
 
 _LENGTH_BYTES = 4
-"""Of the longest length; every bound of ours is below 2**28."""
+"""Maximum size of a varint length prefix. Every message limit is below 2**28."""
 
 
 async def ask(network: Network, peer: PeerId, protocol: str, request: bytes, most: int) -> bytes:
-    """Send `request`, which has its length before it, and return the answer without its length.
+    """Send one request to a peer on a new stream, and return the response's payload.
+
+    `request` must already have its length prefix. The response's prefix is removed.
 
     Raises:
-        RemoteError: the peer went away, does not speak the protocol, is silent for
-            ASK_WITHIN_S, or says something longer than `most`.
+        RemoteError: the peer disconnected, does not support the protocol, did not respond within
+            ASK_WITHIN_S, or sent a response longer than `most` bytes.
     """
     with trio.move_on_after(ASK_WITHIN_S):
         stream = await network.open_stream(peer, protocol)
@@ -43,10 +48,12 @@ async def ask(network: Network, peer: PeerId, protocol: str, request: bytes, mos
 
 
 async def read_framed(stream: Stream, most: int) -> bytes:
-    """Return the bytes that follow their length; what comes behind them is not read.
+    """Read one length-prefixed message from a stream and return its payload.
+
+    Any bytes that were received after the message are discarded.
 
     Raises:
-        RemoteError: cut off, or longer than `most`, or a length that is none.
+        RemoteError: the message is truncated or longer than `most` bytes, or its prefix is invalid.
     """
     data = bytearray(await _some(stream))
     while len(data) < _LENGTH_BYTES and min(data) & 0x80:
@@ -64,13 +71,13 @@ async def _some(stream: Stream) -> bytes:
     return piece
 
 
-# Token buckets: so much of something on average, and so much at once.
+# Token bucket rate limiters.
 
 K = TypeVar("K", bound=Hashable)
 
 
 class Bucket:
-    """A token bucket: `rate_per_s` on average, `burst` at once."""
+    """A token bucket that refills at `rate_per_s`, holds up to `burst` tokens and starts full."""
 
     __slots__ = ("_at_s", "_burst", "_rate_per_s", "_tokens")
 
@@ -81,7 +88,7 @@ class Bucket:
         self._at_s = now_s
 
     def take(self, now_s: float, count: float = 1) -> bool:
-        """Take so many tokens if they are there."""
+        """Take `count` tokens and return True, or return False if there are not enough."""
         self._tokens = min(self._burst, self._tokens + (now_s - self._at_s) * self._rate_per_s)
         self._at_s = now_s
         if self._tokens < count:
@@ -91,7 +98,10 @@ class Bucket:
 
 
 class Buckets(Generic[K]):
-    """A bucket for each of `most` keys: the oldest goes first, and its owner starts afresh."""
+    """A rate limiter with one token bucket per key, for at most `most` keys.
+
+    At the limit, the oldest bucket is evicted, and its key starts again with a full one.
+    """
 
     __slots__ = ("_burst", "_most", "_of", "_rate_per_s")
 
@@ -102,7 +112,7 @@ class Buckets(Generic[K]):
         self._of: OrderedDict[K, Bucket] = OrderedDict()
 
     def take(self, key: K, now_s: float, count: float = 1) -> bool:
-        """Take so many tokens of the key's if they are there."""
+        """Take `count` tokens from the key's bucket. Returns False if there are not enough."""
         bucket = self._of.get(key)
         if bucket is None:
             if len(self._of) >= self._most:
@@ -111,23 +121,26 @@ class Buckets(Generic[K]):
         return bucket.take(now_s, count)
 
 
-# Connecting to a peer that has several addresses: side by side, not one dead one after the other.
+# Dialling a peer's addresses concurrently, as in Happy Eyeballs.
 #
-# An invite names the outside of a home, its inside and perhaps a relay; from any one place most of
-# them are dead, and each would cost seconds. So at each the peer is asked to prove itself
-# (`Network.probe`), with a small head start for the better ones, and is connected with where it did
-# so first.
+# An invite lists a public address, a LAN address and perhaps a relay. From any one location most of
+# them are unreachable, and trying each in turn would cost seconds. They are therefore probed
+# concurrently (`Network.probe`), with a short head start for the better ones, and the node connects
+# to the first address at which the peer proves its id.
 
 
 async def connect_first(
     network: Network, addresses: Sequence[str], *, keep: bool = True
 ) -> tuple[PeerId, str]:
-    """Connect at the first address that answers; return the peer and that address.
+    """Connect to a peer at the first address that responds, and return (peer id, address).
 
     Args:
-        network: dials.
-        addresses: at least one multiaddr, the best first.
-        keep: as for `Network.connect`.
+        network: the network on which to dial.
+        addresses: one or more multiaddrs of the peer, best first.
+        keep: whether to redial the peer when the connection is lost, as in `Network.connect`.
+
+    Raises:
+        LocalError: no address worked.
     """
     left = list(dict.fromkeys(addresses))
     if len(left) == 1 or any(peer_of(one) in network.connected_since() for one in left):
@@ -148,14 +161,15 @@ async def connect_first(
 
 
 def peer_of(address: str) -> PeerId:
-    """Return whom a multiaddr leads to."""
+    """Return the last peer id in a multiaddr, which is the target of a relayed address."""
     return address.rpartition("/p2p/")[2]
 
 
 async def _first_to_answer(network: Network, addresses: list[str]) -> str | None:
-    """Return the address where the peer first proved its id; None when all have failed.
+    """Probe the addresses concurrently, and return the first that succeeds, or None.
 
-    Nothing is asked of a relay here: it is the answer if no direct address was in time.
+    Relayed addresses are not probed. The first of them is returned if no direct one responds in
+    time.
     """
     won: list[str] = []
     direct = [one for one in addresses if "/p2p-circuit" not in one]

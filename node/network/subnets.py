@@ -1,4 +1,4 @@
-"""Where an address lies: its IP, the subnet that one owner has whole, whether that is at home."""
+"""IP address helpers: parsing, subnet grouping, private ranges and the default router."""
 
 from __future__ import annotations
 
@@ -12,13 +12,17 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 SUBNET_BITS_V4: Final = 24
-"""The smallest net that is routed by itself: one owner's, mostly."""
+"""Prefix length of an IPv4 subnet: the smallest separately routed network, usually one owner's."""
 SUBNET_BITS_V6: Final = 48
-"""Of IPv6, too, the smallest net that is routed by itself. Whoever asks for one gets it: counted by
-the /64, its owner would be 65,536 strangers."""
+"""Prefix length of an IPv6 subnet: the smallest separately routed network.
+
+Anyone can get a /48 on request. Counted by /64, its owner could pose as 65,536 subnets.
+"""
 PLACE_BITS_V6: Final = 32
-"""What a provider has for all its customers, and anybody for some hundred euros a year. Where peers
-from many places are wanted, all that lies in one is one place."""
+"""Prefix length by which IPv6 peers are grouped for subnet diversity.
+
+A provider has one /32 for all its customers, and anyone can get one for a few hundred euros a year.
+"""
 
 Address: TypeAlias = IPv4Address | IPv6Address
 Subnet: TypeAlias = IPv4Network | IPv6Network
@@ -29,7 +33,7 @@ _AT_HOME: Final = tuple(
     for text in (
         "127.0.0.0/8",
         "10.0.0.0/8",
-        "100.64.0.0/10",  # RFC 6598: between a provider's routers and its customers'
+        "100.64.0.0/10",  # RFC 6598: carrier-grade NAT
         "172.16.0.0/12",
         "192.168.0.0/16",
         "169.254.0.0/16",
@@ -41,9 +45,9 @@ _AT_HOME: Final = tuple(
 
 
 def read_ip(text: str) -> Address | None:
-    """Return the IP address that `text` is; None for anything else.
+    """Parse an IP address, or return None if `text` is not one.
 
-    An IPv4 address written as IPv6 is the IPv4 address, or there would be two names for one host.
+    An IPv4-mapped IPv6 address is returned as IPv4, so that one host cannot have two addresses.
     """
     try:
         found = ip_address(text)
@@ -54,39 +58,43 @@ def read_ip(text: str) -> Address | None:
 
 
 def ip_in(multiaddr: str) -> Address | None:
-    """Return the IP address that a multiaddr begins with; None where it begins with a name."""
+    """Return the IP address at the start of a multiaddr, or None if it starts otherwise."""
     match = _IP.match(multiaddr)
     return None if match is None else read_ip(match[1])
 
 
 def subnet_of(address: Address) -> Subnet:
-    """Return what one owner commonly has whole: the /24 of an IPv4, the /48 of an IPv6 address."""
+    """Return the subnet that one owner typically controls: a /24 in IPv4, a /48 in IPv6."""
     bits = SUBNET_BITS_V4 if isinstance(address, IPv4Address) else SUBNET_BITS_V6
     return ip_network((address, bits), strict=False)
 
 
 def place_at(address: Address) -> Subnet:
-    """Return what is one place where several are wanted: IPv4 by the /24, IPv6 by the /32."""
+    """Return an address's network group for peer diversity: a /24 in IPv4, a /32 in IPv6."""
     bits = SUBNET_BITS_V4 if isinstance(address, IPv4Address) else PLACE_BITS_V6
     return ip_network((address, bits), strict=False)
 
 
 def owner_of(text: str) -> str:
-    """Return under which name an IP address is counted: an IPv6 one with its whole net."""
+    """Return the rate limit key of an IP address: its /48 for IPv6, otherwise `text` itself."""
     found = read_ip(text)
     return text if not isinstance(found, IPv6Address) else str(subnet_of(found))
 
 
 def is_at_home(address: Address) -> bool:
-    """Tell whether the address means something only on this machine, in a house, or at a provider.
+    """Return whether an address is loopback, link-local, private or carrier-grade NAT.
 
-    The world cannot dial it, and whoever is seen there shares it with others.
+    Such an address cannot be dialled from the internet, and its subnet is shared with other
+    devices.
     """
     return any(address in net for net in _AT_HOME if net.version == address.version)
 
 
 def distance_of_dial(multiaddr: str) -> int:
-    """Return how late an own address is tried: public, at home, by relay, this machine's alone."""
+    """Return the sort key of one of this node's multiaddrs. Lower values are dialled first.
+
+    The order is public (0), private (1), relayed (2) and loopback (3).
+    """
     if "/p2p-circuit" in multiaddr:
         return 2
     address = ip_in(multiaddr)
@@ -96,7 +104,7 @@ def distance_of_dial(multiaddr: str) -> int:
 
 
 def read_subnet(text: str) -> Subnet | None:
-    """Return the subnet that `text` is, as 10.0.0.0/24; None for anything else."""
+    """Parse a subnet in CIDR notation, such as 10.0.0.0/24, or return None if it is invalid."""
     if "/" not in text:
         return None
     try:
@@ -105,25 +113,25 @@ def read_subnet(text: str) -> Subnet | None:
         return None
 
 
-# Which router this machine reaches the world by, and which IPv6 addresses of its own last.
+# Finding the default router, and this machine's short-lived IPv6 addresses.
 #
-# Linux tells both in files (proc(5); include/uapi/linux/if_addr.h for the flags). On macOS `route`
-# names the router (route(8)); its IPv6 one is not looked for there.
+# Linux exposes both in files (see proc(5), and include/uapi/linux/if_addr.h for the flags). On
+# macOS, route(8) reports the IPv4 router, and the IPv6 router is not looked up.
 
 _PROC_NET: Final = Path("/proc/net")
 _GATEWAY: Final = 0x2
-"""RTF_GATEWAY: the route leads through another machine."""
+"""The RTF_GATEWAY route flag: the route goes through a gateway."""
 _PASSING: Final = 0x01 | 0x08 | 0x20 | 0x40
-"""IFA_F_TEMPORARY, DADFAILED, DEPRECATED, TENTATIVE: gone tomorrow, or not ours yet."""
+"""Flags of unstable IPv6 addresses: IFA_F_TEMPORARY, DADFAILED, DEPRECATED and TENTATIVE."""
 
 
 @dataclass(frozen=True, slots=True)
 class Router:
-    """A machine through which all leads that is not at home.
+    """The default gateway of this machine.
 
     Attributes:
-        address: its own.
-        interface: by which it is reached; "" where that is not needed.
+        address: the gateway's IP address.
+        interface: the network interface through which it is reached, or "" if not needed.
     """
 
     address: Address
@@ -131,7 +139,7 @@ class Router:
 
 
 def routes_v4_in(text: str) -> Router | None:
-    """Return the router of the default route in /proc/net/route with the lowest metric."""
+    """Return the lowest-metric default gateway in the text of /proc/net/route, or None."""
     found: list[tuple[int, Router]] = []
     for line in text.splitlines()[1:]:
         interface, to, gateway, flags, _, _, metric, mask, *_ = line.split()
@@ -142,7 +150,7 @@ def routes_v4_in(text: str) -> Router | None:
 
 
 def routes_v6_in(text: str) -> Router | None:
-    """Return the router of the default route in /proc/net/ipv6_route with the lowest metric."""
+    """Return the lowest-metric default gateway in the text of /proc/net/ipv6_route, or None."""
     found: list[tuple[int, Router]] = []
     for line in text.splitlines():
         to, bits, _, _, gateway, metric, _, _, flags, interface = line.split()
@@ -153,7 +161,7 @@ def routes_v6_in(text: str) -> Router | None:
 
 
 def passing_in(text: str) -> set[str]:
-    """Return the addresses in /proc/net/if_inet6 that will not last, or are not in use yet."""
+    """Return the temporary, deprecated or unusable addresses in a /proc/net/if_inet6 text."""
     found = set()
     for line in text.splitlines():
         address, _, _, _, flags, _ = line.split()
@@ -163,14 +171,14 @@ def passing_in(text: str) -> set[str]:
 
 
 def router_v4() -> Router | None:
-    """Return the router for IPv4; None if there is none, or the system does not say."""
+    """Return the default IPv4 gateway, or None if there is none or it cannot be determined."""
     if routes := _read("route"):
         return routes_v4_in(routes)
     route = shutil.which("route", path="/sbin:/usr/sbin")
     if route is None:
         return None
     with suppress(OSError, subprocess.SubprocessError):
-        done = subprocess.run(  # noqa: S603 - the system's own, with fixed words
+        done = subprocess.run(  # noqa: S603 - a system program with fixed arguments
             [route, "-n", "get", "default"], capture_output=True, text=True, timeout=5, check=False
         )
         for line in done.stdout.splitlines():
@@ -181,17 +189,17 @@ def router_v4() -> Router | None:
 
 
 def router_v6() -> Router | None:
-    """Return the router for IPv6; None if there is none, or the system does not say."""
+    """Return the default IPv6 gateway, or None if there is none or it cannot be determined."""
     return routes_v6_in(_read("ipv6_route"))
 
 
 def passing_addresses() -> set[str]:
-    """Return those of this machine's IPv6 addresses by which nobody should be invited."""
+    """Return this machine's short-lived IPv6 addresses, which should not appear in invites."""
     return passing_in(_read("if_inet6"))
 
 
 def _read(name: str) -> str:
-    """Return a file of the network that this process is in; "" where the system has none."""
+    """Return the text of a file in /proc/net, or "" if it cannot be read."""
     try:
         return (_PROC_NET / name).read_text("ascii")
     except OSError:
