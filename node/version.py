@@ -22,16 +22,16 @@ RELEASE: Final = "0.1.0"
 """The latest released version. Update it in the commit that gets the release tag."""
 _ARCHIVED: Final = "$Format:%ct %H %D$"
 """Placeholder that `git archive` replaces with the commit's details. See gitattributes(5)."""
-_GIT_WITHIN_S: Final = 10
+_GIT_TIMEOUT_S: Final = 10
 
 
 @cache
 def own_version() -> str:
     """Return passby's version. The result is cached, so a later upgrade does not change it."""
-    found = of_checkout(Path(__file__).resolve().parent.parent) or _of_commit(_ARCHIVED)
-    found = found or _of_sdist()
+    version = of_checkout(Path(__file__).resolve().parent.parent) or _of_commit(_ARCHIVED)
+    version = version or _of_sdist()
     with suppress(metadata.PackageNotFoundError):
-        return found or metadata.version("passby")
+        return version or metadata.version("passby")
     return RELEASE
 
 
@@ -39,18 +39,18 @@ def of_checkout(folder: Path) -> str | None:
     """Return the version of the git checkout whose root is `folder`, or None if unknown."""
     if not (folder / ".git").exists():
         return None
-    asked = ["log", "-1", "--no-show-signature", "--decorate=short", "--format=%ct %H %D"]
+    git_args = ["log", "-1", "--no-show-signature", "--decorate=short", "--format=%ct %H %D"]
     try:
-        said = subprocess.run(  # noqa: S603 - fixed arguments
-            ["git", "--git-dir", str(folder / ".git"), *asked],  # noqa: S607 - git is found on PATH
+        result = subprocess.run(  # noqa: S603 - fixed arguments
+            ["git", "--git-dir", str(folder / ".git"), *git_args],  # noqa: S607 - git is found on PATH
             capture_output=True,
             check=True,
             stdin=subprocess.DEVNULL,
-            timeout=_GIT_WITHIN_S,
+            timeout=_GIT_TIMEOUT_S,
         )
     except (OSError, subprocess.SubprocessError):
         return None
-    return _of_commit(said.stdout.decode(errors="replace"))
+    return _of_commit(result.stdout.decode(errors="replace"))
 
 
 def _of_sdist() -> str | None:
@@ -64,11 +64,11 @@ def _of_sdist() -> str | None:
     return None
 
 
-def _of_commit(said: str) -> str | None:
-    commit = re.match(r"(\d+) ([0-9a-f]{7})", said)
+def _of_commit(log_line: str) -> str | None:
+    commit = re.match(r"(\d+) ([0-9a-f]{7})", log_line)
     if commit is None:
         return None
-    if tag := re.search(r"tag: v(\d+\.\d+\.\d+)(,|$)", said):
+    if tag := re.search(r"tag: v(\d+\.\d+\.\d+)(,|$)", log_line):
         return tag[1]
     return f"{RELEASE}+{time.strftime('%Y%m%d%H%M%S', time.gmtime(int(commit[1])))}.g{commit[2]}"
 

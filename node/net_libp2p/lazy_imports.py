@@ -48,10 +48,10 @@ class _StandIn(type):
         return resolve_name(cls.__name__)(*args, **options)
 
 
-def _stand_in(within: str, name: str) -> type:
+def _stand_in(parent: str, name: str) -> type:
     if name.startswith("_"):  # `typing` and the import system probe for special attributes
         raise AttributeError(name)
-    return _StandIn(f"{within}.{name}", (), {})
+    return _StandIn(f"{parent}.{name}", (), {})
 
 
 def open_package(name: str) -> None:
@@ -64,8 +64,8 @@ def open_package(name: str) -> None:
     spec = find_spec(name)
     if spec is None or spec.loader is None:
         raise ModuleNotFoundError(f"No module named {name!r}", name=name)
-    package, run = module_from_spec(spec), spec.loader.exec_module
-    running, begun = threading.RLock(), list[str]()
+    package, exec_module = module_from_spec(spec), spec.loader.exec_module
+    import_lock, started = threading.RLock(), list[str]()
 
     def load_attribute(attribute: str) -> Any:
         if attribute.startswith("__") and attribute not in ("__all__", "__version__"):
@@ -73,13 +73,13 @@ def open_package(name: str) -> None:
         if not attribute.startswith("__") and find_spec(f"{name}.{attribute}") is not None:
             return import_module(f"{name}.{attribute}")
         # Other threads wait for the import. After a failure, the next access retries it.
-        with running:
-            if not begun:
-                begun.append(name)
+        with import_lock:
+            if not started:
+                started.append(name)
                 try:
-                    run(package)
+                    exec_module(package)
                 except BaseException:
-                    begun.clear()
+                    started.clear()
                     raise
         if attribute not in vars(package):
             raise AttributeError(f"module {name!r} has no attribute {attribute!r}")
@@ -87,6 +87,6 @@ def open_package(name: str) -> None:
 
     vars(package)["__getattr__"] = load_attribute
     sys.modules[name] = package
-    above, _, own = name.rpartition(".")
-    if above:
-        setattr(sys.modules[above], own, package)
+    parent, _, short_name = name.rpartition(".")
+    if parent:
+        setattr(sys.modules[parent], short_name, package)

@@ -263,9 +263,9 @@ class RelayingNetwork(Network, Protocol):
 
 def ip_of(network: Network, peer: PeerId) -> Address | None:
     """Return a peer's IP address, or None if it is disconnected or only relayed."""
-    found = network.peers().get(peer)
-    ends = () if found is None else found.addresses
-    return next((ip for end in ends if (ip := ip_in(end)) is not None), None)
+    connection = network.peers().get(peer)
+    addresses = () if connection is None else connection.addresses
+    return next((ip for address in addresses if (ip := ip_in(address)) is not None), None)
 
 
 class DialError(LocalError):

@@ -85,7 +85,7 @@ class _SavedPeer(msgspec.Struct, frozen=True):
     reached_ms: int = 0
 
 
-class _File(msgspec.Struct, frozen=True):
+class _KnownPeersFile(msgspec.Struct, frozen=True):
     peers: tuple[_SavedPeer, ...] = ()
     anchors: Annotated[tuple[_SavedPeer, ...], msgspec.Meta(max_length=ANCHORS)] = ()
 
@@ -122,42 +122,45 @@ def place_of(peer: str, ends: Sequence[str]) -> str:
     The group is the peer's subnet, or else its relay, or else its own id. All peers behind one
     relay share a group, or a single relay could pose as many networks.
     """
-    through = (end for end in ends if "/p2p-circuit" in end)
-    return place_in(ends) or next(through, peer)
+    relayed = (address for address in ends if "/p2p-circuit" in address)
+    return place_in(ends) or next(relayed, peer)
 
 
 def place_in(addresses: Iterable[str]) -> str | None:
     """Return the subnet (see `place_at`) of the first multiaddr with an IP address, or None."""
-    return next((found for text in addresses if (found := _place(text)) is not None), None)
+    return next((subnet for text in addresses if (subnet := _subnet_name(text)) is not None), None)
 
 
 @lru_cache(maxsize=4 * KNOWN_MAX)
-def _place(text: str) -> str | None:
-    found = ip_in(text)
-    return None if found is None else str(place_at(found))
+def _subnet_name(address: str) -> str | None:
+    ip = ip_in(address)
+    return None if ip is None else str(place_at(ip))
 
 
 class KnownPeers:
     """The address book of candidate peers to dial, limited to KNOWN_MAX entries."""
 
     def __init__(self, path: Path | None = None, dice: random.Random | None = None) -> None:
-        self._file: PrivateFile[_File] = PrivateFile(path, _File, _File())
-        self._dice = dice or random.Random()  # noqa: S311  # jitter, not a secret
+        self._file: PrivateFile[_KnownPeersFile] = PrivateFile(
+            path, _KnownPeersFile, _KnownPeersFile()
+        )
+        self._rng = dice or random.Random()  # noqa: S311  # jitter, not a secret
         saved = self._file.read()
-        self._held = {
-            one.peer: KnownPeer(one.peer, one.addresses, reached_ms=one.reached_ms)
-            for one in saved.peers[:KNOWN_SAVED_MAX]
+        self._entries = {
+            stored.peer: KnownPeer(stored.peer, stored.addresses, reached_ms=stored.reached_ms)
+            for stored in saved.peers[:KNOWN_SAVED_MAX]
         }
         self.anchors: tuple[KnownPeer, ...] = tuple(
-            KnownPeer(one.peer, one.addresses, reached_ms=one.reached_ms) for one in saved.anchors
+            KnownPeer(stored.peer, stored.addresses, reached_ms=stored.reached_ms)
+            for stored in saved.anchors
         )
 
     @property
     def count(self) -> int:
-        return len(self._held)
+        return len(self._entries)
 
     def get(self, peer: str) -> KnownPeer | None:
-        return self._held.get(peer)
+        return self._entries.get(peer)
 
     def tell(self, peer: str, addresses: Sequence[str], teller: str) -> bool:
         """Record unverified addresses for `peer`, as reported by the peer `teller`.
@@ -167,62 +170,62 @@ class KnownPeers:
         verified address, and a third party's report never displaces addresses that the peer gave
         itself.
         """
-        fresh = tuple(dict.fromkeys(addresses))[:KNOWN_ADDRESSES_MAX]
-        held = self._held.get(peer)
-        if held is not None:
-            if not held.reached_ms or held.tries:
-                sure = _sure(held, teller)
-                held.addresses = tuple(dict.fromkeys((*sure, *fresh, *held.addresses)))[
+        reported = tuple(dict.fromkeys(addresses))[:KNOWN_ADDRESSES_MAX]
+        entry = self._entries.get(peer)
+        if entry is not None:
+            if not entry.reached_ms or entry.tries:
+                protected = _protected_addresses(entry, teller)
+                entry.addresses = tuple(dict.fromkeys((*protected, *reported, *entry.addresses)))[
                     :KNOWN_ADDRESSES_MAX
                 ]
-                if teller == peer and not held.reached_ms:
-                    held.teller = teller
+                if teller == peer and not entry.reached_ms:
+                    entry.teller = teller
             return True
-        if not fresh or sum(one.teller == teller for one in self._held.values()) >= (
+        if not reported or sum(other.teller == teller for other in self._entries.values()) >= (
             KNOWN_PER_TELLER_MAX
         ):
             return False
-        if len(self._held) >= KNOWN_MAX:
-            hearsay = [one for one in self._held.values() if not one.reached_ms]
-            if not hearsay:
+        if len(self._entries) >= KNOWN_MAX:
+            unverified = [other for other in self._entries.values() if not other.reached_ms]
+            if not unverified:
                 return False
             # Evict the oldest entry of the largest group, so a flood from one subnet evicts itself.
-            crowd = Counter(one.place for one in hearsay)
-            del self._held[max(hearsay, key=lambda one: crowd[one.place]).peer]
-        self._held[peer] = KnownPeer(peer, fresh, teller)
+            group_sizes = Counter(other.place for other in unverified)
+            del self._entries[max(unverified, key=lambda other: group_sizes[other.place]).peer]
+        self._entries[peer] = KnownPeer(peer, reported, teller)
         return True
 
     def reached(self, peer: str, address: str, now_ms: int) -> None:
         """Record a successful dial of `peer` at `address`, which verifies that address."""
-        held = self._held.pop(peer, None) or KnownPeer(peer, ())
-        held.addresses = tuple(dict.fromkeys((address, *held.addresses)))[:KNOWN_ADDRESSES_MAX]
-        held.reached_ms, held.tries, held.teller = now_ms, 0, ""
-        self._held[peer] = held
-        while len(self._held) > KNOWN_MAX:
-            oldest = min(self._held.values(), key=lambda one: one.reached_ms)
-            del self._held[oldest.peer]
+        entry = self._entries.pop(peer, None) or KnownPeer(peer, ())
+        entry.addresses = tuple(dict.fromkeys((address, *entry.addresses)))[:KNOWN_ADDRESSES_MAX]
+        entry.reached_ms, entry.tries, entry.teller = now_ms, 0, ""
+        self._entries[peer] = entry
+        while len(self._entries) > KNOWN_MAX:
+            oldest = min(self._entries.values(), key=lambda other: other.reached_ms)
+            del self._entries[oldest.peer]
 
     def failed(self, peer: str, now_s: float) -> None:
         """Record a failed dial, and back off exponentially with a jitter of ±50%.
 
         The peer is removed after too many failures. See SEEK_TRIES_MAX.
         """
-        held = self._held.get(peer)
-        if held is None:
+        entry = self._entries.get(peer)
+        if entry is None:
             return
-        held.tries += 1
-        if held.tries >= SEEK_TRIES_MAX * (2 if held.reached_ms else 1):
-            del self._held[peer]
+        entry.tries += 1
+        if entry.tries >= SEEK_TRIES_MAX * (2 if entry.reached_ms else 1):
+            del self._entries[peer]
             return
-        wait_s = min(SEEK_BACKOFF_MAX_S, SEEK_BACKOFF_FIRST_S * 2 ** min(held.tries - 1, 16))
-        held.not_before_s = now_s + wait_s * (0.5 + self._dice.random())
+        backoff_s = min(SEEK_BACKOFF_MAX_S, SEEK_BACKOFF_FIRST_S * 2 ** min(entry.tries - 1, 16))
+        entry.not_before_s = now_s + backoff_s * (0.5 + self._rng.random())
 
     def candidates(self, connected: Collection[str], now_s: float) -> list[KnownPeer]:
         """Return the known peers that are neither connected nor in their backoff period."""
         return [
-            one
-            for one in self._held.values()
-            if one.peer not in connected and one.not_before_s <= now_s
+            entry
+            for entry in self._entries.values()
+            if entry.peer not in connected and entry.not_before_s <= now_s
         ]
 
     def set_anchors(self, anchors: Iterable[KnownPeer]) -> None:
@@ -235,30 +238,31 @@ class KnownPeers:
         Unverified addresses are not saved, because peers will report them again. A write error is
         logged.
         """
-        proven = sorted(
-            (one for one in self._held.values() if one.reached_ms), key=lambda one: -one.reached_ms
+        verified = sorted(
+            (entry for entry in self._entries.values() if entry.reached_ms),
+            key=lambda entry: -entry.reached_ms,
         )
-        file = _File(
-            tuple(_saved(one) for one in proven[:KNOWN_SAVED_MAX]),
-            tuple(_saved(one) for one in self.anchors),
+        contents = _KnownPeersFile(
+            tuple(_to_saved_peer(entry) for entry in verified[:KNOWN_SAVED_MAX]),
+            tuple(_to_saved_peer(entry) for entry in self.anchors),
         )
-        if file == self._file.read():
+        if contents == self._file.read():
             return
         try:
-            self._file.write(file)
+            self._file.write(contents)
         except LocalError as error:
             log.warning("known peers cannot be saved: %s", error)
 
 
-def _sure(held: KnownPeer, teller: str) -> tuple[str, ...]:
+def _protected_addresses(entry: KnownPeer, teller: str) -> tuple[str, ...]:
     """Return the addresses of a known peer that a report from `teller` must not displace."""
-    if held.reached_ms:
-        return held.addresses[:1]
-    return held.addresses if held.teller == held.peer != teller else ()
+    if entry.reached_ms:
+        return entry.addresses[:1]
+    return entry.addresses if entry.teller == entry.peer != teller else ()
 
 
-def _saved(one: KnownPeer) -> _SavedPeer:
-    return _SavedPeer(one.peer, one.addresses, one.reached_ms)
+def _to_saved_peer(entry: KnownPeer) -> _SavedPeer:
+    return _SavedPeer(entry.peer, entry.addresses, entry.reached_ms)
 
 
 # Past peers: the identities and addresses of peers that this node has been connected to.
@@ -267,7 +271,7 @@ def _saved(one: KnownPeer) -> _SavedPeer:
 # one. Strangers are evicted before people whom the user knows, starting with the largest network
 # group.
 
-_Signed = Annotated[bytes, msgspec.Meta(max_length=PEER_RECORD_MAX)]
+_SignedRecord = Annotated[bytes, msgspec.Meta(max_length=PEER_RECORD_MAX)]
 
 
 class _SavedNeighbour(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -277,7 +281,7 @@ class _SavedNeighbour(msgspec.Struct, frozen=True, omit_defaults=True):
     dialled: Annotated[tuple[_AddressText, ...], msgspec.Meta(max_length=PAST_DIALLED_MAX)] = ()
     told: Annotated[tuple[_AddressText, ...], msgspec.Meta(max_length=EXCHANGE_OWN_MAX)] = ()
     told_ms: int = 0
-    records: Annotated[tuple[_Signed, ...], msgspec.Meta(max_length=EXCHANGE_OWN_MAX)] = ()
+    records: Annotated[tuple[_SignedRecord, ...], msgspec.Meta(max_length=EXCHANGE_OWN_MAX)] = ()
 
 
 class _NeighboursFile(msgspec.Struct, frozen=True):
@@ -323,10 +327,12 @@ class PastNeighbours:
         self._file: PrivateFile[_NeighboursFile] = PrivateFile(
             path, _NeighboursFile, _NeighboursFile()
         )
-        self._held = {one.peer: _opened(one) for one in self._file.read().neighbours}
-        self._is_saved = path is not None
+        self._entries = {
+            stored.peer: _from_saved_neighbour(stored) for stored in self._file.read().neighbours
+        }
+        self._is_persistent = path is not None
         self._saved_ms = 0
-        self._has_news = False
+        self._is_dirty = False
         self.is_known: Callable[[bytes], bool] = lambda _author: False
         """Callback: whether the user knows an author, for example by a vouch or an open trade."""
 
@@ -335,20 +341,20 @@ class PastNeighbours:
         return bool(one.author) and self.is_known(bytes.fromhex(one.author))
 
     def get(self, peer: str) -> PastNeighbour | None:
-        return self._held.get(peer)
+        return self._entries.get(peer)
 
     def away(self, here: Collection[str]) -> list[PastNeighbour]:
         """Return the past peers not in `here`: known people first, then most recently seen."""
-        away = [one for one in self._held.values() if one.peer not in here]
-        return sorted(away, key=lambda one: (not self.knows(one), -one.seen_ms))
+        away = [entry for entry in self._entries.values() if entry.peer not in here]
+        return sorted(away, key=lambda entry: (not self.knows(entry), -entry.seen_ms))
 
     def begin_with(self, known: Iterable[KnownPeer]) -> None:
         """Seed an empty store with verified known peers, as saved by older versions of passby."""
-        if not self._held:
-            for one in known:
-                if one.reached_ms:
-                    at = one.addresses[:PAST_DIALLED_MAX]
-                    self._remember(one.peer, one.reached_ms).dialled = at
+        if not self._entries:
+            for entry in known:
+                if entry.reached_ms:
+                    addresses = entry.addresses[:PAST_DIALLED_MAX]
+                    self._add(entry.peer, entry.reached_ms).dialled = addresses
 
     def seen(
         self, peer: str, now_ms: int, author: bytes | None = None, dialled: str | None = None
@@ -357,43 +363,43 @@ class PastNeighbours:
 
         A new entry is created only if this node dialled the peer or the user knows its author.
         """
-        held = self._held.get(peer)
-        if held is None:
+        entry = self._entries.get(peer)
+        if entry is None:
             if dialled is None and (author is None or not self.is_known(author)):
                 return
-            held = self._remember(peer, now_ms)
-        held.seen_ms = now_ms
-        if author is not None and author.hex() != held.author:
-            held.author, self._has_news = author.hex(), True
+            entry = self._add(peer, now_ms)
+        entry.seen_ms = now_ms
+        if author is not None and author.hex() != entry.author:
+            entry.author, self._is_dirty = author.hex(), True
         if dialled is not None and len(dialled) <= MULTIADDR_MAX:
-            held.dialled = tuple(dict.fromkeys((dialled, *held.dialled)))[:PAST_DIALLED_MAX]
-            self._has_news = True
+            entry.dialled = tuple(dict.fromkeys((dialled, *entry.dialled)))[:PAST_DIALLED_MAX]
+            self._is_dirty = True
 
     def says(
         self, peer: str, addresses: Sequence[str], records: Sequence[PeerRecord], now_ms: int
     ) -> None:
         """Record the addresses that a connected peer announced, and its signed records of them."""
-        held = self._held.get(peer)
-        if held is None:
+        entry = self._entries.get(peer)
+        if entry is None:
             if not addresses:
                 return
-            held = self._remember(peer, now_ms)
-        self._has_news = self._has_news or held.told != tuple(addresses)
-        held.told, held.records = tuple(addresses), _latest(records)
-        held.told_ms = held.records[0].at_ms if held.records else now_ms
+            entry = self._add(peer, now_ms)
+        self._is_dirty = self._is_dirty or entry.told != tuple(addresses)
+        entry.told, entry.records = tuple(addresses), _latest_records(records)
+        entry.told_ms = entry.records[0].at_ms if entry.records else now_ms
 
-    def _remember(self, peer: str, now_ms: int) -> PastNeighbour:
-        self._has_news = True
-        while len(self._held) >= PAST_MAX:
-            strangers = [one for one in self._held.values() if not self.knows(one)]
-            crowd = Counter(_place_of(one) for one in strangers)
-            leaving = min(
-                strangers or self._held.values(),
-                key=lambda one: (-crowd[_place_of(one)], one.seen_ms),
+    def _add(self, peer: str, now_ms: int) -> PastNeighbour:
+        self._is_dirty = True
+        while len(self._entries) >= PAST_MAX:
+            strangers = [other for other in self._entries.values() if not self.knows(other)]
+            group_sizes = Counter(_group_of(other) for other in strangers)
+            evicted = min(
+                strangers or self._entries.values(),
+                key=lambda other: (-group_sizes[_group_of(other)], other.seen_ms),
             )
-            del self._held[leaving.peer]
-        held = self._held[peer] = PastNeighbour(peer, now_ms)
-        return held
+            del self._entries[evicted.peer]
+        entry = self._entries[peer] = PastNeighbour(peer, now_ms)
+        return entry
 
     def hear(self, records: Iterable[PeerRecord], now_ms: int) -> set[str]:
         """Store peer records that another peer has forwarded, and return the updated peers.
@@ -401,72 +407,86 @@ class PastNeighbours:
         A record is accepted only if it is about a past peer, has a plausible date and is newer than
         that peer's last announcement.
         """
-        fresh: dict[str, list[PeerRecord]] = {}
+        accepted: dict[str, list[PeerRecord]] = {}
         for record in records:
-            held = self._held.get(record.peer)
-            is_dated = now_ms - PAST_FOR_S * 1000 < record.at_ms < now_ms + FUTURE_MS
-            if held is not None and is_dated and record.at_ms > held.told_ms:
-                fresh.setdefault(record.peer, []).append(record)
-        for peer, found in fresh.items():
-            held, latest = self._held[peer], _latest(found)
-            held.told, held.records = tuple(one.address for one in latest), latest
-            held.told_ms, self._has_news = latest[0].at_ms, True
-        return set(fresh)
+            entry = self._entries.get(record.peer)
+            has_valid_date = now_ms - PAST_FOR_S * 1000 < record.at_ms < now_ms + FUTURE_MS
+            if entry is not None and has_valid_date and record.at_ms > entry.told_ms:
+                accepted.setdefault(record.peer, []).append(record)
+        for peer, peer_records in accepted.items():
+            entry, latest = self._entries[peer], _latest_records(peer_records)
+            entry.told, entry.records = tuple(newest.address for newest in latest), latest
+            entry.told_ms, self._is_dirty = latest[0].at_ms, True
+        return set(accepted)
 
     def records_of(self, peer: str, now_ms: int) -> tuple[PeerRecord, ...]:
         """Return a past peer's signed address records, or () if they are too old to forward."""
-        held = self._held.get(peer)
-        if held is None or held.told_ms < now_ms - PAST_FOR_S * 1000:
+        entry = self._entries.get(peer)
+        if entry is None or entry.told_ms < now_ms - PAST_FOR_S * 1000:
             return ()
-        return held.records
+        return entry.records
 
     async def save(self, now_ms: int, *, at_end: bool = False) -> None:
         """Save the store if it has changed, if a periodic save is due, or if `at_end` is set.
 
         Also removes strangers that have been away for PAST_FOR_S. A write error is logged.
         """
-        since_ms = now_ms - self._saved_ms
-        if not (self._has_news or at_end or since_ms >= PAST_SAVED_EVERY_S * 1000):
+        elapsed_ms = now_ms - self._saved_ms
+        if not (self._is_dirty or at_end or elapsed_ms >= PAST_SAVED_EVERY_S * 1000):
             return
-        self._has_news, self._saved_ms = False, now_ms
-        for one in list(self._held.values()):
-            if one.seen_ms < now_ms - PAST_FOR_S * 1000 and not self.knows(one):
-                del self._held[one.peer]
-        if not self._is_saved:
+        self._is_dirty, self._saved_ms = False, now_ms
+        for entry in list(self._entries.values()):
+            if entry.seen_ms < now_ms - PAST_FOR_S * 1000 and not self.knows(entry):
+                del self._entries[entry.peer]
+        if not self._is_persistent:
             return
-        file = _NeighboursFile(tuple(_to_save(one) for one in self._held.values()))
+        contents = _NeighboursFile(
+            tuple(_to_saved_neighbour(entry) for entry in self._entries.values())
+        )
         try:
-            await in_thread(self._file.write, file)
+            await in_thread(self._file.write, contents)
         except LocalError as error:
             log.warning("past neighbours cannot be saved: %s", error)
 
 
-def _latest(records: Sequence[PeerRecord]) -> tuple[PeerRecord, ...]:
+def _latest_records(records: Sequence[PeerRecord]) -> tuple[PeerRecord, ...]:
     """Return the records that share the latest timestamp, at most EXCHANGE_OWN_MAX."""
     at_ms = max((record.at_ms for record in records), default=0)
-    return tuple(one for one in records if one.at_ms == at_ms)[:EXCHANGE_OWN_MAX]
+    return tuple(record for record in records if record.at_ms == at_ms)[:EXCHANGE_OWN_MAX]
 
 
-def _place_of(one: PastNeighbour) -> str:
-    return place_in(one.addresses) or one.peer
+def _group_of(entry: PastNeighbour) -> str:
+    return place_in(entry.addresses) or entry.peer
 
 
-def _opened(one: _SavedNeighbour) -> PastNeighbour:
+def _from_saved_neighbour(stored: _SavedNeighbour) -> PastNeighbour:
     records: list[PeerRecord] = []
-    for raw in one.records:
+    for raw in stored.records:
         try:
             records.append(PeerRecord.parse(raw))
         except RemoteError as error:  # perhaps written by a newer version
-            log.info("a saved address of %s is passed over: %s", one.peer, error)
+            log.info("a saved address of %s is passed over: %s", stored.peer, error)
     return PastNeighbour(
-        one.peer, one.seen_ms, one.author, one.dialled, one.told, one.told_ms, tuple(records)
+        stored.peer,
+        stored.seen_ms,
+        stored.author,
+        stored.dialled,
+        stored.told,
+        stored.told_ms,
+        tuple(records),
     )
 
 
-def _to_save(one: PastNeighbour) -> _SavedNeighbour:
-    raws = tuple(record.raw for record in one.records)
+def _to_saved_neighbour(entry: PastNeighbour) -> _SavedNeighbour:
+    raw_records = tuple(record.raw for record in entry.records)
     return _SavedNeighbour(
-        one.peer, one.seen_ms, one.author, one.dialled, one.told, one.told_ms, raws
+        entry.peer,
+        entry.seen_ms,
+        entry.author,
+        entry.dialled,
+        entry.told,
+        entry.told_ms,
+        raw_records,
     )
 
 
@@ -484,11 +504,15 @@ def to_call(home: Home) -> list[str]:
 
     Only peers that have proved their identity are included, whether inbound or outbound.
     """
-    found: list[str] = []
-    for one in PastNeighbours(home.neighbours_path).away(()):
-        if one.author and one.addresses and len(found) < TO_CALL_MAX:
-            at = (one.dialled or one.addresses)[0]
+    addresses: list[str] = []
+    for entry in PastNeighbours(home.neighbours_path).away(()):
+        if entry.author and entry.addresses and len(addresses) < TO_CALL_MAX:
+            address = (entry.dialled or entry.addresses)[0]
             with suppress(msgspec.ValidationError):  # an invalid address would break the settings
-                whole = at if at.endswith(f"/p2p/{one.peer}") else f"{at}/p2p/{one.peer}"
-                found.append(msgspec.convert(whole, DialAddress))
-    return found
+                full_address = (
+                    address
+                    if address.endswith(f"/p2p/{entry.peer}")
+                    else f"{address}/p2p/{entry.peer}"
+                )
+                addresses.append(msgspec.convert(full_address, DialAddress))
+    return addresses

@@ -104,12 +104,12 @@ class PeerExchange:
         self._cell = cell
         self._around = frozenset(topics_around(cell))
         self._own = own
-        self._willing: dict[PeerId, tuple[int, tuple[str, ...]]] = {}
+        self._shareable: dict[PeerId, tuple[int, tuple[str, ...]]] = {}
         """The cell and addresses of each peer that has agreed to be shared."""
-        self._asks = Buckets[PeerId](
+        self._request_buckets = Buckets[PeerId](
             EXCHANGE_ASKS_PER_HOUR / 3600, EXCHANGE_ASKS_BURST, EXCHANGE_PEERS_MAX
         )
-        self._takes = Buckets[PeerId](
+        self._accept_buckets = Buckets[PeerId](
             EXCHANGE_TAKEN_PER_HOUR / 3600, EXCHANGE_TAKEN_PER_HOUR, EXCHANGE_PEERS_MAX
         )
         network.handle(EXCHANGE_PROTOCOL, self._serve)
@@ -118,39 +118,43 @@ class PeerExchange:
 
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S):
-            asked = parse_peers_asked(await read_framed(stream, EXCHANGE_MAX))
-            cell = asked.cell if _is_topic(asked.cell) else 0
-            self._note(stream.peer, cell, asked.own)
-            allowed = self._asks.take(stream.peer, trio.current_time())
-            told = self._told_to(stream.peer, cell) if allowed else []
-            packed = encode_peers_told(told)
+            request = parse_peers_asked(await read_framed(stream, EXCHANGE_MAX))
+            cell = request.cell if _is_topic(request.cell) else 0
+            self._note(stream.peer, cell, request.own)
+            allowed = self._request_buckets.take(stream.peer, trio.current_time())
+            addresses = self._addresses_for(stream.peer, cell) if allowed else []
+            packed = encode_peers_told(addresses)
             await stream.send_all(encode_uvarint(len(packed)) + packed)
 
     def _note(self, peer: PeerId, cell: int, addresses: Sequence[str]) -> None:
         """Store the shareable addresses from a peer's request, replacing its earlier ones."""
-        self._willing.pop(peer, None)
-        seen = ip_of(self._network, peer)
-        fair = tuple(
-            text
-            for text in addresses
-            if peer_in(text) == peer and seen is not None and ip_in(text) == seen
+        self._shareable.pop(peer, None)
+        peer_ip = ip_of(self._network, peer)
+        valid = tuple(
+            address
+            for address in addresses
+            if peer_in(address) == peer and peer_ip is not None and ip_in(address) == peer_ip
         )[:EXCHANGE_OWN_MAX]
-        if not fair:
+        if not valid:
             return
-        while len(self._willing) >= EXCHANGE_PEERS_MAX:
-            del self._willing[next(iter(self._willing))]
-        self._willing[peer] = (cell, fair)
-        self._known.tell(peer, fair, peer)
+        while len(self._shareable) >= EXCHANGE_PEERS_MAX:
+            del self._shareable[next(iter(self._shareable))]
+        self._shareable[peer] = (cell, valid)
+        self._known.tell(peer, valid, peer)
 
-    def _told_to(self, asker: PeerId, cell: int) -> list[str]:
+    def _addresses_for(self, client: PeerId, cell: int) -> list[str]:
         """Return addresses of connected peers around `cell`, most recently announced first."""
-        seen, here = ip_of(self._network, asker), self._network.peers()
-        around = frozenset(topics_around(cell)) if cell else frozenset[int]()
-        told: list[str] = []
-        for peer, (where, addresses) in reversed(self._willing.items()):
-            if peer != asker and peer in here and (where in around or not where or not cell):
-                told.extend(text for text in addresses if may_hear(seen, text))
-        return told[:EXCHANGE_TOLD_MAX]
+        client_ip, connected = ip_of(self._network, client), self._network.peers()
+        nearby_cells = frozenset(topics_around(cell)) if cell else frozenset[int]()
+        shared: list[str] = []
+        for peer, (peer_cell, addresses) in reversed(self._shareable.items()):
+            if (
+                peer != client
+                and peer in connected
+                and (peer_cell in nearby_cells or not peer_cell or not cell)
+            ):
+                shared.extend(address for address in addresses if may_hear(client_ip, address))
+        return shared[:EXCHANGE_TOLD_MAX]
 
     # --- client ------------------------------------------------------------------------
 
@@ -162,18 +166,18 @@ class PeerExchange:
         """
         packed = encode_peers_asked(PeersAsked(self._cell, tuple(self._own())))
         framed = encode_uvarint(len(packed)) + packed
-        answer = await ask(self._network, peer, EXCHANGE_PROTOCOL, framed, EXCHANGE_MAX)
-        taken = 0
-        for text in parse_peers_told(answer):
-            found = peer_in(text)
-            if found in (None, self._network.peer_id) or not may_hear(
-                ip_of(self._network, peer), text
+        response = await ask(self._network, peer, EXCHANGE_PROTOCOL, framed, EXCHANGE_MAX)
+        accepted = 0
+        for address in parse_peers_told(response):
+            reported_peer = peer_in(address)
+            if reported_peer in (None, self._network.peer_id) or not may_hear(
+                ip_of(self._network, peer), address
             ):
                 continue
-            if not self._takes.take(peer, trio.current_time()):
+            if not self._accept_buckets.take(peer, trio.current_time()):
                 break
-            taken += self._known.tell(str(found), [text], peer)
-        return taken
+            accepted += self._known.tell(str(reported_peer), [address], peer)
+        return accepted
 
 
 def may_hear(seen: Address | None, text: str) -> bool:
@@ -209,7 +213,7 @@ NEWS_PROTOCOL: Final = "/passby/where/1"
 
 
 @dataclass(slots=True)
-class _NeighbourTold:
+class _SentUpdate:
     """The last address update that was sent to a connected peer.
 
     Attributes:
@@ -253,48 +257,50 @@ class NewsExchange:
         """Called with the disconnected past peers for which a newer address has arrived."""
         self.on_seen: Callable[[Address], None] = lambda _address: None
         """Called with the IP address at which a peer observes this node."""
-        self._signed: dict[str, PeerRecord] = {}
-        self._told: dict[PeerId, _NeighbourTold] = {}
-        self._telling: set[PeerId] = set()
+        self._own_records: dict[str, PeerRecord] = {}
+        self._last_sent: dict[PeerId, _SentUpdate] = {}
+        self._sending_to: set[PeerId] = set()
         """Peers with an update in progress, or queued behind updates to slow peers."""
         self._missed_by: dict[PeerId, dict[PeerId, int]] = {}
         """Maps peer -> each of its lost peers -> timestamp of the last record forwarded."""
-        self._at_once = trio.CapacityLimiter(NEWS_AT_ONCE)
-        self._takes = Buckets[PeerId](NEWS_PER_HOUR / 3600, NEWS_BURST, NEWS_PEERS_MAX)
+        self._send_limiter = trio.CapacityLimiter(NEWS_AT_ONCE)
+        self._accept_buckets = Buckets[PeerId](NEWS_PER_HOUR / 3600, NEWS_BURST, NEWS_PEERS_MAX)
         network.handle(NEWS_PROTOCOL, self._serve)
 
     # --- scheduling --------------------------------------------------------------------
 
     def begin_anew(self) -> None:
         """Discard this node's signed records, and make an update due for every peer."""
-        self._signed.clear()
-        self._told.clear()
+        self._own_records.clear()
+        self._last_sent.clear()
 
     def due(self, here: Collection[PeerId]) -> list[PeerId]:
         """Return the peers among the connected peers `here` that are due an address update."""
-        for held in (self._told, self._missed_by):
-            for gone in held.keys() - here:
-                del held[gone]
+        for table in (self._last_sent, self._missed_by):
+            for disconnected in table.keys() - here:
+                del table[disconnected]
         now_s, missed = trio.current_time(), frozenset(self.missed())
         return [
-            peer for peer in here if peer not in self._telling and self._is_due(peer, missed, now_s)
+            peer
+            for peer in here
+            if peer not in self._sending_to and self._is_due(peer, missed, now_s)
         ]
 
     def _is_due(self, peer: PeerId, missed: frozenset[PeerId], now_s: float) -> bool:
-        told = self._told.get(peer)
-        if told is None or now_s >= told.again_s:
+        last_update = self._last_sent.get(peer)
+        if last_update is None or now_s >= last_update.again_s:
             return True
-        has_news = bool(missed - told.missed or self._found_for(peer))
-        return has_news and now_s >= told.at_s + NEWS_AGAIN_S
+        has_news = bool(missed - last_update.missed or self._unsent_records_for(peer))
+        return has_news and now_s >= last_update.at_s + NEWS_AGAIN_S
 
-    def _found_for(self, peer: PeerId) -> list[PeerRecord]:
+    def _unsent_records_for(self, peer: PeerId) -> list[PeerRecord]:
         """Return the records of a peer's lost peers that have not been sent to it yet."""
         missed, now_ms = self._missed_by.get(peer, {}), self._clock()
         return [
             record
-            for one, told_ms in missed.items()
-            for record in self._past.records_of(one, now_ms)
-            if record.at_ms > told_ms
+            for lost_peer, sent_ms in missed.items()
+            for record in self._past.records_of(lost_peer, now_ms)
+            if record.at_ms > sent_ms
         ]
 
     # --- sending -----------------------------------------------------------------------
@@ -304,94 +310,106 @@ class NewsExchange:
 
         Peer errors are logged and penalised, not raised.
         """
-        self._telling.add(peer)
+        self._sending_to.add(peer)
         try:
-            async with self._at_once:
-                await self._tell(peer)
+            async with self._send_limiter:
+                await self._send_update(peer)
         finally:
-            self._telling.discard(peer)
+            self._sending_to.discard(peer)
 
-    async def _tell(self, peer: PeerId) -> None:
-        packed = encode_address_news(self._news_for(peer))
+    async def _send_update(self, peer: PeerId) -> None:
+        packed = encode_address_news(self._build_update(peer))
         framed = encode_uvarint(len(packed)) + packed
         try:
-            answer = await ask(self._network, peer, NEWS_PROTOCOL, framed, NEWS_MAX)
-            self._take(peer, parse_address_news(answer))
+            response = await ask(self._network, peer, NEWS_PROTOCOL, framed, NEWS_MAX)
+            self._take(peer, parse_address_news(response))
         except RemoteError as error:
             log.debug("%s does not hear where this node is: %s", peer, error)
-            if error.code is Code.GONE and peer in self._told:
-                self._told[peer].again_s = trio.current_time() + NEWS_AGAIN_S
+            if error.code is Code.GONE and peer in self._last_sent:
+                self._last_sent[peer].again_s = trio.current_time() + NEWS_AGAIN_S
             if error.penalty:
                 self._network.penalise(peer, error.penalty)
 
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S):
             packed = await read_framed(stream, NEWS_MAX)
-            answer = AddressNews()
-            if self._takes.take(stream.peer, trio.current_time()):
+            response = AddressNews()
+            if self._accept_buckets.take(stream.peer, trio.current_time()):
                 self._take(stream.peer, parse_address_news(packed))
-                answer = self._news_for(stream.peer)
-            packed = encode_address_news(answer)
+                response = self._build_update(stream.peer)
+            packed = encode_address_news(response)
             await stream.send_all(encode_uvarint(len(packed)) + packed)
 
-    def _news_for(self, peer: PeerId) -> AddressNews:
+    def _build_update(self, peer: PeerId) -> AddressNews:
         """Build the address update for a peer, and record it as sent."""
-        seen, now_s, now_ms, key = (
+        peer_ip, now_s, now_ms, key = (
             ip_of(self._network, peer),
             trio.current_time(),
             self._clock(),
             self._key(),
         )
-        own = [text for text in self._own() if owner_in(text) and may_hear(seen, text)]
-        own = own[:EXCHANGE_OWN_MAX]
-        records = [] if key is None else self._sign(key, own, now_ms)
-        found = self._found_for(peer)[: NEWS_RECORDS_MAX - len(records)]
-        for record in found:
+        own_addresses = [
+            address for address in self._own() if owner_in(address) and may_hear(peer_ip, address)
+        ]
+        own_addresses = own_addresses[:EXCHANGE_OWN_MAX]
+        records = [] if key is None else self._sign(key, own_addresses, now_ms)
+        forwarded = self._unsent_records_for(peer)[: NEWS_RECORDS_MAX - len(records)]
+        for record in forwarded:
             self._missed_by[peer][record.peer] = record.at_ms
-        records += [record for record in found if may_hear(seen, record.address)]
+        records += [record for record in forwarded if may_hear(peer_ip, record.address)]
         missed = tuple(self.missed())[:NEWS_MISSED_MAX]
-        self._told[peer] = _NeighbourTold(now_s, now_s + NEWS_EVERY_S, frozenset(missed))
-        return AddressNews(str(seen or ""), tuple(own), tuple(records), missed)
+        self._last_sent[peer] = _SentUpdate(now_s, now_s + NEWS_EVERY_S, frozenset(missed))
+        return AddressNews(str(peer_ip or ""), tuple(own_addresses), tuple(records), missed)
 
-    def _sign(self, key: SigningKey, own: Sequence[str], now_ms: int) -> list[PeerRecord]:
+    def _sign(self, key: SigningKey, addresses: Sequence[str], now_ms: int) -> list[PeerRecord]:
         """Return signed records for `own`, all with one timestamp at most NEWS_EVERY_S old."""
-        at_ms = next((record.at_ms for record in self._signed.values()), now_ms)
+        at_ms = next((record.at_ms for record in self._own_records.values()), now_ms)
         if not now_ms - NEWS_EVERY_S * 1000 < at_ms <= now_ms:
-            self._signed.clear()
+            self._own_records.clear()
             at_ms = now_ms
-        for text in own:
-            if text not in self._signed:
-                self._signed[text] = PeerRecord.issue(key, text, at_ms)
-        return [self._signed[text] for text in own]
+        for address in addresses:
+            if address not in self._own_records:
+                self._own_records[address] = PeerRecord.issue(key, address, at_ms)
+        return [self._own_records[address] for address in addresses]
 
     # --- receiving ---------------------------------------------------------------------
 
     def _take(self, peer: PeerId, news: AddressNews) -> None:
-        seen, now_ms, here = (
+        peer_ip, now_ms, connected = (
             ip_of(self._network, peer),
             self._clock(),
             self._network.connected_since(),
         )
-        if peer not in here:
+        if peer not in connected:
             return
-        own = [text for text in news.own if owner_in(text) == peer and self._is_fair(text, seen)]
-        signed = [one for one in news.records if one.peer == peer and one.address in own]
-        self._past.says(peer, own, signed, now_ms)
-        before = self._missed_by.get(peer, {})
-        self._missed_by[peer] = {one: before.get(one, 0) for one in news.missed}
-        away = [one for one in news.records if one.peer not in here and may_hear(seen, one.address)]
-        if moved := self._past.hear(away, now_ms):
+        claimed = [
+            address
+            for address in news.own
+            if owner_in(address) == peer and self._may_claim(address, peer_ip)
+        ]
+        signed = [
+            record for record in news.records if record.peer == peer and record.address in claimed
+        ]
+        self._past.says(peer, claimed, signed, now_ms)
+        previous = self._missed_by.get(peer, {})
+        self._missed_by[peer] = {lost_peer: previous.get(lost_peer, 0) for lost_peer in news.missed}
+        forwarded = [
+            record
+            for record in news.records
+            if record.peer not in connected and may_hear(peer_ip, record.address)
+        ]
+        if moved := self._past.hear(forwarded, now_ms):
             self.on_moved(moved)
-        if (seen_at := read_ip(news.seen_at)) is not None:
-            self.on_seen(seen_at)
+        if (observed_ip := read_ip(news.seen_at)) is not None:
+            self.on_seen(observed_ip)
 
-    def _is_fair(self, address: str, seen: Address | None) -> bool:
+    def _may_claim(self, address: str, peer_ip: Address | None) -> bool:
         """Return whether a peer connected from the IP `seen` may claim `address` as its own."""
         relay = relay_in(address)
         if relay is None:
-            return seen is not None and ip_in(address) == seen
-        through = owner_in(relay) or ""
-        held = self._past.get(through)
-        return (held is not None and relay in held.addresses) or (
-            ip_of(self._network, through) == ip_in(relay)
+            return peer_ip is not None and ip_in(address) == peer_ip
+        relay_peer = owner_in(relay) or ""
+        known_relay = self._past.get(relay_peer)
+        return (known_relay is not None and relay in known_relay.addresses) or (
+            ip_of(self._network, relay_peer) == ip_in(relay)
         )

@@ -67,11 +67,11 @@ def read_opened(
     wanted: WantedPort, way: AskedBy, outer: Address | None, outer_port: int, lifetime_s: int
 ) -> OpenedPort | NotOpened:
     """Validate a router's response and return the mapping, or REFUSED if it is implausible."""
-    is_one = outer is not None and not (
+    is_usable = outer is not None and not (
         outer.is_unspecified or outer.is_multicast or outer.is_loopback or outer.is_link_local
     )
     # `is_reserved` covers 240.0.0.0/4 and other unassigned ranges.
-    if outer is None or not is_one or outer.is_reserved or not outer_port or not lifetime_s:
+    if outer is None or not is_usable or outer.is_reserved or not outer_port or not lifetime_s:
         return NotOpened.REFUSED
     if wanted.own.version != outer.version:
         return NotOpened.REFUSED
@@ -108,7 +108,14 @@ class OpenedPorts:
 
     def opened(self, version: int = 4) -> OpenedPort | None:
         """Return the port mapping for IP version 4 or 6, or None if there is none."""
-        return next((one for own, one in self._opened.items() if own.version == version), None)
+        return next(
+            (
+                mapping
+                for local_address, mapping in self._opened.items()
+                if local_address.version == version
+            ),
+            None,
+        )
 
     def outer_port(self, version: int) -> int:
         """Return the mapped external port for IP version 4 or 6, or 0 if there is none."""
@@ -117,7 +124,11 @@ class OpenedPorts:
 
     def outside(self) -> list[tuple[Address, int]]:
         """Return the external (address, port) of each mapping whose address is public."""
-        return [(one.outer, one.outer_port) for one in self._opened.values() if one.is_outside]
+        return [
+            (mapping.outer, mapping.outer_port)
+            for mapping in self._opened.values()
+            if mapping.is_outside
+        ]
 
     def leave(self) -> None:
         """Record that port mapping is turned off in the settings."""

@@ -108,15 +108,15 @@ class Reachability:
         outer_port: Callable[[int], int] = lambda _version: 0,
     ) -> None:
         self._network = network
-        self._is_home = is_home
+        self._is_private = is_home
         self._outer_port = outer_port
         self._buckets = Buckets[PeerId](REACH_PER_HOUR / 3600, REACH_BURST, REACH_PEERS_MAX)
-        self._dialling = trio.CapacityLimiter(1)
+        self._dial_back_limiter = trio.CapacityLimiter(1)
         self.is_known = trio.Event()
         """Set by `RelayFinder` once reachability is known and any needed relay was asked."""
-        self._looking = trio.Lock()
-        self._next_s = 0.0
-        self._again_s: float = REACH_AGAIN_FIRST_S
+        self._test_lock = trio.Lock()
+        self._next_test_s = 0.0
+        self._retry_delay_s: float = REACH_AGAIN_FIRST_S
         self.found: ReachResult | None = None
         """The latest test result, or None if there is none yet."""
         network.handle(REACH_PROTOCOL, self._serve)
@@ -124,27 +124,29 @@ class Reachability:
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S):
             port = parse_reach_asked(await read_framed(stream, 2))
-            seen = ip_of(self._network, stream.peer)
-            status = await self._dial_back(stream.peer, seen, port)
-            answer = encode_reach_told(status, str(seen or ""))
-            await stream.send_all(encode_uvarint(len(answer)) + answer)
+            client_ip = ip_of(self._network, stream.peer)
+            status = await self._dial_back(stream.peer, client_ip, port)
+            response = encode_reach_told(status, str(client_ip or ""))
+            await stream.send_all(encode_uvarint(len(response)) + response)
 
-    async def _dial_back(self, peer: PeerId, seen: Address | None, port: int) -> ReachStatus:
+    async def _dial_back(self, peer: PeerId, client_ip: Address | None, port: int) -> ReachStatus:
         if (
-            seen is None
+            client_ip is None
             # Checked first, so that a request made while busy does not use up the peer's quota.
-            or self._dialling.available_tokens < 1
+            or self._dial_back_limiter.available_tokens < 1
             or not self._buckets.take(peer, trio.current_time())
         ):
             return ReachStatus.NOT_NOW
-        self._dialling.acquire_nowait()
+        self._dial_back_limiter.acquire_nowait()
         try:
             with trio.fail_after(REACH_DIAL_S):
-                await self._network.probe(f"/ip{seen.version}/{seen}/tcp/{port}/p2p/{peer}")
+                await self._network.probe(
+                    f"/ip{client_ip.version}/{client_ip}/tcp/{port}/p2p/{peer}"
+                )
         except (LocalError, trio.TooSlowError):
             return ReachStatus.NOT_REACHED
         finally:
-            self._dialling.release()
+            self._dial_back_limiter.release()
         return ReachStatus.REACHED
 
     async def known(self) -> None:
@@ -153,7 +155,7 @@ class Reachability:
         Otherwise an invite created just after startup could contain only unusable addresses.
         Returns immediately if no peer outside the LAN is connected.
         """
-        if self._far():
+        if self._public_peers():
             with trio.move_on_after(REACH_KNOWN_S):
                 await self.is_known.wait()
 
@@ -163,21 +165,23 @@ class Reachability:
         A conclusive test is repeated every REACH_EVERY_S, and an inconclusive one with backoff.
         """
         now_s = trio.current_time()
-        if self.found is not None and now_s < self._next_s:
+        if self.found is not None and now_s < self._next_test_s:
             return
-        if self._looking.locked() or not self._far():
+        if self._test_lock.locked() or not self._public_peers():
             return
-        async with self._looking:
+        async with self._test_lock:
             if (await self.ask()).reached is None:
-                self._next_s = trio.current_time() + self._again_s
-                self._again_s = min(2 * self._again_s, REACH_AGAIN_MAX_S)
+                self._next_test_s = trio.current_time() + self._retry_delay_s
+                self._retry_delay_s = min(2 * self._retry_delay_s, REACH_AGAIN_MAX_S)
             else:
-                self._next_s, self._again_s = now_s + REACH_EVERY_S, REACH_AGAIN_FIRST_S
+                self._next_test_s, self._retry_delay_s = now_s + REACH_EVERY_S, REACH_AGAIN_FIRST_S
 
-    def _far(self) -> list[PeerId]:
+    def _public_peers(self) -> list[PeerId]:
         peers = self._network.peers()
         return [
-            peer for peer in peers if (ip := ip_of(self._network, peer)) and not self._is_home(ip)
+            peer
+            for peer in peers
+            if (ip := ip_of(self._network, peer)) and not self._is_private(ip)
         ]
 
     async def ask(self) -> ReachResult:
@@ -185,41 +189,41 @@ class Reachability:
 
         If none of them can run the test now, the previous result is returned.
         """
-        listening = _port(self._network.addresses())
-        port = listening and (self._outer_port(4) or listening)
+        listen_port = _port(self._network.addresses())
+        port = listen_port and (self._outer_port(4) or listen_port)
         peers = self._network.peers()
-        far = self._far()
-        finding = ReachResult(None, port, from_home=bool(peers) and not far)
-        for peer in far[:REACH_ASKED_MAX] if port else ():
+        public_peers = self._public_peers()
+        result = ReachResult(None, port, from_home=bool(peers) and not public_peers)
+        for peer in public_peers[:REACH_ASKED_MAX] if port else ():
             # A peer dials back over the IP version that it is connected by, so use that version's
             # port.
-            seen = ip_of(self._network, peer)
-            opened = 0 if seen is None else self._outer_port(seen.version)
-            port = opened or listening
+            peer_ip = ip_of(self._network, peer)
+            mapped_port = 0 if peer_ip is None else self._outer_port(peer_ip.version)
+            port = mapped_port or listen_port
             packed = encode_reach_asked(port)
             try:
-                answer = await ask(
+                response = await ask(
                     self._network,
                     peer,
                     REACH_PROTOCOL,
                     encode_uvarint(len(packed)) + packed,
                     REACH_ANSWER_MAX,
                 )
-                status, seen_at = parse_reach_told(answer)
+                status, observed_ip = parse_reach_told(response)
             except RemoteError as error:
                 log.debug("%s does not dial back: %s", peer, error)
                 continue
             if status is ReachStatus.NOT_NOW:
                 continue
-            finding = ReachResult(read_ip(seen_at), port, reached=status is ReachStatus.REACHED)
-            if finding.reached:
-                if opened or not peers[peer].is_let_in or finding == self.found:
+            result = ReachResult(read_ip(observed_ip), port, reached=status is ReachStatus.REACHED)
+            if result.reached:
+                if mapped_port or not peers[peer].is_let_in or result == self.found:
                     break
                 # Our router may admit only this peer, because we dialled it from the listening
                 # port.
-                finding = replace(finding, reached=False)
-        if finding.reached is not None or not far or self.found is None:
-            self.found = finding  # otherwise all peers were busy, so keep the previous result
+                result = replace(result, reached=False)
+        if result.reached is not None or not public_peers or self.found is None:
+            self.found = result  # otherwise all peers were busy, so keep the previous result
         return self.found
 
     def forget(self) -> None:
@@ -234,18 +238,20 @@ class Reachability:
                 overrides the mappings of its IP version, because the router may be behind another
                 NAT or may be wrong.
         """
-        found, ends = self.found, list(opened)
-        if found is not None and found.address is not None and found.reached:
-            others = [end for end in ends if end[0].version != found.address.version]
-            ends = [(found.address, found.port), *others]
-        me = self._network.peer_id
-        return [f"/ip{ip.version}/{ip}/tcp/{port}/p2p/{me}" for ip, port in ends]
+        result, endpoints = self.found, list(opened)
+        if result is not None and result.address is not None and result.reached:
+            others = [
+                endpoint for endpoint in endpoints if endpoint[0].version != result.address.version
+            ]
+            endpoints = [(result.address, result.port), *others]
+        own_id = self._network.peer_id
+        return [f"/ip{ip.version}/{ip}/tcp/{port}/p2p/{own_id}" for ip, port in endpoints]
 
 
 def _port(addresses: list[str]) -> int:
     """Return the first TCP port in this node's multiaddrs, or 0 if there is none."""
-    for text in addresses:
-        parts = text.split("/")
+    for address in addresses:
+        parts = address.split("/")
         if len(parts) > 4 and parts[3] == "tcp" and parts[4].isdigit():
             return int(parts[4])
     return 0
@@ -278,8 +284,8 @@ class RelayFinder:
         self._network = network
         self._reach = reach
         self._ask_relay = ask_relay
-        self._is_home = is_home
-        self._again: dict[PeerId, tuple[float, float]] = {}
+        self._is_private = is_home
+        self._retry_schedule: dict[PeerId, tuple[float, float]] = {}
         """Retry schedule of each peer already asked: (time of the next request, next delay)."""
 
     async def run(self) -> None:
@@ -293,20 +299,20 @@ class RelayFinder:
 
     async def look(self) -> None:
         """Request reservations from peers if this node is unreachable and has too few relays."""
-        found = self._reach.found
-        if found is None or found.reached is not False:
+        result = self._reach.found
+        if result is None or result.reached is not False:
             return
-        here = self._network.connected_since()
-        for gone in self._again.keys() - here.keys():
-            del self._again[gone]
+        connected = self._network.connected_since()
+        for disconnected in self._retry_schedule.keys() - connected.keys():
+            del self._retry_schedule[disconnected]
         for peer, address in list(self._candidates()):
-            if len(self._relays()) >= RELAYS_WANTED:
+            if len(self._current_relays()) >= RELAYS_WANTED:
                 return
             now_s = trio.current_time()
-            next_s, wait_s = self._again.get(peer, (now_s, RELAY_AGAIN_FIRST_S))
+            next_s, backoff_s = self._retry_schedule.get(peer, (now_s, RELAY_AGAIN_FIRST_S))
             if now_s < next_s:
                 continue
-            self._again[peer] = now_s + wait_s, min(2 * wait_s, RELAY_AGAIN_MAX_S)
+            self._retry_schedule[peer] = now_s + backoff_s, min(2 * backoff_s, RELAY_AGAIN_MAX_S)
             try:
                 await self._network.probe(address)
                 await self._ask_relay(address)
@@ -315,18 +321,18 @@ class RelayFinder:
             else:
                 log.info("others reach this node through %s", address)
 
-    def _relays(self) -> set[str]:
+    def _current_relays(self) -> set[str]:
         """Return the peer ids of the relays through which this node is currently reachable."""
-        ways = [text.partition("/p2p-circuit/") for text in self._network.addresses()]
-        return {relay.rpartition("/")[2] for relay, found, _ in ways if found}
+        partitions = [address.partition("/p2p-circuit/") for address in self._network.addresses()]
+        return {relay.rpartition("/")[2] for relay, separator, _ in partitions if separator}
 
     def _candidates(self) -> Iterator[tuple[PeerId, str]]:
         """Yield (peer, address) for each possible new relay: outbound peers with a public IP."""
-        kept = self._relays()
-        for peer, found in self._network.peers().items():
-            if found.outbound and not found.is_punched and peer not in kept:
-                for end in found.addresses:
-                    ip = ip_in(end)
-                    if ip is not None and not self._is_home(ip):
-                        yield peer, f"{end}/p2p/{peer}"
+        current_relays = self._current_relays()
+        for peer, connection in self._network.peers().items():
+            if connection.outbound and not connection.is_punched and peer not in current_relays:
+                for address in connection.addresses:
+                    ip = ip_in(address)
+                    if ip is not None and not self._is_private(ip):
+                        yield peer, f"{address}/p2p/{peer}"
                         break

@@ -55,20 +55,20 @@ async def read_framed(stream: Stream, most: int) -> bytes:
     Raises:
         RemoteError: the message is truncated or longer than `most` bytes, or its prefix is invalid.
     """
-    data = bytearray(await _some(stream))
+    data = bytearray(await _receive_chunk(stream))
     while len(data) < _LENGTH_BYTES and min(data) & 0x80:
-        data += await _some(stream)
+        data += await _receive_chunk(stream)
     length, start = read_uvarint(bytes(data[:_LENGTH_BYTES]), 0, most)
     while len(data) < start + length:
-        data += await _some(stream)
+        data += await _receive_chunk(stream)
     return bytes(data[start : start + length])
 
 
-async def _some(stream: Stream) -> bytes:
-    piece = await stream.receive_some()
-    if not piece:
+async def _receive_chunk(stream: Stream) -> bytes:
+    chunk = await stream.receive_some()
+    if not chunk:
         raise RemoteError(Code.MALFORMED, "a message that is cut off", penalty=0)
-    return piece
+    return chunk
 
 
 # Token bucket rate limiters.
@@ -142,17 +142,19 @@ async def connect_first(
     Raises:
         LocalError: no address worked.
     """
-    left = list(dict.fromkeys(addresses))
-    if len(left) == 1 or any(peer_of(one) in network.connected_since() for one in left):
-        return await network.connect(left[0], keep=keep), left[0]
-    while left:
-        found = await _first_to_answer(network, left)
-        if found is None:
+    remaining = list(dict.fromkeys(addresses))
+    if len(remaining) == 1 or any(
+        peer_of(address) in network.connected_since() for address in remaining
+    ):
+        return await network.connect(remaining[0], keep=keep), remaining[0]
+    while remaining:
+        winner = await _first_to_answer(network, remaining)
+        if winner is None:
             break
         try:
-            return await network.connect(found, keep=keep), found
+            return await network.connect(winner, keep=keep), winner
         except LocalError:
-            left.remove(found)
+            remaining.remove(winner)
     raise DialError(
         _("The neighbour answers at none of {count} addresses.", count=len(set(addresses))),
         "See that the neighbour's node is up. If it is, its router lets nobody in: `passby doctor`"
@@ -171,9 +173,9 @@ async def _first_to_answer(network: Network, addresses: list[str]) -> str | None
     Relayed addresses are not probed. The first of them is returned if no direct one responds in
     time.
     """
-    won: list[str] = []
-    direct = [one for one in addresses if "/p2p-circuit" not in one]
-    relayed = [one for one in addresses if "/p2p-circuit" in one]
+    winners: list[str] = []
+    direct = [candidate for candidate in addresses if "/p2p-circuit" not in candidate]
+    relayed = [candidate for candidate in addresses if "/p2p-circuit" in candidate]
     async with trio.open_nursery() as nursery:
 
         async def probe(address: str, failed: trio.Event) -> None:
@@ -182,19 +184,19 @@ async def _first_to_answer(network: Network, addresses: list[str]) -> str | None
             except LocalError:
                 failed.set()
             else:
-                won.append(address)
+                winners.append(address)
                 nursery.cancel_scope.cancel()
 
-        tried = []
+        failure_events = []
         for address in direct:
-            tried.append(trio.Event())
-            nursery.start_soon(probe, address, tried[-1])
+            failure_events.append(trio.Event())
+            nursery.start_soon(probe, address, failure_events[-1])
             with trio.move_on_after(HEAD_START_S):
-                await tried[-1].wait()
+                await failure_events[-1].wait()
         if relayed:
             with trio.move_on_after(RELAY_HEAD_START_S):
-                for failed in tried:
+                for failed in failure_events:
                     await failed.wait()
-            won.append(relayed[0])
+            winners.append(relayed[0])
             nursery.cancel_scope.cancel()
-    return won[0] if won else None
+    return winners[0] if winners else None

@@ -28,7 +28,7 @@ Address: TypeAlias = IPv4Address | IPv6Address
 Subnet: TypeAlias = IPv4Network | IPv6Network
 
 _IP: Final = re.compile(r"/ip[46]/([0-9A-Fa-f.:]+)(?:/|$)", re.ASCII)
-_AT_HOME: Final = tuple(
+_PRIVATE_NETWORKS: Final = tuple(
     ip_network(text)
     for text in (
         "127.0.0.0/8",
@@ -50,11 +50,11 @@ def read_ip(text: str) -> Address | None:
     An IPv4-mapped IPv6 address is returned as IPv4, so that one host cannot have two addresses.
     """
     try:
-        found = ip_address(text)
+        address = ip_address(text)
     except ValueError:
         return None
-    mapped = found.ipv4_mapped if isinstance(found, IPv6Address) else None
-    return mapped or found
+    mapped = address.ipv4_mapped if isinstance(address, IPv6Address) else None
+    return mapped or address
 
 
 def ip_in(multiaddr: str) -> Address | None:
@@ -77,8 +77,8 @@ def place_at(address: Address) -> Subnet:
 
 def owner_of(text: str) -> str:
     """Return the rate limit key of an IP address: its /48 for IPv6, otherwise `text` itself."""
-    found = read_ip(text)
-    return text if not isinstance(found, IPv6Address) else str(subnet_of(found))
+    address = read_ip(text)
+    return text if not isinstance(address, IPv6Address) else str(subnet_of(address))
 
 
 def is_at_home(address: Address) -> bool:
@@ -87,7 +87,7 @@ def is_at_home(address: Address) -> bool:
     Such an address cannot be dialled from the internet, and its subnet is shared with other
     devices.
     """
-    return any(address in net for net in _AT_HOME if net.version == address.version)
+    return any(address in net for net in _PRIVATE_NETWORKS if net.version == address.version)
 
 
 def distance_of_dial(multiaddr: str) -> int:
@@ -119,9 +119,9 @@ def read_subnet(text: str) -> Subnet | None:
 # macOS, route(8) reports the IPv4 router, and the IPv6 router is not looked up.
 
 _PROC_NET: Final = Path("/proc/net")
-_GATEWAY: Final = 0x2
+_RTF_GATEWAY: Final = 0x2
 """The RTF_GATEWAY route flag: the route goes through a gateway."""
-_PASSING: Final = 0x01 | 0x08 | 0x20 | 0x40
+_UNSTABLE_FLAGS: Final = 0x01 | 0x08 | 0x20 | 0x40
 """Flags of unstable IPv6 addresses: IFA_F_TEMPORARY, DADFAILED, DEPRECATED and TENTATIVE."""
 
 
@@ -140,48 +140,48 @@ class Router:
 
 def routes_v4_in(text: str) -> Router | None:
     """Return the lowest-metric default gateway in the text of /proc/net/route, or None."""
-    found: list[tuple[int, Router]] = []
+    routes: list[tuple[int, Router]] = []
     for line in text.splitlines()[1:]:
-        interface, to, gateway, flags, _, _, metric, mask, *_ = line.split()
-        if int(to, 16) == int(mask, 16) == 0 and int(flags, 16) & _GATEWAY:
+        interface, destination, gateway, flags, _, _, metric, mask, *_ = line.split()
+        if int(destination, 16) == int(mask, 16) == 0 and int(flags, 16) & _RTF_GATEWAY:
             address = IPv4Address(bytes.fromhex(gateway)[::-1])
-            found.append((int(metric), Router(address, interface)))
-    return min(found, key=lambda one: one[0])[1] if found else None
+            routes.append((int(metric), Router(address, interface)))
+    return min(routes, key=lambda route: route[0])[1] if routes else None
 
 
 def routes_v6_in(text: str) -> Router | None:
     """Return the lowest-metric default gateway in the text of /proc/net/ipv6_route, or None."""
-    found: list[tuple[int, Router]] = []
+    routes: list[tuple[int, Router]] = []
     for line in text.splitlines():
-        to, bits, _, _, gateway, metric, _, _, flags, interface = line.split()
-        if int(to, 16) == int(bits, 16) == 0 and int(flags, 16) & _GATEWAY:
+        destination, prefix_length, _, _, gateway, metric, _, _, flags, interface = line.split()
+        if int(destination, 16) == int(prefix_length, 16) == 0 and int(flags, 16) & _RTF_GATEWAY:
             address = IPv6Address(bytes.fromhex(gateway))
-            found.append((int(metric, 16), Router(address, interface)))
-    return min(found, key=lambda one: one[0])[1] if found else None
+            routes.append((int(metric, 16), Router(address, interface)))
+    return min(routes, key=lambda route: route[0])[1] if routes else None
 
 
 def passing_in(text: str) -> set[str]:
     """Return the temporary, deprecated or unusable addresses in a /proc/net/if_inet6 text."""
-    found = set()
+    addresses = set()
     for line in text.splitlines():
         address, _, _, _, flags, _ = line.split()
-        if int(flags, 16) & _PASSING:
-            found.add(str(IPv6Address(bytes.fromhex(address))))
-    return found
+        if int(flags, 16) & _UNSTABLE_FLAGS:
+            addresses.add(str(IPv6Address(bytes.fromhex(address))))
+    return addresses
 
 
 def router_v4() -> Router | None:
     """Return the default IPv4 gateway, or None if there is none or it cannot be determined."""
-    if routes := _read("route"):
+    if routes := _read_proc_net("route"):
         return routes_v4_in(routes)
     route = shutil.which("route", path="/sbin:/usr/sbin")
     if route is None:
         return None
     with suppress(OSError, subprocess.SubprocessError):
-        done = subprocess.run(  # noqa: S603 - a system program with fixed arguments
+        result = subprocess.run(  # noqa: S603 - a system program with fixed arguments
             [route, "-n", "get", "default"], capture_output=True, text=True, timeout=5, check=False
         )
-        for line in done.stdout.splitlines():
+        for line in result.stdout.splitlines():
             name, _, value = line.partition(":")
             if name.strip() == "gateway" and (address := read_ip(value.strip())) is not None:
                 return Router(address)
@@ -190,15 +190,15 @@ def router_v4() -> Router | None:
 
 def router_v6() -> Router | None:
     """Return the default IPv6 gateway, or None if there is none or it cannot be determined."""
-    return routes_v6_in(_read("ipv6_route"))
+    return routes_v6_in(_read_proc_net("ipv6_route"))
 
 
 def passing_addresses() -> set[str]:
     """Return this machine's short-lived IPv6 addresses, which should not appear in invites."""
-    return passing_in(_read("if_inet6"))
+    return passing_in(_read_proc_net("if_inet6"))
 
 
-def _read(name: str) -> str:
+def _read_proc_net(name: str) -> str:
     """Return the text of a file in /proc/net, or "" if it cannot be read."""
     try:
         return (_PROC_NET / name).read_text("ascii")
