@@ -112,7 +112,7 @@ class ForkServer:
         self._stopping = True
 
     def _reap_children(self) -> None:
-        """Reap the children that have exited, and schedule their restart with exponential backoff."""
+        """Reap exited children, and schedule their restart with exponential backoff."""
         now_s = time.monotonic()
         while True:
             try:
@@ -142,7 +142,7 @@ class ForkServer:
                 del self._children[name]
 
     def _start_whoever_is_due(self) -> float:
-        """Start the children that are due, and return the seconds to sleep before the next check."""
+        """Start the children that are due, and return the seconds until the next check."""
         now_s = time.monotonic()
         starting = sum(self._is_starting(name, now_s) for name in self._children)
         wait_s: float = LOOK_EVERY_S
@@ -182,7 +182,7 @@ class ForkServer:
         return max(pid, 0)
 
     def _stop_all(self, wakeup_read_fd: int) -> None:
-        """Send SIGTERM to all children and wait for them, killing any left after `LEAVE_WITHIN_S`."""
+        """Send SIGTERM to all children and wait, killing any left after `LEAVE_WITHIN_S`."""
         deadline_s = time.monotonic() + LEAVE_WITHIN_S
         self._signal_all(signal.SIGTERM)
         while any(child.pid for child in self._children.values()):

@@ -369,7 +369,7 @@ class GuestGateway:
         return self._page("scanned_nothing", 404, message=_("This is no longer on offer."))
 
     def _signed_out_page(self) -> Response:
-        """Return the 401 page for a browser with no session, which may still hold a guest's backup."""
+        """Return the 401 page for a signed-out browser, which may hold a guest's backup."""
         heading = _("Whose browser is this?")
         text = _("Open the link that you were given, or ask whoever runs this machine.")
         return self._page("kept", 401, heading=heading, text=text)
@@ -417,7 +417,7 @@ def _parse_cookies(header: str) -> dict[str, str]:
 
 
 def _session_cookie(guest: KnownGuest, cookies: dict[str, str]) -> str:
-    """Return a Cookie header value with only this guest's session cookie, or "" if there is none."""
+    """Return a Cookie header value with only this guest's session cookie, or "" if absent."""
     value = cookies.get(guest.cookie, "")
     return f"{guest.cookie}={value}" if re.fullmatch(r"[\w-]{1,100}", value, re.ASCII) else ""
 

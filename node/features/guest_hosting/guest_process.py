@@ -1,4 +1,4 @@
-"""Turns a child of the fork server into a guest's node, with limits on its CPU, memory and files."""
+"""Runs a guest's node in a child of the fork server, with limits on CPU, memory and files."""
 
 from __future__ import annotations
 

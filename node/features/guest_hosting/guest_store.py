@@ -152,7 +152,7 @@ class Guests:
         ]
 
     def invited_by(self, key: str, now_ms: int) -> InvitedGuest | None:
-        """Return the sign-up link with this secret key, or None if it is used, expired or unknown."""
+        """Return the sign-up link with this secret key, or None if used, expired or unknown."""
         digest = _digest(key)
         invitations = self.invited(now_ms)
         return next(
@@ -224,7 +224,7 @@ class Guests:
         return self.home(name)
 
     def came_by(self, name: str) -> str:
-        """Return the operator's invite link with which a guest signed up, or "" if there was none."""
+        """Return the operator's invite link with which a guest signed up, or "" if none."""
         try:
             return PrivateFile(self.path / name / _SIGNUP_INVITE_FILE, str, "").read()
         except LocalError:

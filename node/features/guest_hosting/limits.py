@@ -134,7 +134,7 @@ class MachineRoom(NamedTuple):
 
 
 def room_at(path: Path) -> MachineRoom:
-    """Measure the load average, the free memory, and the free space on the disk that holds `path`."""
+    """Measure the load average, free memory, and free space on the disk that holds `path`."""
     return MachineRoom(os.getloadavg()[0], _free_memory(), shutil.disk_usage(path).free)
 
 
@@ -152,7 +152,7 @@ def check_load(room: MachineRoom) -> None:
 
 
 def why_full(room: MachineRoom) -> str | None:
-    """Return a message explaining why the machine cannot take a new guest now, or None if it can."""
+    """Return the reason why the machine cannot take a new guest now, or None if it can."""
     try:
         check_space(room)
         check_load(room)

@@ -270,7 +270,7 @@ class SignupPage:
         return response
 
     def _restore_into(self, backup: Backup, now_ms: int, home: Home) -> None:
-        """Restore a backup into a new data directory, then add chains from the operator's ledger."""
+        """Restore a backup into `home`, then add chains from the operator's ledger."""
         backup.fill(home, now_ms)
         with closing(SqliteStore(home.database_path)) as store:
             try:
@@ -329,9 +329,11 @@ def known_places(operator: Home, root: bytes) -> list[Json]:
                 "at_ms": heads[key].at_ms,
                 "copy": key in backed_up,
             }
-            for key in (one.key for one in reader.devices(root) if one.begun and not one.seal)
+            for key in (
+                device.key for device in reader.devices(root) if device.begun and not device.seal
+            )
         ]
-    return sorted(devices, key=lambda one: -one["at_ms"])
+    return sorted(devices, key=lambda device: -device["at_ms"])
 
 
 def from_neighbours(

@@ -123,7 +123,7 @@ class KindsAtHome:
         self._kinds = None
 
     def __call__(self) -> frozenset[str]:
-        """Return the product types of the newest `HOME_THINGS_MAX` items that the user still has."""
+        """Return the product types of the newest `HOME_THINGS_MAX` items in the inventory."""
         if self._kinds is None:
             items = deque((item for item in self._things.every() if item.is_here), HOME_THINGS_MAX)
             names = self._classifier.names
@@ -294,7 +294,7 @@ class Learner:
             callback()
 
     def _load(self) -> None:
-        """Load the saved models. Missing or damaged files are ignored until training replaces them."""
+        """Load the saved models. Missing or damaged files are ignored until the next training."""
         folder = self._home.learned_path
         try:
             learned = msgspec.json.decode((folder / train.LEARNED).read_bytes(), type=Learned)

@@ -273,7 +273,7 @@ class History:
 
 
 class _RowBuilder:
-    """Converts ledger records to table rows, assigning indexes to new product types and currencies."""
+    """Converts ledger records to table rows, and numbers new product types and currencies."""
 
     def __init__(self, kinds: Iterable[str], coins: Iterable[str], kind_of: KindOf) -> None:
         self.kinds = {kind: number for number, kind in enumerate(kinds)}

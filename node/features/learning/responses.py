@@ -86,7 +86,7 @@ class Reasons(TypedDict):
 
 
 class SuitedOffer(Reasons):
-    """A recommended offer, with the estimated probability that the user wants it and the reasons."""
+    """A recommended offer, with the probability that the user wants it and the reasons."""
 
     lot: Json
     chance: float

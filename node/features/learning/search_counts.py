@@ -189,7 +189,7 @@ def pooled(reports: Reports) -> NDArray[np.float64]:
 
 
 class _StoredSearches(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Stored state: the current season, its exact counts, and the previous season's signed report."""
+    """Stored state: the current season, its exact counts, and last season's signed report."""
 
     season: int = 0
     counts: dict[str, int] = {}

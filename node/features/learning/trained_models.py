@@ -345,7 +345,7 @@ def _requests_by_cell(requests: NDArray[Any], now_ms: int) -> dict[int, int]:
 
 
 def _train_recommender(requests: NDArray[Any]) -> tuple[Together, JudgedModel]:
-    """Train the recommender, and evaluate it against the popularity baseline on the newest events."""
+    """Train the recommender, and test it against the popularity baseline on the newest data."""
     recalls = _recalls(*np.split(requests, [int(len(requests) * (1 - _TEST_FRACTION))]))
     recommender = learn_together(requests["person"], requests["kind"])
     if not recalls:
