@@ -1,4 +1,4 @@
-"""Commands for hosting guests, such as `passby host on` and `passby host add`."""
+"""Commands for hosting guests, such as `passby host on` and `passby host list`."""
 
 from __future__ import annotations
 

@@ -28,15 +28,13 @@ class PhotoRecognitionFeature(NodeFeature):
         return self._model.state()
 
     @route("POST /v1/photo-model")
-    # set by keyword from the API
-    async def want(self, wanted: bool = True) -> ModelState:  # noqa: FBT001, FBT002
+    async def want(self, wanted: bool = True) -> ModelState:  # noqa: FBT001, FBT002 - API parameter
         """Start downloading the model from the Hugging Face hub, or delete it if not `wanted`."""
         self._model.want(wanted=wanted)
         return self._model.state()
 
     @route("GET /v1/pictures/{id}/names")
-    # set by keyword from the API
-    async def names(self, id: str, several: bool = False) -> PhotoNames:  # noqa: FBT001, FBT002
+    async def names(self, id: str, several: bool = False) -> PhotoNames:  # noqa: FBT001, FBT002 - API parameter
         """Suggest up to three names for the item in a photo, or one per item with `several`."""
         recogniser = self._get_recogniser()
         return (
