@@ -1,1 +1,1 @@
-"""The transport-independent network layer: the `Network` interface, discovery and access control."""
+"""The transport-independent network layer: its interface, peer discovery and access control."""

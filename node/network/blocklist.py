@@ -66,7 +66,7 @@ class Blocklist:
         return peer in self._read_refused()[0]
 
     def has_address(self, address: Address) -> bool:
-        """Return whether an IP address is in a blocked subnet. This applies to LAN addresses too."""
+        """Return whether an IP address is in a blocked subnet. LAN addresses are not exempt."""
         return any(address in subnet for subnet in self._read_refused()[1])
 
     def _read_refused(self) -> tuple[frozenset[str], tuple[Subnet, ...]]:

@@ -112,7 +112,7 @@ class Bans:
     """
 
     is_spared: Callable[[Address], bool] = is_at_home
-    _by_target: dict[str, Ban] = field(default_factory=dict)
+    _held: dict[str, Ban] = field(default_factory=dict)
 
     def ban(self, peer: str, address: Address | None, now_s: float) -> list[Ban]:
         """Ban a peer, and its subnet too if that reaches SUBNET_BANS. Returns the new bans."""
@@ -124,28 +124,22 @@ class Bans:
         return new_bans
 
     def _recent_bans_in(self, subnet: str, now_s: float) -> int:
-        previous = self._by_target.get(subnet)
+        previous = self._held.get(subnet)
         # Count only peer bans that started after the subnet's last ban ended.
         since_s = max(now_s - SUBNET_BANS_WITHIN_S, previous.until_s if previous else float("-inf"))
         if previous is not None and now_s < previous.until_s:
             return 0
-        return sum(
-            ban.subnet == subnet and ban.since_s >= since_s for ban in self._by_target.values()
-        )
+        return sum(ban.subnet == subnet and ban.since_s >= since_s for ban in self._held.values())
 
     def _add(self, target_name: str, subnet: str | None, now_s: float) -> Ban:
-        previous = self._by_target.pop(target_name, None)
+        previous = self._held.pop(target_name, None)
         recent = previous is not None and now_s - previous.until_s < BAN_REMEMBERED_S
         count = previous.count + 1 if previous is not None and recent else 1
-        while len(self._by_target) >= BANS_MAX:
+        while len(self._held) >= BANS_MAX:
             # Drop the ban with the earliest end, which is an expired one if there is any.
-            del self._by_target[
-                min(self._by_target, key=lambda target: self._by_target[target].until_s)
-            ]
+            del self._held[min(self._held, key=lambda target: self._held[target].until_s)]
         duration_s = min(BAN_MAX_S, BAN_FIRST_S * 2 ** min(count - 1, 16))
-        ban = self._by_target[target_name] = Ban(
-            target_name, count, now_s, now_s + duration_s, subnet
-        )
+        ban = self._held[target_name] = Ban(target_name, count, now_s, now_s + duration_s, subnet)
         return ban
 
     def until_s(self, peer: str | None, address: Address | None, now_s: float) -> float | None:
@@ -153,9 +147,7 @@ class Bans:
         targets = [] if peer is None else [peer]
         if address is not None and not self.is_spared(address):
             targets.append(str(subnet_of(address)))
-        end_times = [
-            self._by_target[target].until_s for target in targets if target in self._by_target
-        ]
+        end_times = [self._held[target].until_s for target in targets if target in self._held]
         return max((end for end in end_times if end > now_s), default=None)
 
     def lift(self, whom: str) -> bool:
@@ -163,24 +155,24 @@ class Bans:
 
         Lifting a subnet's ban also lifts the bans of the peers in that subnet.
         """
-        if self._by_target.pop(whom, None) is None:
+        if self._held.pop(whom, None) is None:
             return False
-        for peer in [ban.whom for ban in self._by_target.values() if ban.subnet == whom]:
-            del self._by_target[peer]
+        for peer in [ban.whom for ban in self._held.values() if ban.subnet == whom]:
+            del self._held[peer]
         return True
 
     def in_force(self, now_s: float) -> list[Ban]:
         """Return the active bans, oldest first."""
-        return [ban for ban in self._by_target.values() if ban.until_s > now_s]
+        return [ban for ban in self._held.values() if ban.until_s > now_s]
 
     def __iter__(self) -> Iterator[Ban]:
-        return iter(list(self._by_target.values()))
+        return iter(list(self._held.values()))
 
     def restore(self, bans: Iterable[Ban]) -> None:
         """Load bans that were saved before a restart, up to BANS_MAX."""
         for ban in bans:
-            if len(self._by_target) < BANS_MAX:
-                self._by_target[ban.whom] = ban
+            if len(self._held) < BANS_MAX:
+                self._held[ban.whom] = ban
 
 
 @dataclass(slots=True)
@@ -197,11 +189,11 @@ class PeerScores:
     arguments must come from the same monotonic clock.
     """
 
-    _records: dict[str, _ScoreRecord] = field(default_factory=dict)
+    _faults: dict[str, _ScoreRecord] = field(default_factory=dict)
 
     def score(self, peer: str, now_s: float) -> float:
         """Return the peer's current score, which is 0 for a well-behaved peer and else negative."""
-        record = self._records.get(peer)
+        record = self._faults.get(peer)
         if record is None:
             return 0.0
         elapsed_s = max(0.0, now_s - record.at_s)
@@ -210,10 +202,10 @@ class PeerScores:
     def penalise(self, peer: str, amount: float, now_s: float) -> float:
         """Subtract `amount` from the peer's score and return the new score."""
         score = self.score(peer, now_s) - amount
-        self._records.pop(peer, None)
-        if len(self._records) >= SCORES_MAX:
+        self._faults.pop(peer, None)
+        if len(self._faults) >= SCORES_MAX:
             self._evict(now_s)
-        self._records[peer] = _ScoreRecord(score, now_s)
+        self._faults[peer] = _ScoreRecord(score, now_s)
         return score
 
     def is_muted(self, peer: str, now_s: float) -> bool:
@@ -222,27 +214,27 @@ class PeerScores:
 
     def forgive(self, peer: str) -> bool:
         """Reset the peer's score to 0. Returns False if it had no recorded violations."""
-        return self._records.pop(peer, None) is not None
+        return self._faults.pop(peer, None) is not None
 
     def restore(self, peer: str, score: float, at_s: float) -> None:
         """Load a saved score, which had the value `score` at the time `at_s`."""
-        if len(self._records) < SCORES_MAX:
-            self._records[peer] = _ScoreRecord(min(score, 0.0), at_s)
+        if len(self._faults) < SCORES_MAX:
+            self._faults[peer] = _ScoreRecord(min(score, 0.0), at_s)
 
     def worst(self, most: int, now_s: float) -> list[tuple[str, float]]:
         """Return up to `most` (peer, current score) pairs, lowest score first."""
-        scores = [(peer, self.score(peer, now_s)) for peer in self._records]
+        scores = [(peer, self.score(peer, now_s)) for peer in self._faults]
         return sorted(scores, key=lambda pair: pair[1])[:most]
 
     def _evict(self, now_s: float) -> None:
         stale = [
             peer_id
-            for peer_id, record in self._records.items()
+            for peer_id, record in self._faults.items()
             if now_s - record.at_s > SCORE_KEPT_S
         ]
         # The dict is ordered by last violation. If no score is stale, evict the oldest.
-        for peer in stale or [next(iter(self._records))]:
-            del self._records[peer]
+        for peer in stale or [next(iter(self._faults))]:
+            del self._faults[peer]
 
 
 log = logging.getLogger("passby.net")
