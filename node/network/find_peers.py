@@ -212,12 +212,16 @@ class PeerFinder:
         await self._reach.look()
         connected = self._network.peers()
         if wants_more(connected):
-            places = {place_of(peer, one.addresses) for peer, one in connected.items()}
+            places = {
+                place_of(peer, connection.addresses) for peer, connection in connected.items()
+            }
             known = self._known.candidates({*connected, self._network.peer_id}, trio.current_time())
             # Skip banned and blocked peers. Failed dials would remove them from the address book.
-            candidates = [one for one in known if self._is_allowed(one)]
+            candidates = [candidate for candidate in known if self._is_allowed(candidate)]
             if len(connected) >= NEIGHBOURS_WANTED:
-                candidates = [one for one in candidates if one.place not in places]
+                candidates = [
+                    candidate for candidate in candidates if candidate.place not in places
+                ]
             chosen = next_to_dial(candidates, places, self._rng.random())
             if chosen is not None:
                 await self._dial(chosen)
@@ -228,14 +232,14 @@ class PeerFinder:
             gate.refuses(candidate.peer, ip_in(address)) is None for address in candidate.addresses
         )
 
-    async def _dial(self, found: KnownPeer) -> None:
+    async def _dial(self, candidate: KnownPeer) -> None:
         try:
-            _, address = await connect_first(self._network, found.addresses, keep=False)
+            _, address = await connect_first(self._network, candidate.addresses, keep=False)
         except LocalError as error:
-            log.debug("cannot reach %s: %s", found.peer, error)
-            self._known.failed(found.peer, trio.current_time())
+            log.debug("cannot reach %s: %s", candidate.peer, error)
+            self._known.failed(candidate.peer, trio.current_time())
         else:
-            self._known.reached(found.peer, address, self._clock())
+            self._known.reached(candidate.peer, address, self._clock())
 
     async def _exchange_with_one_peer(self, connected: Mapping[PeerId, PeerConnection]) -> None:
         """Request addresses from the peer that was asked least recently, if one is due."""
@@ -258,10 +262,10 @@ class PeerFinder:
             if error.penalty:
                 self._network.penalise(peer, error.penalty)
 
-    def _note(self, here: Mapping[PeerId, PeerConnection]) -> None:
+    def _note(self, connected: Mapping[PeerId, PeerConnection]) -> None:
         """Record the addresses of the outbound peers, and update the anchors."""
         dialled: list[ConnectedPeer] = []
-        for peer, connection in here.items():
+        for peer, connection in connected.items():
             if not connection.outbound or connection.is_punched:
                 continue
             direct_addresses = [end for end in connection.addresses if ip_in(end) is not None]
