@@ -1,1 +1,1 @@
-"""Whom to dial and whom to let in; what every network promises the rest of the node."""
+"""The transport-independent network layer: its interface, peer discovery and access control."""

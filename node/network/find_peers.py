@@ -1,7 +1,7 @@
-"""Finding neighbours: the anchors first, then peers that others tell of, from many subnets.
+"""Peer selection: dial the anchors first, then known peers from many different subnets.
 
-Once there are enough neighbours, from enough places, nobody is dialled any more. What is dialled
-here is not redialled for ever, as what a person joined is: when it has gone, another is looked for.
+Dialling stops once the node has enough peers from enough subnets. Unlike a peer that the user has
+joined, a peer dialled here is not redialled indefinitely. When it disconnects, another is chosen.
 """
 
 from __future__ import annotations
@@ -26,34 +26,38 @@ from passby.node.network.subnets import ip_in
 from passby.protocol.errors import LocalError, RemoteError
 
 ANCHOR_AFTER_S: Final = 600
-"""How long a neighbour that was dialled has been there before it is one."""
+"""Seconds for which an outbound peer must stay connected before it can become an anchor."""
 
 SUBNETS_WANTED: Final = 3
-"""Places of the neighbours dialled, as long as candidates from elsewhere are known."""
+"""Target number of distinct subnets among outbound peers, if candidates are available."""
 OUTBOUND_MAX: Final = 24
-"""Neighbours up to which others are dialled for the places' sake."""
+"""Number of outbound peers at which dialling stops, even if they span too few subnets."""
 CALLERS_PROTECTED: Final = 8
-"""Callers who are here longest, and who are fastest to answer: so many of each are not asked to
-make room."""
+"""Number of inbound peers protected from eviction by age, and again by round-trip time."""
 SEEK_EVERY_S: Final = 10
-"""One dial in so long at most: a liar can have this node dial somebody six times a minute."""
-EXCHANGE_EVERY_S: Final = 600
-"""Between two questions to one neighbour."""
+"""Average seconds between discovery rounds, each of which dials at most one peer.
 
-# Neighbours from many places: whom to dial next, who makes room, and who is an anchor.
+False addresses can therefore make this node dial a third party only about six times a minute.
+"""
+EXCHANGE_EVERY_S: Final = 600
+"""Minimum seconds between two peer exchange requests to the same peer."""
+
+# Subnet diversity: choosing the next peer to dial, the peer to evict, and the anchors.
 #
-# Peer ids are free and addresses of one subnet are cheap, addresses all over the net are not. So
-# room is shared by place: whoever brings a hundred peers from one crowds out itself.
+# Peer ids are free and addresses within one subnet are cheap, but addresses in many subnets are
+# not. Connection slots are therefore shared out by network group ("place"), so an attacker with a
+# hundred peers in one subnet only displaces their own peers.
 
 
 @dataclass(frozen=True, slots=True)
 class ConnectedPeer:
-    """A connected peer, whoever dialled, as far as it matters for the choice.
+    """The details of a connected peer that are needed to choose anchors and evictions.
 
     Attributes:
-        place: where it is; its own id where no IP address is known.
-        since_s: when it came.
-        rtt_ms: None until it has answered a ping.
+        peer: the peer id.
+        place: the peer's network group, usually its subnet. See `place_of`.
+        since_s: the trio time at which the peer connected.
+        rtt_ms: the round-trip time, or None until the peer has answered a ping.
     """
 
     peer: str
@@ -65,86 +69,93 @@ class ConnectedPeer:
 def next_to_dial(
     candidates: Sequence[KnownPeer], places: Collection[str], roll: float
 ) -> KnownPeer | None:
-    """Return whom to dial: one of a new place if there is any, then one that was reached before.
+    """Choose the next peer to dial, or return None if there are no candidates.
+
+    Prefers peers in a network group that has no connection yet, and among those, peers whose last
+    dial succeeded.
 
     Args:
-        candidates: who may be dialled.
-        places: of the neighbours that are there.
-        roll: in [0, 1), decides among equals: of places first, or a full one would win.
+        candidates: the peers that may be dialled.
+        places: the network groups of the connected peers.
+        roll: a random number in [0, 1). It picks a group first and then a peer, so that a group
+            with many candidates has no advantage.
     """
-    new = [one for one in candidates if one.place not in places] or list(candidates)
-    proven = [one for one in new if one.reached_ms and not one.tries] or new
+    diverse = [peer for peer in candidates if peer.place not in places] or list(candidates)
+    proven = [peer for peer in diverse if peer.reached_ms and not peer.tries] or diverse
     if not proven:
         return None
-    among = sorted({one.place for one in proven})
-    place = among[int(roll * len(among))]
-    within = [one for one in proven if one.place == place]
-    return within[int(roll * len(among) % 1 * len(within))]
+    groups = sorted({peer.place for peer in proven})
+    group = groups[int(roll * len(groups))]
+    in_group = [peer for peer in proven if peer.place == group]
+    return in_group[int(roll * len(groups) % 1 * len(in_group))]
 
 
 def who_leaves(guests: Sequence[ConnectedPeer], spared: Collection[str] = ()) -> str | None:
-    """Return which caller makes room for others: the newest of the fullest place.
+    """Choose the inbound peer to evict: the newest one in the most crowded network group.
 
-    Not among them are those who were here longest, and those who answer fastest, CALLERS_PROTECTED
-    each, one of a place: an attacker would have to be old, and near, from many places at once.
+    The CALLERS_PROTECTED longest-connected peers and the CALLERS_PROTECTED fastest peers are
+    protected, counting one peer per group. To displace them, an attacker would need old,
+    low-latency connections from many subnets at once. Returns None if every peer is protected.
 
     Args:
-        guests: the callers: peers that dialled us.
-        spared: who is not to go.
+        guests: the inbound peers.
+        spared: further peers that must not be evicted.
     """
-    safe = set(spared)
-    by_age = sorted(guests, key=lambda caller: caller.since_s)
-    by_nearness = sorted(
-        (caller for caller in guests if caller.rtt_ms is not None),
-        key=lambda caller: caller.rtt_ms or 0.0,
+    protected = set(spared)
+    by_age = sorted(guests, key=lambda inbound: inbound.since_s)
+    by_rtt = sorted(
+        (inbound for inbound in guests if inbound.rtt_ms is not None),
+        key=lambda inbound: inbound.rtt_ms or 0.0,
     )
-    for order in (by_age, by_nearness):
-        seen: set[str] = set()
-        for caller in order:
-            if len(seen) < CALLERS_PROTECTED and caller.place not in seen:
-                seen.add(caller.place)
-                safe.add(caller.peer)
-    crowd = Counter(caller.place for caller in guests)
-    leaving = [caller for caller in guests if caller.peer not in safe]
-    if not leaving:
+    for ranking in (by_age, by_rtt):
+        protected_groups: set[str] = set()
+        for inbound in ranking:
+            if len(protected_groups) < CALLERS_PROTECTED and inbound.place not in protected_groups:
+                protected_groups.add(inbound.place)
+                protected.add(inbound.peer)
+    group_sizes = Counter(inbound.place for inbound in guests)
+    evictable = [inbound for inbound in guests if inbound.peer not in protected]
+    if not evictable:
         return None
-    return max(leaving, key=lambda caller: (crowd[caller.place], caller.since_s, caller.peer)).peer
+    return max(
+        evictable, key=lambda inbound: (group_sizes[inbound.place], inbound.since_s, inbound.peer)
+    ).peer
 
 
 def anchors_among(
     dialled: Sequence[ConnectedPeer], held: Collection[str], now_s: float
 ) -> list[str]:
-    """Return the anchors to keep: the oldest of those dialled, each from another place.
+    """Choose the anchors: the longest-connected outbound peers, one per network group.
 
     Args:
-        dialled: neighbours whom this node dialled; nobody becomes an anchor by coming.
-        held: the anchors so far, which stay as long as they are there.
-        now_s: by the clock of `since_s`.
+        dialled: the connected outbound peers. An inbound peer never becomes an anchor.
+        held: the current anchors, which take priority while they are connected.
+        now_s: the current time, on the same clock as `since_s`.
     """
-    order = sorted(dialled, key=lambda found: (found.peer not in held, found.since_s))
+    ranking = sorted(dialled, key=lambda peer: (peer.peer not in held, peer.since_s))
     anchors: dict[str, str] = {}
-    for neighbour in order:
-        old_enough = neighbour.peer in held or now_s - neighbour.since_s >= ANCHOR_AFTER_S
-        if old_enough and neighbour.place not in anchors and len(anchors) < ANCHORS:
-            anchors[neighbour.place] = neighbour.peer
+    for candidate in ranking:
+        old_enough = candidate.peer in held or now_s - candidate.since_s >= ANCHOR_AFTER_S
+        if old_enough and candidate.place not in anchors and len(anchors) < ANCHORS:
+            anchors[candidate.place] = candidate.peer
     return list(anchors.values())
 
 
 log = logging.getLogger("passby.net")
-_SAVE_EVERY: Final = 6
-"""Rounds after which what is known is written down."""
+_SAVE_EVERY_ROUNDS: Final = 6
+"""Number of discovery rounds between saves of the known peers."""
 
 
 class PeerFinder:
-    """Sees to it that this node has enough neighbours.
+    """Discovers and dials peers until this node has enough, from enough different subnets.
 
     Args:
-        network: dials.
-        known: whom.
-        exchange: asks neighbours for more.
-        reach: has neighbours test whether this node can be reached.
-        clock: the time of day, for when somebody was reached.
-        dice: decides among equals.
+        network: the network on which to dial.
+        known: the address book of candidate peers.
+        exchange: requests more addresses from connected peers.
+        reach: tests whether other nodes can dial this node.
+        clock: wall-clock time, for recording when a peer was last reached.
+        dice: the random number generator for jitter and for choosing among candidates.
     """
 
     def __init__(
@@ -161,17 +172,17 @@ class PeerFinder:
         self._exchange = exchange
         self._reach = reach
         self._clock = clock
-        self._dice = dice or random.Random()  # noqa: S311  # whom to dial, not a secret
+        self._rng = dice or random.Random()  # noqa: S311 - peer selection, not a secret
         self._asked_s: dict[PeerId, float] = {}
-        self._opened = trio.Event()
-        network.gate.on_opened(self._look_soon)
-        network.gate.anchor(one.peer for one in known.anchors)
+        self._wakeup = trio.Event()
+        network.gate.on_opened(self._wake)
+        network.gate.anchor(anchor.peer for anchor in known.anchors)
 
-    def _look_soon(self) -> None:
-        self._opened.set()
+    def _wake(self) -> None:
+        self._wakeup.set()
 
     async def run(self) -> None:
-        """Dial the anchors, then look for more until cancelled."""
+        """Dial the anchors, then run discovery rounds until cancelled."""
         try:
             async with trio.open_nursery() as nursery:
                 for anchor in self._known.anchors:
@@ -180,59 +191,69 @@ class PeerFinder:
             while True:
                 await self.look()
                 rounds += 1
-                if rounds % _SAVE_EVERY == 0:
+                if rounds % _SAVE_EVERY_ROUNDS == 0:
                     self._known.save()
-                with trio.move_on_after(SEEK_EVERY_S * (0.5 + self._dice.random())):
-                    await self._opened.wait()
-                self._opened = trio.Event()
+                with trio.move_on_after(SEEK_EVERY_S * (0.5 + self._rng.random())):
+                    await self._wakeup.wait()
+                self._wakeup = trio.Event()
         finally:
             self._note(self._network.peers())
             self._known.save()
 
     async def look(self) -> None:
-        """Do one round: note who is there, ask one neighbour, dial one candidate."""
-        here = self._network.peers()
-        self._note(here)
-        await self._ask_one(here)
+        """Run one discovery round.
+
+        Records the connected peers, asks one of them for addresses, checks reachability if that is
+        due, and dials one candidate if more peers are needed.
+        """
+        connected = self._network.peers()
+        self._note(connected)
+        await self._exchange_with_one_peer(connected)
         await self._reach.look()
-        here = self._network.peers()
-        if wants_more(here):
-            places = {place_of(peer, one.addresses) for peer, one in here.items()}
-            known = self._known.candidates({*here, self._network.peer_id}, trio.current_time())
-            # Whoever is kept out has not failed to answer: it is not forgotten for that.
-            candidates = [one for one in known if self._may_enter(one)]
-            if len(here) >= NEIGHBOURS_WANTED:
-                candidates = [one for one in candidates if one.place not in places]
-            found = next_to_dial(candidates, places, self._dice.random())
-            if found is not None:
-                await self._dial(found)
+        connected = self._network.peers()
+        if wants_more(connected):
+            places = {
+                place_of(peer, connection.addresses) for peer, connection in connected.items()
+            }
+            known = self._known.candidates({*connected, self._network.peer_id}, trio.current_time())
+            # Skip banned and blocked peers. Failed dials would remove them from the address book.
+            candidates = [candidate for candidate in known if self._is_allowed(candidate)]
+            if len(connected) >= NEIGHBOURS_WANTED:
+                candidates = [
+                    candidate for candidate in candidates if candidate.place not in places
+                ]
+            chosen = next_to_dial(candidates, places, self._rng.random())
+            if chosen is not None:
+                await self._dial(chosen)
 
-    def _may_enter(self, found: KnownPeer) -> bool:
+    def _is_allowed(self, candidate: KnownPeer) -> bool:
         gate = self._network.gate
-        return any(gate.refuses(found.peer, ip_in(text)) is None for text in found.addresses)
+        return any(
+            gate.refuses(candidate.peer, ip_in(address)) is None for address in candidate.addresses
+        )
 
-    async def _dial(self, found: KnownPeer) -> None:
+    async def _dial(self, candidate: KnownPeer) -> None:
         try:
-            _, address = await connect_first(self._network, found.addresses, keep=False)
+            _, address = await connect_first(self._network, candidate.addresses, keep=False)
         except LocalError as error:
-            log.debug("cannot reach %s: %s", found.peer, error)
-            self._known.failed(found.peer, trio.current_time())
+            log.debug("cannot reach %s: %s", candidate.peer, error)
+            self._known.failed(candidate.peer, trio.current_time())
         else:
-            self._known.reached(found.peer, address, self._clock())
+            self._known.reached(candidate.peer, address, self._clock())
 
-    async def _ask_one(self, here: Mapping[PeerId, PeerConnection]) -> None:
-        """Ask the neighbour for others that was not asked for longest."""
+    async def _exchange_with_one_peer(self, connected: Mapping[PeerId, PeerConnection]) -> None:
+        """Request addresses from the peer that was asked least recently, if one is due."""
         now_s = trio.current_time()
-        for gone in self._asked_s.keys() - here.keys():
-            del self._asked_s[gone]
+        for disconnected in self._asked_s.keys() - connected.keys():
+            del self._asked_s[disconnected]
         due = [
             peer
-            for peer in here
+            for peer in connected
             if now_s - self._asked_s.get(peer, -EXCHANGE_EVERY_S) >= EXCHANGE_EVERY_S
         ]
         if not due:
             return
-        peer = min(due, key=lambda one: self._asked_s.get(one, float("-inf")))
+        peer = min(due, key=lambda candidate: self._asked_s.get(candidate, float("-inf")))
         self._asked_s[peer] = now_s
         try:
             await self._exchange.ask(peer)
@@ -241,33 +262,46 @@ class PeerFinder:
             if error.penalty:
                 self._network.penalise(peer, error.penalty)
 
-    def _note(self, here: Mapping[PeerId, PeerConnection]) -> None:
-        """Remember where neighbours were dialled, and who of them are the anchors."""
+    def _note(self, connected: Mapping[PeerId, PeerConnection]) -> None:
+        """Record the addresses of the outbound peers, and update the anchors."""
         dialled: list[ConnectedPeer] = []
-        for peer, found in here.items():
-            if not found.outbound or found.is_punched:
+        for peer, connection in connected.items():
+            if not connection.outbound or connection.is_punched:
                 continue
-            ends = [end for end in found.addresses if ip_in(end) is not None]
-            address = next((f"{end}/p2p/{peer}" for end in ends), None)
+            direct_addresses = [end for end in connection.addresses if ip_in(end) is not None]
+            address = next((f"{end}/p2p/{peer}" for end in direct_addresses), None)
             if address is not None:
                 self._known.reached(peer, address, self._clock())
-                dialled.append(ConnectedPeer(peer, place_of(peer, found.addresses), found.since_s))
+                dialled.append(
+                    ConnectedPeer(peer, place_of(peer, connection.addresses), connection.since_s)
+                )
         gate = self._network.gate
-        held = [one for one in self._known.anchors if gate.refuses(one.peer, None) is None]
-        names = anchors_among(dialled, [one.peer for one in held], trio.current_time())
-        there = [one for name in names if (one := self._known.get(name)) is not None]
-        # Those of before that are away keep their place until somebody has earned it.
-        self._known.set_anchors([*there, *(one for one in held if one.peer not in names)])
-        self._network.gate.anchor(one.peer for one in self._known.anchors)
+        old_anchors = [
+            anchor for anchor in self._known.anchors if gate.refuses(anchor.peer, None) is None
+        ]
+        anchor_ids = anchors_among(
+            dialled, [anchor.peer for anchor in old_anchors], trio.current_time()
+        )
+        new_anchors = [
+            anchor for anchor_id in anchor_ids if (anchor := self._known.get(anchor_id)) is not None
+        ]
+        # A disconnected anchor keeps its slot until another peer qualifies.
+        self._known.set_anchors(
+            [*new_anchors, *(anchor for anchor in old_anchors if anchor.peer not in anchor_ids)]
+        )
+        self._network.gate.anchor(anchor.peer for anchor in self._known.anchors)
 
 
 def wants_more(here: Mapping[PeerId, PeerConnection]) -> bool:
-    """Tell whether a node with these neighbours looks for another one to dial.
+    """Return whether a node with the connected peers `here` should dial another peer.
 
-    Callers, who dialled us, count for the number, but not for the places: they chose us.
+    Inbound peers count towards the number of peers but not towards subnet diversity, because this
+    node did not choose them.
     """
-    outbound = {peer: found for peer, found in here.items() if found.outbound}
+    outbound = {peer: connection for peer, connection in here.items() if connection.outbound}
     if len(outbound) >= OUTBOUND_MAX:
         return False
-    places = len({place_of(peer, one.addresses) for peer, one in outbound.items()})
-    return len(here) < NEIGHBOURS_WANTED or places < SUBNETS_WANTED
+    group_count = len(
+        {place_of(peer, connection.addresses) for peer, connection in outbound.items()}
+    )
+    return len(here) < NEIGHBOURS_WANTED or group_count < SUBNETS_WANTED

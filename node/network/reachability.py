@@ -1,11 +1,11 @@
-"""Whether strangers can reach this node: a neighbour dials back, where it sees us come from.
+"""Dial-back tests of whether other nodes can reach this one, and finding relays if they cannot.
 
-    asker     port u16, the one that it listens on
-    answerer  status u8 ‖ text of the IP address at which it sees the asker
+    request   port u16, on which the client wants to be dialled
+    response  status u8 ‖ the client's observed IP address as text
 
-The answerer dials that one address, and no other, whatever it is asked: so nobody can have it dial
-somebody else. It asks for nothing but the asker's own id there, hangs up, and does so
-for one asker at a time and a few times an hour.
+The server dials only the IP address from which the client is connected, so it cannot be made to
+dial a third party. It verifies the client's peer id there and disconnects. It runs one dial-back at
+a time, and only a few per hour for each client.
 """
 
 from __future__ import annotations
@@ -32,31 +32,44 @@ from passby.protocol.discovery_messages import (
 from passby.protocol.errors import LocalError, RemoteError
 
 REACH_EVERY_S: Final = 3600
-"""How often a node has it looked at by itself whether it can be reached."""
+"""Seconds between automatic reachability tests."""
 REACH_AGAIN_FIRST_S: Final = 7
-"""How soon it asks again if nobody could say: who dials back for somebody else is then done."""
+"""Initial delay in seconds before repeating an inconclusive reachability test.
+
+By then, a peer that was busy with another node's dial-back has finished.
+"""
 REACH_AGAIN_MAX_S: Final = 600
-"""The longest such wait; it doubles."""
+"""Maximum delay in seconds between inconclusive reachability tests. The delay doubles each time."""
 REACH_DIAL_S: Final = 6
-"""One dial back: within the asker's ASK_WITHIN_S."""
+"""Timeout in seconds for one dial-back. Must be less than the client's ASK_WITHIN_S."""
 REACH_KNOWN_S: Final = 10
-"""For how long an invite waits for that: one dial back in vain, and the question to a relay."""
+"""Maximum seconds that creating an invite waits for the reachability result.
+
+This allows for one failed dial-back and one request to a relay.
+"""
 REACH_ASKED_MAX: Final = 3
-"""Neighbours asked in turn: one may be behind the same router."""
+"""Maximum number of peers asked to dial back in one test. One may be behind the same router."""
 REACH_PER_HOUR: Final = 6
-"""Dials back for one neighbour; a person who sets up a router tries a few times."""
+"""Maximum number of dial-backs per peer per hour. Setting up a router takes a few attempts."""
 REACH_PEERS_MAX: Final = 1024
-"""Peers whose questions are counted; the oldest goes first, and starts afresh."""
+"""Maximum number of peers in the dial-back rate limiter. The oldest is evicted and reset."""
 REACH_ANSWER_MAX: Final = 64
-"""Bytes of one answer: a status, and an IP address as text, 45 characters at most."""
+"""Maximum size in bytes of a dial-back response: a status and up to 45 characters of address."""
 RELAYS_WANTED: Final = 2
-"""So that one may be down; more would only make invites longer."""
+"""Number of relays that an unreachable node uses.
+
+Two allow for one to be down, and more would only make invites longer.
+"""
 RELAY_SEEK_S: Final = 2
-"""How soon a relay is asked once it is known that one is needed."""
+"""Seconds between checks of whether this node needs another relay."""
 RELAY_AGAIN_FIRST_S: Final = 4
-"""Until a neighbour that keeps no place is asked again: after an invite it knows us in a moment."""
+"""Initial delay in seconds before asking a peer for a relay reservation again.
+
+It is short because an inviter starts to trust this node moments after the invite is used.
+"""
 RELAY_AGAIN_MAX_S: Final = 600
-"""The longest such wait; it doubles."""
+"""Maximum delay in seconds between reservation requests to one peer. The delay doubles each time.
+"""
 
 REACH_PROTOCOL: Final = "/passby/reach/1"
 log = logging.getLogger("passby.net")
@@ -64,13 +77,13 @@ log = logging.getLogger("passby.net")
 
 @dataclass(frozen=True, slots=True)
 class ReachResult:
-    """What neighbours found out.
+    """The result of a reachability test.
 
     Attributes:
-        address: where the node was seen from outside, None where nobody said.
-        port: what was asked for; 0 for a node that listens nowhere.
-        reached: True, False, or None where nobody outside the house could say.
-        from_home: whether only neighbours of the own house could be asked.
+        address: this node's IP address as a peer observed it, or None if no peer reported one.
+        port: the port that was tested, or 0 if the node does not listen.
+        reached: whether the dial-back succeeded, or None if no peer outside the LAN ran one.
+        from_home: whether all connected peers were on the LAN or had no known IP address.
     """
 
     address: Address | None
@@ -80,12 +93,12 @@ class ReachResult:
 
 
 class Reachability:
-    """Dials back for others, and has others dial back.
+    """Tests whether this node can be dialled from the internet, and runs that test for peers.
 
     Args:
-        network: carries the streams; its handler is set at once.
-        is_home: whether an address says nothing about strangers.
-        outer_port: the port that a router has opened, for IPv4 (4) or IPv6 (6); 0 for none.
+        network: the network. The stream handler is registered immediately.
+        is_home: returns whether an IP address is private, so that its peer is useless for a test.
+        outer_port: returns the router's mapped port for IP version 4 or 6, or 0 if there is none.
     """
 
     def __init__(
@@ -95,155 +108,170 @@ class Reachability:
         outer_port: Callable[[int], int] = lambda _version: 0,
     ) -> None:
         self._network = network
-        self._is_home = is_home
+        self._is_private = is_home
         self._outer_port = outer_port
         self._buckets = Buckets[PeerId](REACH_PER_HOUR / 3600, REACH_BURST, REACH_PEERS_MAX)
-        self._dialling = trio.CapacityLimiter(1)
+        self._dial_back_limiter = trio.CapacityLimiter(1)
         self.is_known = trio.Event()
-        """Set by whoever looks for relays, once one was asked or none is needed."""
-        self._looking = trio.Lock()
-        self._next_s = 0.0
-        self._again_s: float = REACH_AGAIN_FIRST_S
+        """Set by `RelayFinder` once reachability is known and any needed relay was asked."""
+        self._test_lock = trio.Lock()
+        self._next_test_s = 0.0
+        self._retry_delay_s: float = REACH_AGAIN_FIRST_S
         self.found: ReachResult | None = None
-        """The latest."""
+        """The latest test result, or None if there is none yet."""
         network.handle(REACH_PROTOCOL, self._serve)
 
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S):
             port = parse_reach_asked(await read_framed(stream, 2))
-            seen = ip_of(self._network, stream.peer)
-            status = await self._dial_back(stream.peer, seen, port)
-            answer = encode_reach_told(status, str(seen or ""))
-            await stream.send_all(encode_uvarint(len(answer)) + answer)
+            client_ip = ip_of(self._network, stream.peer)
+            status = await self._dial_back(stream.peer, client_ip, port)
+            response = encode_reach_told(status, str(client_ip or ""))
+            await stream.send_all(encode_uvarint(len(response)) + response)
 
-    async def _dial_back(self, peer: PeerId, seen: Address | None, port: int) -> ReachStatus:
+    async def _dial_back(self, peer: PeerId, client_ip: Address | None, port: int) -> ReachStatus:
         if (
-            seen is None
-            # Who is asked while busy takes nothing of what the peer may ask for.
-            or self._dialling.available_tokens < 1
+            client_ip is None
+            # Checked first, so that a request made while busy does not use up the peer's quota.
+            or self._dial_back_limiter.available_tokens < 1
             or not self._buckets.take(peer, trio.current_time())
         ):
             return ReachStatus.NOT_NOW
-        self._dialling.acquire_nowait()
+        self._dial_back_limiter.acquire_nowait()
         try:
             with trio.fail_after(REACH_DIAL_S):
-                await self._network.probe(f"/ip{seen.version}/{seen}/tcp/{port}/p2p/{peer}")
+                await self._network.probe(
+                    f"/ip{client_ip.version}/{client_ip}/tcp/{port}/p2p/{peer}"
+                )
         except (LocalError, trio.TooSlowError):
             return ReachStatus.NOT_REACHED
         finally:
-            self._dialling.release()
+            self._dial_back_limiter.release()
         return ReachStatus.REACHED
 
     async def known(self) -> None:
-        """Wait until it is known how strangers get here, REACH_KNOWN_S at most.
+        """Wait up to REACH_KNOWN_S until it is known how other nodes can reach this node.
 
-        Whoever is invited within seconds of the start would else get an address that leads nowhere.
+        Otherwise an invite created just after startup could contain only unusable addresses.
+        Returns immediately if no peer outside the LAN is connected.
         """
-        if self._far():
+        if self._public_peers():
             with trio.move_on_after(REACH_KNOWN_S):
                 await self.is_known.wait()
 
     async def look(self) -> None:
-        """Ask if it is time: once there is somebody outside the house, then each REACH_EVERY_S."""
-        now_s = trio.current_time()
-        if self.found is not None and now_s < self._next_s:
-            return
-        if self._looking.locked() or not self._far():
-            return
-        async with self._looking:
-            if (await self.ask()).reached is None:
-                self._next_s = trio.current_time() + self._again_s
-                self._again_s = min(2 * self._again_s, REACH_AGAIN_MAX_S)
-            else:
-                self._next_s, self._again_s = now_s + REACH_EVERY_S, REACH_AGAIN_FIRST_S
+        """Run a reachability test if one is due and a peer outside the LAN is connected.
 
-    def _far(self) -> list[PeerId]:
+        A conclusive test is repeated every REACH_EVERY_S, and an inconclusive one with backoff.
+        """
+        now_s = trio.current_time()
+        if self.found is not None and now_s < self._next_test_s:
+            return
+        if self._test_lock.locked() or not self._public_peers():
+            return
+        async with self._test_lock:
+            if (await self.ask()).reached is None:
+                self._next_test_s = trio.current_time() + self._retry_delay_s
+                self._retry_delay_s = min(2 * self._retry_delay_s, REACH_AGAIN_MAX_S)
+            else:
+                self._next_test_s, self._retry_delay_s = now_s + REACH_EVERY_S, REACH_AGAIN_FIRST_S
+
+    def _public_peers(self) -> list[PeerId]:
         peers = self._network.peers()
         return [
-            peer for peer in peers if (ip := ip_of(self._network, peer)) and not self._is_home(ip)
+            peer
+            for peer in peers
+            if (ip := ip_of(self._network, peer)) and not self._is_private(ip)
         ]
 
     async def ask(self) -> ReachResult:
-        """Let up to REACH_ASKED_MAX neighbours dial back; those outside the house first."""
-        listening = _port(self._network.addresses())
-        port = listening and (self._outer_port(4) or listening)
+        """Ask up to REACH_ASKED_MAX peers outside the LAN to dial back, and return the result.
+
+        If none of them can run the test now, the previous result is returned.
+        """
+        listen_port = _port(self._network.addresses())
+        port = listen_port and (self._outer_port(4) or listen_port)
         peers = self._network.peers()
-        far = self._far()
-        finding = ReachResult(None, port, from_home=bool(peers) and not far)
-        for peer in far[:REACH_ASKED_MAX] if port else ():
-            # Each neighbour dials where it sees this node: by IPv6 no router changes the port.
-            seen = ip_of(self._network, peer)
-            opened = 0 if seen is None else self._outer_port(seen.version)
-            port = opened or listening
+        public_peers = self._public_peers()
+        result = ReachResult(None, port, from_home=bool(peers) and not public_peers)
+        for peer in public_peers[:REACH_ASKED_MAX] if port else ():
+            # A peer dials back over the IP version that it is connected by, so use that version's
+            # port.
+            peer_ip = ip_of(self._network, peer)
+            mapped_port = 0 if peer_ip is None else self._outer_port(peer_ip.version)
+            port = mapped_port or listen_port
             packed = encode_reach_asked(port)
             try:
-                answer = await ask(
+                response = await ask(
                     self._network,
                     peer,
                     REACH_PROTOCOL,
                     encode_uvarint(len(packed)) + packed,
                     REACH_ANSWER_MAX,
                 )
-                status, seen_at = parse_reach_told(answer)
+                status, observed_ip = parse_reach_told(response)
             except RemoteError as error:
                 log.debug("%s does not dial back: %s", peer, error)
                 continue
             if status is ReachStatus.NOT_NOW:
                 continue
-            finding = ReachResult(read_ip(seen_at), port, reached=status is ReachStatus.REACHED)
-            if finding.reached:
-                if opened or not peers[peer].is_let_in or finding == self.found:
+            result = ReachResult(read_ip(observed_ip), port, reached=status is ReachStatus.REACHED)
+            if result.reached:
+                if mapped_port or not peers[peer].is_let_in or result == self.found:
                     break
-                # Its router may let that neighbour in alone, since it was called from this port.
-                finding = replace(finding, reached=False)
-        if finding.reached is not None or not far or self.found is None:
-            self.found = finding  # nobody has time just now: what was found before still holds
+                # Our router may admit only this peer, because we dialled it from the listening
+                # port.
+                result = replace(result, reached=False)
+        if result.reached is not None or not public_peers or self.found is None:
+            self.found = result  # otherwise all peers were busy, so keep the previous result
         return self.found
 
     def forget(self) -> None:
-        """Have it looked at again soon: the router now lets others in elsewhere, or no more."""
+        """Discard the last result so that a new test runs soon, as after a port mapping change."""
         self.found = None
 
     def outside(self, opened: Sequence[tuple[Address, int]]) -> list[str]:
-        """Return the multiaddrs at which strangers can dial this node, the surest first.
+        """Return this node's public multiaddrs, most reliable first.
 
         Args:
-            opened: (address, port) of what routers say that they have opened. A neighbour who has
-                reached this node somewhere else knows better: the router is behind another one, or
-                lies.
+            opened: the external (address, port) of each port mapping. A successful dial-back
+                overrides the mappings of its IP version, because the router may be behind another
+                NAT or may be wrong.
         """
-        found, ends = self.found, list(opened)
-        if found is not None and found.address is not None and found.reached:
-            others = [end for end in ends if end[0].version != found.address.version]
-            ends = [(found.address, found.port), *others]
-        me = self._network.peer_id
-        return [f"/ip{ip.version}/{ip}/tcp/{port}/p2p/{me}" for ip, port in ends]
+        result, endpoints = self.found, list(opened)
+        if result is not None and result.address is not None and result.reached:
+            others = [
+                endpoint for endpoint in endpoints if endpoint[0].version != result.address.version
+            ]
+            endpoints = [(result.address, result.port), *others]
+        own_id = self._network.peer_id
+        return [f"/ip{ip.version}/{ip}/tcp/{port}/p2p/{own_id}" for ip, port in endpoints]
 
 
 def _port(addresses: list[str]) -> int:
-    """Return the port that this node listens on; 0 for none."""
-    for text in addresses:
-        parts = text.split("/")
+    """Return the first TCP port in this node's multiaddrs, or 0 if there is none."""
+    for address in addresses:
+        parts = address.split("/")
         if len(parts) > 4 and parts[3] == "tcp" and parts[4].isdigit():
             return int(parts[4])
     return 0
 
 
-# A node that strangers cannot reach asks neighbours who can be reached to keep a place for it.
+# An unreachable node asks its reachable peers for relay reservations.
 #
-# Whom a neighbour serves is its own choice: people it knows, unless its settings say otherwise. So
-# each is asked, again and again at growing intervals, since somebody may get to know us. A place is
-# given up by nobody but the relay: once there are enough, no more are asked for.
+# Each peer chooses whom it relays for, by default the people in its web of trust. Every candidate
+# is therefore asked repeatedly with backoff, because it may come to trust this node. Only the relay
+# ends a reservation, and no more are requested once there are enough.
 
 
 class RelayFinder:
-    """Sees to it that a node behind a closed router can be reached through others.
+    """Obtains relay reservations when this node cannot be dialled directly.
 
     Args:
-        network: knows who is connected, and by which relays this node is reached already.
-        reach: knows whether it can be reached directly.
-        ask_relay: asks the peer at an address for a place; raises LocalError or RemoteError.
-        is_home: whether an address means nothing to strangers.
+        network: provides the connected peers and this node's current relayed addresses.
+        reach: tests whether this node can be dialled directly.
+        ask_relay: requests a reservation at an address. Raises `LocalError` or `RemoteError`.
+        is_home: returns whether an IP address is private, and so useless for a relay.
     """
 
     def __init__(
@@ -256,12 +284,12 @@ class RelayFinder:
         self._network = network
         self._reach = reach
         self._ask_relay = ask_relay
-        self._is_home = is_home
-        self._again: dict[PeerId, tuple[float, float]] = {}
-        """Who has kept no place: when it is asked again, and how long after that once more."""
+        self._is_private = is_home
+        self._retry_schedule: dict[PeerId, tuple[float, float]] = {}
+        """Retry schedule of each peer already asked: (time of the next request, next delay)."""
 
     async def run(self) -> None:
-        """Look for relays whenever they are needed, until cancelled."""
+        """Test reachability and request relay reservations as needed, until cancelled."""
         while True:
             await self._reach.look()
             await self.look()
@@ -270,21 +298,21 @@ class RelayFinder:
             await trio.sleep(RELAY_SEEK_S)
 
     async def look(self) -> None:
-        """Ask neighbours for a place if there are too few."""
-        found = self._reach.found
-        if found is None or found.reached is not False:
+        """Request reservations from peers if this node is unreachable and has too few relays."""
+        result = self._reach.found
+        if result is None or result.reached is not False:
             return
-        here = self._network.connected_since()
-        for gone in self._again.keys() - here.keys():
-            del self._again[gone]
+        connected = self._network.connected_since()
+        for disconnected in self._retry_schedule.keys() - connected.keys():
+            del self._retry_schedule[disconnected]
         for peer, address in list(self._candidates()):
-            if len(self._relays()) >= RELAYS_WANTED:
+            if len(self._current_relays()) >= RELAYS_WANTED:
                 return
             now_s = trio.current_time()
-            next_s, wait_s = self._again.get(peer, (now_s, RELAY_AGAIN_FIRST_S))
+            next_s, backoff_s = self._retry_schedule.get(peer, (now_s, RELAY_AGAIN_FIRST_S))
             if now_s < next_s:
                 continue
-            self._again[peer] = now_s + wait_s, min(2 * wait_s, RELAY_AGAIN_MAX_S)
+            self._retry_schedule[peer] = now_s + backoff_s, min(2 * backoff_s, RELAY_AGAIN_MAX_S)
             try:
                 await self._network.probe(address)
                 await self._ask_relay(address)
@@ -293,18 +321,18 @@ class RelayFinder:
             else:
                 log.info("others reach this node through %s", address)
 
-    def _relays(self) -> set[str]:
-        """Return by whom this node is reached now."""
-        ways = [text.partition("/p2p-circuit/") for text in self._network.addresses()]
-        return {relay.rpartition("/")[2] for relay, found, _ in ways if found}
+    def _current_relays(self) -> set[str]:
+        """Return the peer ids of the relays through which this node is currently reachable."""
+        partitions = [address.partition("/p2p-circuit/") for address in self._network.addresses()]
+        return {relay.rpartition("/")[2] for relay, separator, _ in partitions if separator}
 
     def _candidates(self) -> Iterator[tuple[PeerId, str]]:
-        """Yield who was dialled at an address that others can dial as well, and that address."""
-        kept = self._relays()
-        for peer, found in self._network.peers().items():
-            if found.outbound and not found.is_punched and peer not in kept:
-                for end in found.addresses:
-                    ip = ip_in(end)
-                    if ip is not None and not self._is_home(ip):
-                        yield peer, f"{end}/p2p/{peer}"
+        """Yield (peer, address) for each possible new relay: outbound peers with a public IP."""
+        current_relays = self._current_relays()
+        for peer, connection in self._network.peers().items():
+            if connection.outbound and not connection.is_punched and peer not in current_relays:
+                for address in connection.addresses:
+                    ip = ip_in(address)
+                    if ip is not None and not self._is_private(ip):
+                        yield peer, f"{address}/p2p/{peer}"
                         break

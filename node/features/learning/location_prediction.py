@@ -1,4 +1,4 @@
-"""Where this person may be in the next hour, from positions that never leave the node."""
+"""Predicts where the user will be in the next hour, from positions that never leave the node."""
 
 from __future__ import annotations
 
@@ -21,135 +21,141 @@ from passby.node.features.sensors.registry import Sensors
 from passby.protocol.errors import LocalError
 
 PLACES_EVERY_S: Final = 3600
-"""Where somebody is changes by the hour; learning it from four weeks takes some milliseconds."""
+"""Seconds between training runs of the location model. Four weeks of data take milliseconds."""
 
-# Where somebody will be in the next hour, from their own places of before.
+# The location model is a weighted mixture of simple predictors, trained on the user's own history.
 #
-# Several habits are asked: where one goes from here, where from here at this hour, where one is
-# at this hour of such a day, and where one mostly is. Each answers with what it counted, and is
-# believed the more, the better it told the places that came. No place leaves the node.
+# The predictors count where the user went next from this cell, where they went from this cell at
+# this hour, where they were at this hour on a weekday or weekend, and where they are overall. A
+# further predictor assumes that the user stays put. Each predictor gains weight according to how
+# well it predicted the cells that followed.
 
 NEW_PLACE: Final = 0.02
-"""The chance left for a place that was never seen before, whatever the habits say."""
+"""Probability reserved for cells that the user has never visited, whatever the predictors say."""
 _NEAR_HOURS: Final = ((0, 1.0), (-1, 0.5), (1, 0.5))
-"""Who is at work at nine is likely to be there at ten."""
-_WEEKEND: Final = 5
+"""Pairs of (hour offset, weight) that spread each observation over the adjacent hours.
+
+Someone who is at work at nine is likely to be there at ten as well.
+"""
+_SATURDAY: Final = 5
 
 
 class Stay(NamedTuple):
-    """Where somebody was in an hour.
+    """The user's location during one hour.
 
     Attributes:
-        hour: hours since 1970, on the wall clock there.
-        cell: the place.
+        hour: hours since 1970 in local wall-clock time.
+        cell: the H3 cell of the location.
     """
 
     hour: int
     cell: int
 
 
-def _day_hour(hour: int) -> int:
+def _hour_of_day(hour: int) -> int:
     return hour % 24
 
 
 def _is_weekend(hour: int) -> bool:
     # 1 January 1970 was a Thursday.
-    return (hour // 24 + 3) % 7 >= _WEEKEND
+    return (hour // 24 + 3) % 7 >= _SATURDAY
 
 
-_Key = Callable[[int, int], Hashable]
-_HABITS: Final[Mapping[str, tuple[_Key, bool]]] = {
-    # name: (what is alike of a place and the hour to come, whether near hours count as well)
+_ContextKey = Callable[[int, int], Hashable]
+_PREDICTORS: Final[Mapping[str, tuple[_ContextKey, bool]]] = {
+    # name: (context key for the current cell and the next hour, whether adjacent hours count too)
     "from here": (lambda cell, _: cell, False),
-    "from here at this hour": (lambda cell, hour: (cell, _day_hour(hour)), True),
-    "at this hour": (lambda _, hour: (_is_weekend(hour), _day_hour(hour)), True),
+    "from here at this hour": (lambda cell, hour: (cell, _hour_of_day(hour)), True),
+    "at this hour": (lambda _, hour: (_is_weekend(hour), _hour_of_day(hour)), True),
     "mostly": (lambda _, __: None, False),
 }
 
 
 class Whereabouts:
-    """Learns from one stay after the other, and tells the next."""
+    """Online mixture model that predicts the user's next cell from their hourly locations."""
 
     def __init__(self) -> None:
         self._counts: dict[str, dict[Hashable, dict[int, float]]] = {
-            name: defaultdict(lambda: defaultdict(float)) for name in _HABITS
+            name: defaultdict(lambda: defaultdict(float)) for name in _PREDICTORS
         }
-        self._believed = dict.fromkeys((*_HABITS, "stay"), 1.0)
+        self._weights = dict.fromkeys((*_PREDICTORS, "stay"), 1.0)
         self._last: Stay | None = None
 
     def learn(self, stays: Iterable[Stay]) -> None:
-        """Take in stays, in order of time."""
+        """Update the model with further hourly locations, which must be in chronological order."""
         for stay in stays:
             if self._last is not None:
-                self._learn(self._last, stay)
+                self._update(self._last, stay)
             self._last = stay
 
-    def _learn(self, before: Stay, stay: Stay) -> None:
-        told = self._told(before.cell, stay.hour)
-        total = sum(self._believed[name] * told[name].get(stay.cell, 0.0) for name in told)
+    def _update(self, previous: Stay, stay: Stay) -> None:
+        predictions = self._predictions(previous.cell, stay.hour)
+        total = sum(
+            self._weights[name] * predictions[name].get(stay.cell, 0.0) for name in predictions
+        )
         if total > 0:
-            for name, chances in told.items():
-                share = self._believed[name] * chances.get(stay.cell, 0.0) / total
-                self._believed[name] += share
-        for name, (key, near) in _HABITS.items():
-            for later, weight in _NEAR_HOURS if near else _NEAR_HOURS[:1]:
-                self._counts[name][key(before.cell, stay.hour + later)][stay.cell] += weight
+            for name, probabilities in predictions.items():
+                responsibility = self._weights[name] * probabilities.get(stay.cell, 0.0) / total
+                self._weights[name] += responsibility
+        for name, (key, smooth) in _PREDICTORS.items():
+            for offset, weight in _NEAR_HOURS if smooth else _NEAR_HOURS[:1]:
+                self._counts[name][key(previous.cell, stay.hour + offset)][stay.cell] += weight
 
-    def _told(self, cell: int, hour: int) -> dict[str, dict[int, float]]:
-        told: dict[str, dict[int, float]] = {"stay": {cell: 1.0}}
-        for name, (key, _) in _HABITS.items():
+    def _predictions(self, cell: int, hour: int) -> dict[str, dict[int, float]]:
+        predictions: dict[str, dict[int, float]] = {"stay": {cell: 1.0}}
+        for name, (key, _) in _PREDICTORS.items():
             counts = self._counts[name].get(key(cell, hour))
             if counts:
                 total = sum(counts.values())
-                told[name] = {place: count / total for place, count in counts.items()}
-        return told
+                predictions[name] = {place: count / total for place, count in counts.items()}
+        return predictions
 
     def next(self, cell: int, hour: int) -> dict[int, float]:
-        """Return the chance of each place, for who is at `cell` now, in the hour `hour`.
+        """Return the probability of each cell at `hour`, given that the user is now in `cell`.
 
-        They add up to 1 - NEW_PLACE: the rest is for places never seen.
+        The probabilities sum to `1 - NEW_PLACE`. The remainder is for cells never visited.
         """
-        told = self._told(cell, hour)
-        believed = sum(self._believed[name] for name in told)
-        found: dict[int, float] = defaultdict(float)
-        for name, chances in told.items():
-            for place, chance in chances.items():
-                found[place] += (1 - NEW_PLACE) * chance * self._believed[name] / believed
-        return dict(found)
+        predictions = self._predictions(cell, hour)
+        total_weight = sum(self._weights[name] for name in predictions)
+        mixture: dict[int, float] = defaultdict(float)
+        for name, probabilities in predictions.items():
+            for place, probability in probabilities.items():
+                mixture[place] += (1 - NEW_PLACE) * probability * self._weights[name] / total_weight
+        return dict(mixture)
 
 
 PLACE_RESOLUTION: Final = 7
-"""Some 5 km²: a quarter of a town."""
+"""H3 resolution of predicted locations. A cell is about 5 km², the size of a town district."""
 LIKELY: Final = 0.2
-"""A place with a smaller chance is no plan."""
+"""Minimum probability for a predicted location to be shown to the user."""
 UNSEEN_PLACES: Final = 1_000
-"""Among so many the chance of a place never seen is shared."""
+"""Assumed number of unvisited cells, which share the probability `NEW_PLACE` in the log loss."""
 MODEL, LAST, COMMONEST = "model", "last place", "commonest place"
 _HOUR_MS: Final = 3_600_000
-_EPOCH: Final = datetime(1970, 1, 1)  # noqa: DTZ001  # as a wall clock shows it
-_JUDGED_FROM: Final = 3 / 5
+_EPOCH: Final = datetime(1970, 1, 1)  # noqa: DTZ001 - local wall-clock time
+_TEST_SPLIT: Final = 3 / 5
 log = logging.getLogger(__name__)
 
 
 class NextPlaces:
-    """Learns where somebody goes, and says where they may be in an hour.
+    """Retrains the location model periodically and predicts where the user will be in an hour.
 
     Args:
-        sensors: know where they were.
-        clock: returns Unix milliseconds.
-        zone: of this machine.
+        sensors: the source of the user's recorded positions.
+        clock: returns the current time in Unix milliseconds.
+        zone: this machine's time zone.
     """
 
     def __init__(self, sensors: Sensors, clock: Clock, zone: tzinfo) -> None:
         self._sensors = sensors
         self._clock = clock
         self._zone = zone
-        self._learnt = Whereabouts()
+        self._model = Whereabouts()
         self._last: Stay | None = None
         self.judged = JudgedModel("ways", "log loss", {}, "", 0)
 
     async def run(self) -> None:
-        """Learn every PLACES_EVERY_S, until cancelled."""
+        """Retrain the location model every `PLACES_EVERY_S` seconds, until cancelled."""
         while True:
             try:
                 await self.learn()
@@ -160,72 +166,79 @@ class NextPlaces:
     async def learn(self) -> None:
         tracks = await self._sensors.tracks()
         stays = stays_of([point for track in tracks for point in track], self._zone)
-        self.judged, self._learnt = await trio.to_thread.run_sync(judged_places, stays)
+        self.judged, self._model = await trio.to_thread.run_sync(judged_places, stays)
         self._last = stays[-1] if stays else None
 
     def likely(self) -> dict[int, float]:
-        """Return the places of the next hour with their chance, the likeliest first.
+        """Return the user's likely cells in the next hour with their probabilities, highest first.
 
-        None that is left out has a chance of LIKELY. Empty while what was learnt is no better than
-        the simplest guess, or if nobody knows where the person is now.
+        Cells with a probability below `LIKELY` are omitted. The result is empty if the model does
+        not beat the baselines, or if no position is known for the current or previous hour.
         """
         hour = hour_at(self._clock(), self._zone)
         if self.judged.used != MODEL or self._last is None or hour - self._last.hour > 1:
             return {}
-        told = self._learnt.next(self._last.cell, hour + 1)
+        probabilities = self._model.next(self._last.cell, hour + 1)
         return {
-            cell: chance
-            for cell, chance in sorted(told.items(), key=lambda one: -one[1])
-            if chance >= LIKELY
+            cell: probability
+            for cell, probability in sorted(probabilities.items(), key=lambda pair: -pair[1])
+            if probability >= LIKELY
         }
 
 
 def hour_at(at_ms: int, zone: tzinfo) -> int:
-    """Return the hours since 1970 on the wall clock of a zone."""
+    """Convert Unix milliseconds to whole hours since 1970 in the wall-clock time of `zone`."""
     local = datetime.fromtimestamp(at_ms / 1000, zone).replace(tzinfo=None)
     return int((local - _EPOCH).total_seconds()) // 3600
 
 
 def stays_of(track: list[Fix], zone: tzinfo) -> list[Stay]:
-    """Return where somebody was at the end of each hour that is known, in order of time."""
-    last: dict[int, Fix] = {}
+    """Reduce a position track to the last known cell of each hour, in chronological order."""
+    last_fix_by_hour: dict[int, Fix] = {}
     for point in sorted(track, key=lambda point: point[2]):
-        last[point[2] // _HOUR_MS] = point
+        last_fix_by_hour[point[2] // _HOUR_MS] = point
     return [
-        Stay(hour_at(at_ms, zone), parent_at(cell_at(north, east), PLACE_RESOLUTION))
-        for north, east, at_ms in last.values()
+        Stay(hour_at(at_ms, zone), parent_at(cell_at(latitude, longitude), PLACE_RESOLUTION))
+        for latitude, longitude, at_ms in last_fix_by_hour.values()
     ]
 
 
 def judged_places(stays: list[Stay]) -> tuple[JudgedModel, Whereabouts]:
-    """Learn from stays, and judge that on the last two fifths of the days, each unseen until then.
+    """Train the location model on hourly locations, and return its evaluation and the model.
 
-    Beside it stand two guesses: who is here stays here, as often as they did so far; and one is
-    where one mostly is.
+    The model is scored by log loss on the last two fifths of the days, predicting each location
+    before learning from it. It is compared with two baselines. One predicts that the user stays put
+    as often as they have so far. The other predicts each cell by its overall frequency.
     """
-    learnt, seen, same = Whereabouts(), Counter[int](), [1, 1]
+    model, visits, stay_and_move_counts = Whereabouts(), Counter[int](), [1, 1]
     days = sorted({stay.hour // 24 for stay in stays})
-    lost: dict[str, list[float]] = {MODEL: [], LAST: [], COMMONEST: []}
-    learnt.learn(stays[:1])
-    for before, stay in pairwise(stays):
-        if stay.hour // 24 >= days[int(len(days) * _JUDGED_FROM)]:
-            often = seen[stay.cell] / max(seen.total(), 1)
-            stays_put = same[0] / sum(same)
-            guess = stays_put if stay.cell == before.cell else (1 - stays_put) * often
-            lost[MODEL].append(_nats(learnt.next(before.cell, stay.hour).get(stay.cell, 0.0)))
-            lost[LAST].append(_nats((1 - NEW_PLACE) * guess))
-            lost[COMMONEST].append(_nats((1 - NEW_PLACE) * often))
-        learnt.learn([stay])
-        seen[stay.cell] += 1
-        same[stay.cell != before.cell] += 1
-    if not lost[MODEL]:
-        return JudgedModel("ways", "log loss", {}, "", 0), learnt
-    results = {name: round(float(np.mean(each)), 3) for name, each in lost.items()}
-    best = min((LAST, COMMONEST), key=results.__getitem__)
-    gains = np.array(lost[best]) - np.array(lost[MODEL])
-    used = chosen(MODEL, best, gains)
-    return JudgedModel("ways", "log loss", results, used, len(gains)), learnt
+    losses: dict[str, list[float]] = {MODEL: [], LAST: [], COMMONEST: []}
+    model.learn(stays[:1])
+    for previous, stay in pairwise(stays):
+        if stay.hour // 24 >= days[int(len(days) * _TEST_SPLIT)]:
+            frequency = visits[stay.cell] / max(visits.total(), 1)
+            stay_probability = stay_and_move_counts[0] / sum(stay_and_move_counts)
+            baseline_probability = (
+                stay_probability
+                if stay.cell == previous.cell
+                else (1 - stay_probability) * frequency
+            )
+            losses[MODEL].append(
+                _log_loss(model.next(previous.cell, stay.hour).get(stay.cell, 0.0))
+            )
+            losses[LAST].append(_log_loss((1 - NEW_PLACE) * baseline_probability))
+            losses[COMMONEST].append(_log_loss((1 - NEW_PLACE) * frequency))
+        model.learn([stay])
+        visits[stay.cell] += 1
+        stay_and_move_counts[stay.cell != previous.cell] += 1
+    if not losses[MODEL]:
+        return JudgedModel("ways", "log loss", {}, "", 0), model
+    results = {name: round(float(np.mean(values)), 3) for name, values in losses.items()}
+    best_baseline = min((LAST, COMMONEST), key=results.__getitem__)
+    gains = np.array(losses[best_baseline]) - np.array(losses[MODEL])
+    used = chosen(MODEL, best_baseline, gains)
+    return JudgedModel("ways", "log loss", results, used, len(gains)), model
 
 
-def _nats(chance: float) -> float:
-    return -float(np.log(max(chance, NEW_PLACE / UNSEEN_PLACES)))
+def _log_loss(probability: float) -> float:
+    return -float(np.log(max(probability, NEW_PLACE / UNSEEN_PLACES)))

@@ -1,4 +1,4 @@
-"""What was learnt, as the sentences that people read, in the terminal and on the pages."""
+"""Formats forecasts and recommendations as translated sentences for the CLI and the web UI."""
 
 from __future__ import annotations
 
@@ -17,32 +17,36 @@ if TYPE_CHECKING:
 
 _TABLES: Final = tables(__file__)
 
-_ON: Final = tuple(lines_of(_TABLES["on"]).values())
+_PEAK_DAY_PHRASES: Final = tuple(lines_of(_TABLES["on"]).values())
 MODELS: Final = lines_of(_TABLES["models"])
 QUESTIONS: Final = lines_of(_TABLES["questions"])
 
 
 def wanted_words(wanted: WantedKind) -> str:
-    """Return how much a kind is asked for here; `wanted` as the API answers."""
+    """Describe in a sentence or two how often a product type is requested locally."""
     if wanted["week"] >= 1:
-        times = gettext_plural(
+        frequency = gettext_plural(
             round(wanted["week"]), "about once a week", "about {number} times a week"
         )
     else:
-        times = _("less than once a week")
-    often = (
-        _("Asked for here {times}, {day}.", times=times, day=_(_ON[wanted["weekday"]]))
+        frequency = _("less than once a week")
+    frequency_sentence = (
+        _(
+            "Asked for here {times}, {day}.",
+            times=frequency,
+            day=_(_PEAK_DAY_PHRASES[wanted["weekday"]]),
+        )
         if wanted["weekday"] is not None and wanted["week"] >= 1
-        else _("Asked for here {times}.", times=times)
+        else _("Asked for here {times}.", times=frequency)
     )
     if not wanted["people"]:
-        return often
-    people = gettext_plural(
+        return frequency_sentence
+    people_sentence = gettext_plural(
         wanted["people"],
         "One person asked in the last four weeks.",
         "{number} people asked in the last four weeks.",
     )
-    return f"{often} {people}"
+    return f"{frequency_sentence} {people_sentence}"
 
 
 def price_words(
@@ -51,13 +55,13 @@ def price_words(
     days: int,
     money: Callable[[int, str], str] = show_money,
 ) -> list[str]:
-    """Return what to ask for a thing, and the chance that it goes.
+    """Return sentences about the typical price of a product and its probability of selling.
 
     Args:
-        price: as the API answers.
-        currency: of it.
-        days: for how long it can be had.
-        money: writes (minor, currency) for people.
+        price: the price suggestion from the API.
+        currency: the currency of the prices.
+        days: how many days the offer will be open.
+        money: formats (amount in minor units, currency) for display.
     """
     usual, low, high, *falling = (
         money(minor, currency)
@@ -67,11 +71,13 @@ def price_words(
         )
     )
     if price["people"] == 1:
-        found = [_("Only one neighbour has offered such things, mostly for {usual}.", usual=usual)]
+        sentences = [
+            _("Only one neighbour has offered such things, mostly for {usual}.", usual=usual)
+        ]
     elif low == high:
-        found = [_("Such things cost {usual} here.", usual=usual)]
+        sentences = [_("Such things cost {usual} here.", usual=usual)]
     else:
-        found = [
+        sentences = [
             _(
                 "Such things cost {usual} here; most are between {low} and {high}.",
                 usual=usual,
@@ -80,8 +86,8 @@ def price_words(
             )
         ]
     if price["goes"] is None:
-        return found
-    found.append(
+        return sentences
+    sentences.append(
         gettext_plural(
             days,
             "For {usual} it goes within a day with a chance of {chance} %.",
@@ -91,7 +97,7 @@ def price_words(
         )
     )
     if price["falling_goes"] is not None and falling[0] != falling[-1]:
-        found.append(
+        sentences.append(
             _(
                 "If the price falls from {first} to {last}, the chance is {chance} %.",
                 first=falling[0],
@@ -99,18 +105,18 @@ def price_words(
                 chance=_percent(price["falling_goes"]),
             )
         )
-    return found
+    return sentences
 
 
 def gift_words(chance: float) -> str:
-    """Return how soon a gift goes."""
+    """Return a sentence about the probability that a free offer is taken today."""
     if chance >= _LIKELY:
         return _("As a gift it would be gone today.")
     return _("As a gift it goes today with a chance of {chance} %.", chance=_percent(chance))
 
 
 def reason_words(offer: Reasons) -> str:
-    """Return why an offer may suit; `offer` as the API answers."""
+    """Return a sentence that explains why an offer is recommended to the user."""
     if offer["is_habit"]:
         return _("You get one now and then.")
     return _("Who has {things} often asks for it.", things=_(" and ").join(offer["because"][:2]))
@@ -119,14 +125,17 @@ def reason_words(offer: Reasons) -> str:
 _LIKELY: Final = 0.75
 
 
-def _percent(chance: float) -> int:
-    """Return whole per cent: of a chance nothing finer is known, and nothing is sure."""
-    return min(max(round(chance * 100), 1), 99)
+def _percent(probability: float) -> int:
+    """Round a probability to a whole percentage from 1 to 99.
 
-
-# What a kind is called in the language that is spoken.
+    The estimates are no more precise than that, and are never certain.
+    """
+    return min(max(round(probability * 100), 1), 99)
 
 
 def kind_words(kind: str) -> str:
-    """Return "cordless drill" for "tools/cordless-drill", "Akkubohrschrauber" in German."""
+    """Return the display name of a product type in the current language.
+
+    For example, "tools/cordless-drill" is "cordless drill", or "Akkubohrschrauber" in German.
+    """
     return called(kind, current_language().split("-")[0]) or name_of(kind)

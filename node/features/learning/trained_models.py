@@ -1,6 +1,7 @@
-"""What is learnt from the history of a market, and how each model did beside the simplest guesses.
+"""Trains the market models (demand, recommendations, prices) and evaluates them against baselines.
 
-`learn` takes a history and the time, and returns plain records, which are kept in a file and shown.
+`learn` takes a market history and the current time, and returns plain records that can be saved and
+displayed. Both requests and trade proposals count as demand.
 """
 
 from __future__ import annotations
@@ -38,50 +39,58 @@ from passby.node.features.learning.recommendations import (
 )
 
 DEMAND_KINDS_MAX: Final = 500
-"""Those asked for most: for what is asked for twice a year nobody needs a forecast."""
-DEMAND_ASKED_MIN: Final = 3
-"""What fewer asked for in a year says nothing of the next week."""
-DEMAND_PEOPLE_MIN: Final = 2
-"""What one person alone asks for, however often, is not what is wanted here."""
-ASKED_A_DAY_MAX: Final = 10
-"""Kinds that one person is heard for on a day: who asks for more speaks for more than a home."""
-OFFERS_EACH_MAX: Final = 100
-"""The newest of one person, by which is learnt how soon things go: a shop is one among many."""
-PRICES_MIN: Final = 3
-"""Of fewer offers nobody can say what is usual."""
-PRICE_LOTS_MAX: Final = 50_000
-"""The newest: their days on offer are counted one by one."""
-OWN_DEEDS_MAX: Final = 2_000
-"""Ten a week for four years: more than any habit needs."""
-CELLS_MAX: Final = 500
-"""A map of a town has no more places with a colour of their own."""
+"""Maximum number of product types to forecast, taking the most requested.
 
-_ASKED: Final = [(name, COLUMNS[name]) for name in ("at_ms", "cell", "person", "kind")]
-"""What counts of a wish: half of a row."""
-_MODEL, _POPULAR, _SAME = "model", "most asked for", "always the same"
+A product that is requested twice a year needs no forecast.
+"""
+DEMAND_ASKED_MIN: Final = 3
+"""Minimum number of requests in the history for a product type to get a demand forecast."""
+DEMAND_PEOPLE_MIN: Final = 2
+"""Minimum number of distinct requesters for a demand forecast. One person is not local demand."""
+ASKED_A_DAY_MAX: Final = 10
+"""Maximum number of product types counted per person per day. No household requests more."""
+OFFERS_EACH_MAX: Final = 100
+"""Maximum number of one seller's newest offers in the sale model, so a shop cannot dominate it."""
+PRICES_MIN: Final = 3
+"""Minimum number of offers needed to estimate the typical price of a product type."""
+PRICE_LOTS_MAX: Final = 50_000
+"""Maximum number of newest offers in the sale model. Each adds a row for every day it was open."""
+OWN_DEEDS_MAX: Final = 2_000
+"""Maximum number of the user's own requests and proposals kept to detect habits.
+
+That is ten a week for four years, which is more than any habit needs.
+"""
+CELLS_MAX: Final = 500
+"""Maximum number of cells in the demand heat map. A town's map cannot usefully colour more."""
+
+_REQUEST_COLUMNS: Final = [(name, COLUMNS[name]) for name in ("at_ms", "cell", "person", "kind")]
+"""The history columns needed for demand events, which take about half the memory of a full row."""
+_MODEL, _POPULAR, _CONSTANT = "model", "most asked for", "always the same"
 WEEK: Final = 7
 HEAT_WEEKS: Final = 12
 TOLD: Final = 10
-"""Suggestions by which advice is judged."""
-_LATER: Final = 0.2
-"""This part of what was asked for, the newest, is what advice is judged by."""
-_RATHER: Final = 2.6
-"""Standard deviations above its part by which a weekday stands out: chance does it once in 30 of 7
-days."""
-_PEOPLE_JUDGED: Final = 300
-_SURE: Final = 1e-4
-"""Nothing is surer than that, or one surprise would outweigh all else."""
+"""Number of suggestions per person on which the recommender's recall is measured."""
+_TEST_FRACTION: Final = 0.2
+"""Fraction of the data, taken from the newest end, held out to test recommendations and prices."""
+_PEAK_Z_SCORE: Final = 2.6
+"""Z-score by which a weekday's demand must exceed its expected share to count as the peak day.
+
+Random variation takes one of the seven days above this about 1 time in 30.
+"""
+_TEST_PEOPLE_MAX: Final = 300
+_PROBABILITY_MARGIN: Final = 1e-4
+"""Margin by which probabilities are kept from 0 and 1, so one surprise cannot dominate log loss."""
 
 
 class KindDemand(msgspec.Struct, frozen=True):
-    """How much a kind is asked for around here.
+    """The local demand forecast for one product type.
 
     Attributes:
-        kind: see `geo.kinds`.
-        week: how often it should be asked for in the week to come.
-        low, high: nine of ten weeks lie between.
-        people: how many different people asked in the last four weeks.
-        weekday: on which it is asked for most, Monday is 0; None if no day stands out.
+        kind: the product type. See `passby.geo.product_kinds`.
+        week: the expected number of requests in the coming week.
+        low, high: the 90% prediction interval for that number.
+        people: the number of distinct people who requested it in the last four weeks.
+        weekday: the day with the most requests (Monday is 0), or None if no day stands out.
     """
 
     kind: str
@@ -93,15 +102,15 @@ class KindDemand(msgspec.Struct, frozen=True):
 
 
 class KindPrice(msgspec.Struct, frozen=True):
-    """What a kind usually costs here.
+    """The typical local price of one product type, in minor currency units per base unit.
 
     Attributes:
-        kind: see `geo.kinds`.
-        coin: "EUR/MLT" is euro cents a millilitre.
-        usual, low, high: the median of the offers, and what half of them lies between; all offers
-            of one person count as much as one of another.
-        offers: how many there were.
-        people: how many different people made them.
+        kind: the product type. See `passby.geo.product_kinds`.
+        coin: the currency and unit. For example, "EUR/MLT" means euro cents per millilitre.
+        usual, low, high: the median and the lower and upper quartiles of the offered prices. Each
+        seller has the same total weight, however many offers they made.
+        offers: the number of offers behind the estimate.
+        people: the number of distinct sellers behind the estimate.
     """
 
     kind: str
@@ -114,14 +123,14 @@ class KindPrice(msgspec.Struct, frozen=True):
 
 
 class JudgedModel(msgspec.Struct, frozen=True):
-    """How a model did beside the simplest guesses.
+    """The evaluation of a model against its baselines on one prediction task.
 
     Attributes:
-        question: "demand", "advice" or "price".
-        measure: "deviance" and "log loss" are better if less, "recall" if more.
-        results: by name; the model is "model".
-        used: whose answers are shown; "" while there is too little to judge by.
-        seen: how much it was judged by.
+        question: the task: "demand", "advice" (recommendations), "price" or "ways" (location).
+        measure: the metric. Lower is better for "deviance" and "log loss", and higher for "recall".
+        results: the score of each predictor by name. The model's name is "model".
+        used: the name of the chosen predictor, or "" if there is too little data to choose.
+        seen: the amount of data evaluated, in days for "demand" and otherwise in test cases.
     """
 
     question: str
@@ -132,24 +141,25 @@ class JudgedModel(msgspec.Struct, frozen=True):
 
 
 class OwnDeed(msgspec.Struct, frozen=True, array_like=True):
-    """What this person asked for or took: a kind, and when, in days since 1970."""
+    """One of the user's own requests or proposals: its product type and time in days since 1970."""
 
     kind: str
     day: float
 
 
 class Learned(msgspec.Struct, frozen=True):
-    """All that was learnt.
+    """The results of one training run, except for the recommender's weight matrix.
 
     Attributes:
-        at_ms: when.
-        rows: from how many deeds.
-        demand: those asked for most first.
-        cells: how often something was asked for in the last HEAT_WEEKS, by cell.
-        prices: by kind.
-        chances: (stages, prices) of `price.PastSales`: the chance that something goes in a day.
-        judged: the report.
-        own: what this person asked for and took, the oldest first; it never leaves the node.
+        at_ms: the time of training in Unix milliseconds.
+        rows: the number of market events in the training data.
+        demand: the demand forecasts, highest first.
+        cells: the number of requests in each H3 cell during the last `HEAT_WEEKS` weeks.
+        prices: the typical price of each product type.
+        chances: the probability of selling within a day, by stage and price level. See
+            `PastSales.chances`.
+        judged: the evaluation of each model.
+        own: the user's own requests and proposals, oldest first. They never leave the node.
     """
 
     at_ms: int
@@ -163,74 +173,87 @@ class Learned(msgspec.Struct, frozen=True):
 
 
 def learn(history: History, now_ms: int, own: Collection[bytes] = ()) -> tuple[Learned, Together]:
-    """Learn all that a history tells.
+    """Train and evaluate all market models, and return the results and the recommender.
 
     Args:
-        history: the market's.
-        now_ms: the time.
-        own: the devices of this person.
+        history: the market events to train on.
+        now_ms: the current time in Unix milliseconds.
+        own: the public keys of the user's devices. Their events are left out of the demand
+            forecasts and the typical prices.
     """
-    # Days end now, so that the last one is whole; who writes the future is not heard.
-    known = history.before(now_ms)
+    # Days are counted back from now, so that the last day is complete. Events dated in the future
+    # are ignored.
+    past = history.before(now_ms)
     since_ms = now_ms - LEARN_DAYS * DAY_MS
-    recent = known.rows[np.searchsorted(known.rows["at_ms"], since_ms) :]
-    # Some whole days at a time, since sorting takes many times the room of what is sorted.
-    ends = np.searchsorted(recent["at_ms"], np.arange(since_ms, now_ms, 2 * WEEK * DAY_MS))
-    asked = np.concatenate([_each_heard_once(days, now_ms) for days in np.split(recent, ends)])
-    mine = np.array([number for number, author in enumerate(history.people) if author in own])
-    others = asked[~np.isin(asked["person"], mine)]
-    demand, demand_judged = _demand(others, known.kinds, now_ms)
-    cells = _cells(others, now_ms)
-    del others
-    prices, usual = _prices(known, recent, mine)
-    chances, price_judged = _chances(known, usual, now_ms)
-    own_deeds = _own(asked, known.kinds, mine)
-    asked = asked[["person", "kind"]].astype(_ASKED[-2:])  # advice needs the room
-    together, advice_judged = _advice(asked)
+    recent = past.rows[np.searchsorted(past.rows["at_ms"], since_ms) :]
+    # Process two weeks at a time, because sorting needs several times the memory of its input.
+    boundaries = np.searchsorted(recent["at_ms"], np.arange(since_ms, now_ms, 2 * WEEK * DAY_MS))
+    requests = np.concatenate(
+        [_deduplicate_requests(days, now_ms) for days in np.split(recent, boundaries)]
+    )
+    own_people = np.array([number for number, author in enumerate(history.people) if author in own])
+    others_requests = requests[~np.isin(requests["person"], own_people)]
+    demand, demand_evaluation = _demand(others_requests, past.kinds, now_ms)
+    cells = _requests_by_cell(others_requests, now_ms)
+    del others_requests
+    prices, median_prices = _prices(past, recent, own_people)
+    sale_probabilities, price_evaluation = _train_sale_model(past, median_prices, now_ms)
+    own_events = _own_events(requests, past.kinds, own_people)
+    requests = requests[["person", "kind"]].astype(
+        _REQUEST_COLUMNS[-2:]
+    )  # free memory for the recommender
+    recommender, recommender_evaluation = _train_recommender(requests)
     learned = Learned(
         at_ms=now_ms,
-        rows=len(known.rows),
+        rows=len(past.rows),
         demand=demand,
         cells=cells,
         prices=prices,
-        chances=chances.tolist(),
-        judged=[demand_judged, advice_judged, price_judged],
-        own=own_deeds,
+        chances=sale_probabilities.tolist(),
+        judged=[demand_evaluation, recommender_evaluation, price_evaluation],
+        own=own_events,
     )
-    return learned, together
+    return learned, recommender
 
 
-def _each_heard_once(rows: NDArray[Any], now_ms: int) -> NDArray[Any]:
-    """Return each person's first wish for a kind on a day, and not more than ASKED_A_DAY_MAX."""
-    asked: NDArray[Any] = rows[(rows["kind"] >= 0) & (rows["deed"] != MarketDeed.OFFERED)]
-    asked = asked[[name for name, _ in _ASKED]].astype(_ASKED)
-    day = (now_ms - 1 - asked["at_ms"]) // DAY_MS
-    of_day = asked["person"].astype(np.int64) * (LEARN_DAYS + 1) + day
-    # Both fit: people and kinds are numbered by 32 bits, and no ledger has as many.
-    same = of_day * (int(asked["kind"].max(initial=0)) + 1) + asked["kind"]
-    first = np.sort(np.unique(same, return_index=True)[1])
-    return asked.take(first[_newest(of_day[first], ASKED_A_DAY_MAX)])
+def _deduplicate_requests(rows: NDArray[Any], now_ms: int) -> NDArray[Any]:
+    """Return the requests and proposals in `rows`, deduplicated by person, day and product type.
+
+    At most `ASKED_A_DAY_MAX` events are kept per person and day.
+    """
+    requests: NDArray[Any] = rows[(rows["kind"] >= 0) & (rows["deed"] != MarketDeed.OFFERED)]
+    requests = requests[[name for name, _ in _REQUEST_COLUMNS]].astype(_REQUEST_COLUMNS)
+    day = (now_ms - 1 - requests["at_ms"]) // DAY_MS
+    person_day = requests["person"].astype(np.int64) * (LEARN_DAYS + 1) + day
+    # The combined keys fit in 64 bits, because no ledger comes near 2**31 people or product types.
+    person_day_kind = person_day * (int(requests["kind"].max(initial=0)) + 1) + requests["kind"]
+    first = np.sort(np.unique(person_day_kind, return_index=True)[1])
+    return requests.take(first[_newest_per_owner(person_day[first], ASKED_A_DAY_MAX)])
 
 
-def _newest(whose: NDArray[Any], most: int) -> NDArray[np.bool_]:
-    """Tell of each row, in order of time, whether it is among the last `most` of the same owner."""
-    order = np.argsort(whose, kind="stable")
-    owners = whose[order]
-    later = np.searchsorted(owners, owners, side="right") - np.arange(len(owners))
-    found = np.zeros(len(whose), bool)
-    found[order] = later <= most
-    return found
+def _newest_per_owner(row_owners: NDArray[Any], limit: int) -> NDArray[np.bool_]:
+    """Return a mask that selects each owner's last `limit` rows. Rows must be in time order."""
+    order = np.argsort(row_owners, kind="stable")
+    sorted_owners = row_owners[order]
+    rank_from_end = np.searchsorted(sorted_owners, sorted_owners, side="right") - np.arange(
+        len(sorted_owners)
+    )
+    mask = np.zeros(len(row_owners), bool)
+    mask[order] = rank_from_end <= limit
+    return mask
 
 
-def _own(asked: NDArray[Any], names: Sequence[str], mine: NDArray[Any]) -> list[OwnDeed]:
-    deeds = asked[np.isin(asked["person"], mine)][-OWN_DEEDS_MAX:]
+def _own_events(
+    requests: NDArray[Any], names: Sequence[str], own_people: NDArray[Any]
+) -> list[OwnDeed]:
+    events = requests[np.isin(requests["person"], own_people)][-OWN_DEEDS_MAX:]
     return [
         OwnDeed(names[kind], round(at_ms / DAY_MS, 3))
-        for kind, at_ms in zip(deeds["kind"].tolist(), deeds["at_ms"].tolist(), strict=True)
+        for kind, at_ms in zip(events["kind"].tolist(), events["at_ms"].tolist(), strict=True)
     ]
 
 
-# --- demand ----------------------------------------------------------------------------------
+# --- Demand ---
 
 
 def _demand(
@@ -238,206 +261,244 @@ def _demand(
 ) -> tuple[list[KindDemand], JudgedModel]:
     if not len(asked):
         return [], JudgedModel("demand", "deviance", {}, "", 0)
-    often = np.bincount(asked["kind"], minlength=len(names))
-    kinds = np.argsort(-often, kind="stable")[:DEMAND_KINDS_MAX]
+    request_counts = np.bincount(asked["kind"], minlength=len(names))
+    kinds = np.argsort(-request_counts, kind="stable")[:DEMAND_KINDS_MAX]
     pairs = np.unique(asked["person"].astype(np.int64) * len(names) + asked["kind"])
-    by_people = np.bincount(pairs % len(names), minlength=len(names))
+    people_per_kind = np.bincount(pairs % len(names), minlength=len(names))
     del pairs
-    kinds = kinds[(often[kinds] >= DEMAND_ASKED_MIN) & (by_people[kinds] >= DEMAND_PEOPLE_MIN)]
+    kinds = kinds[
+        (request_counts[kinds] >= DEMAND_ASKED_MIN) & (people_per_kind[kinds] >= DEMAND_PEOPLE_MIN)
+    ]
     counts = daily(asked, kinds, now_ms)
-    verdict = judged(_MODEL, expected_demand, GUESSES, counts)
-    results = {name: round(score.deviance, 4) for name, score in verdict.scores.items()}
-    told = JudgedModel("demand", "deviance", results, verdict.used or "", len(counts))
+    comparison = judged(_MODEL, expected_demand, GUESSES, counts)
+    results = {name: round(score.deviance, 4) for name, score in comparison.scores.items()}
+    evaluation = JudgedModel("demand", "deviance", results, comparison.used or "", len(counts))
     if not len(kinds) or not len(counts):
-        return [], told
-    forecaster = expected_demand if verdict.used == _MODEL else GUESSES[verdict.used or "average"]
+        return [], evaluation
+    forecaster = (
+        expected_demand if comparison.used == _MODEL else GUESSES[comparison.used or "average"]
+    )
     expected = forecaster(counts)
-    # Each of the last seven is the forecast of another weekday; in the first days there are none.
+    # The last seven forecasts cover each weekday once. With under two weeks of data, scale up the
+    # latest forecast instead.
     is_new = len(counts) < 2 * WEEK
     week = expected[-1] * WEEK if is_new else expected[-WEEK:].sum(axis=0)
     factor = spread_factors(counts, expected[:-1])[-1]
     low, high = band(week, np.array(factor))
-    month = asked[asked["at_ms"] >= now_ms - 4 * WEEK * DAY_MS]
+    last_four_weeks = asked[asked["at_ms"] >= now_ms - 4 * WEEK * DAY_MS]
     demand = [
         KindDemand(
             kind=names[kind],
-            week=round(float(week[at]), 2),
-            low=int(low[at]),
-            high=int(high[at]),
-            people=len(np.unique(month["person"][month["kind"] == kind])),
-            weekday=_weekday(counts[:, at], now_ms),
+            week=round(float(week[column]), 2),
+            low=int(low[column]),
+            high=int(high[column]),
+            people=len(np.unique(last_four_weeks["person"][last_four_weeks["kind"] == kind])),
+            weekday=_peak_weekday(counts[:, column], now_ms),
         )
-        for at, kind in enumerate(kinds.tolist())
+        for column, kind in enumerate(kinds.tolist())
     ]
-    return sorted(demand, key=lambda one: -one.week), told
+    return sorted(demand, key=lambda forecast: -forecast.week), evaluation
 
 
 def daily(asked: NDArray[Any], kinds: NDArray[np.int64], now_ms: int) -> Counts:
-    """Return how often each of `kinds` was asked for, by day; the last day ends now."""
+    """Count the events in `asked` per day and product type, in an array of shape (days, kinds).
+
+    The last day ends at `now_ms`. Product types that are not in `kinds` are ignored.
+    """
     if not len(asked):
         return np.zeros((0, len(kinds)))
-    back = (now_ms - 1 - asked["at_ms"]) // DAY_MS
-    days = int(back.max()) + 1
+    days_ago = (now_ms - 1 - asked["at_ms"]) // DAY_MS
+    days = int(days_ago.max()) + 1
     order = np.argsort(kinds)
-    at = np.minimum(np.searchsorted(kinds, asked["kind"], sorter=order), len(kinds) - 1)
+    position = np.minimum(np.searchsorted(kinds, asked["kind"], sorter=order), len(kinds) - 1)
     counts = np.zeros((days, len(kinds)))
     if len(kinds):
-        column = order[at]
-        counted = kinds[column] == asked["kind"]
-        np.add.at(counts, (days - 1 - back[counted], column[counted]), 1)
+        column = order[position]
+        is_included = kinds[column] == asked["kind"]
+        np.add.at(counts, (days - 1 - days_ago[is_included], column[is_included]), 1)
     return counts
 
 
-def _weekday(counts: NDArray[np.float64], now_ms: int) -> int | None:
-    """Return the weekday on which a kind is asked for most, if that is hardly chance."""
+def _peak_weekday(counts: NDArray[np.float64], now_ms: int) -> int | None:
+    """Return the weekday (Monday is 0) with significantly high demand, or None if there is none."""
     total = counts.sum()
     # 1 January 1970 was a Thursday.
-    last = (now_ms // DAY_MS + 3) % WEEK
-    days = (last - np.arange(len(counts))[::-1]) % WEEK
-    part = np.bincount(days, minlength=WEEK) / len(counts)
-    found = np.bincount(days, counts, minlength=WEEK)
-    apart = (found - part * total) / np.sqrt(np.maximum(total * part * (1 - part), 1e-9))
-    best = int(apart.argmax())
-    return best if apart[best] >= _RATHER else None
+    today = (now_ms // DAY_MS + 3) % WEEK
+    weekdays = (today - np.arange(len(counts))[::-1]) % WEEK
+    expected_share = np.bincount(weekdays, minlength=WEEK) / len(counts)
+    observed = np.bincount(weekdays, counts, minlength=WEEK)
+    z_scores = (observed - expected_share * total) / np.sqrt(
+        np.maximum(total * expected_share * (1 - expected_share), 1e-9)
+    )
+    peak = int(z_scores.argmax())
+    return peak if z_scores[peak] >= _PEAK_Z_SCORE else None
 
 
-def _cells(asked: NDArray[Any], now_ms: int) -> dict[int, int]:
-    recent = asked["cell"][asked["at_ms"] >= now_ms - HEAT_WEEKS * WEEK * DAY_MS]
-    cells, often = np.unique(recent[recent > 0], return_counts=True)
-    most = np.argsort(-often, kind="stable")[:CELLS_MAX]
-    return {int(cells[at]): int(often[at]) for at in most}
+def _requests_by_cell(requests: NDArray[Any], now_ms: int) -> dict[int, int]:
+    recent = requests["cell"][requests["at_ms"] >= now_ms - HEAT_WEEKS * WEEK * DAY_MS]
+    cells, counts = np.unique(recent[recent > 0], return_counts=True)
+    busiest = np.argsort(-counts, kind="stable")[:CELLS_MAX]
+    return {int(cells[index]): int(counts[index]) for index in busiest}
 
 
-# --- advice ----------------------------------------------------------------------------------
+# --- Recommendations ---
 
 
-def _advice(asked: NDArray[Any]) -> tuple[Together, JudgedModel]:
-    """Learn what goes together, if that tells more of the newest wants than popularity."""
-    hits = _hits(*np.split(asked, [int(len(asked) * (1 - _LATER))]))
-    together = learn_together(asked["person"], asked["kind"])
-    if not hits:
-        return together, JudgedModel("advice", "recall", {}, "", 0)
-    model, popularity = np.mean(hits, axis=0).round(4).tolist()
+def _train_recommender(requests: NDArray[Any]) -> tuple[Together, JudgedModel]:
+    """Train the recommender, and test it against the popularity baseline on the newest data."""
+    recalls = _recalls(*np.split(requests, [int(len(requests) * (1 - _TEST_FRACTION))]))
+    recommender = learn_together(requests["person"], requests["kind"])
+    if not recalls:
+        return recommender, JudgedModel("advice", "recall", {}, "", 0)
+    model, popularity = np.mean(recalls, axis=0).round(4).tolist()
     results = {_MODEL: model, _POPULAR: popularity}
-    gains = np.array([hit - guessed for hit, guessed in hits])
+    gains = np.array([model_recall - baseline_recall for model_recall, baseline_recall in recalls])
     used = chosen(_MODEL, _POPULAR, gains)
-    return together, JudgedModel("advice", "recall", results, used, len(hits))
+    return recommender, JudgedModel("advice", "recall", results, used, len(recalls))
 
 
-def _hits(early: NDArray[Any], late: NDArray[Any]) -> list[tuple[float, float]]:
-    """Return, for each of some people, which share of their later wants was told from before.
+def _recalls(early: NDArray[Any], late: NDArray[Any]) -> list[tuple[float, float]]:
+    """Train on `early`, and return per-person recall of the new product types in `late`.
 
-    First by what goes together, then by what most people ask for.
+    Only a sample of people is tested. Each pair holds the recall of the recommender and then that
+    of the popularity baseline.
     """
     people, kinds = early["person"], early["kind"]
-    trial = learn_together(people, kinds)
-    hits: list[tuple[float, float]] = []
-    for person in np.unique(late["person"])[-_PEOPLE_JUDGED:].tolist():
-        has = set(kinds[people == person].tolist())
-        new = set(late["kind"][late["person"] == person].tolist()) - has
-        if has and new:
-            told = {one.kind for one in trial.suggest(has, TOLD)}
-            guess = set(popular(kinds, has, TOLD))
-            most = min(TOLD, len(new))
-            hits.append((len(new & told) / most, len(new & guess) / most))
-    return hits
+    recommender = learn_together(people, kinds)
+    recalls: list[tuple[float, float]] = []
+    for person in np.unique(late["person"])[-_TEST_PEOPLE_MAX:].tolist():
+        earlier_kinds = set(kinds[people == person].tolist())
+        new_kinds = set(late["kind"][late["person"] == person].tolist()) - earlier_kinds
+        if earlier_kinds and new_kinds:
+            suggested = {suggestion.kind for suggestion in recommender.suggest(earlier_kinds, TOLD)}
+            popular_kinds = set(popular(kinds, earlier_kinds, TOLD))
+            possible_hits = min(TOLD, len(new_kinds))
+            recalls.append(
+                (
+                    len(new_kinds & suggested) / possible_hits,
+                    len(new_kinds & popular_kinds) / possible_hits,
+                )
+            )
+    return recalls
 
 
-# --- prices ----------------------------------------------------------------------------------
+# --- Prices ---
 
 
 def _prices(
     known: History, rows: NDArray[Any], mine: NDArray[Any]
 ) -> tuple[list[KindPrice], dict[tuple[int, int], float]]:
-    """Return what kinds cost, and the usual price by (kind, coin)."""
+    """Return the typical prices in other people's offers, and the medians by (kind, coin) index."""
     priced = rows[
         (rows["deed"] == MarketDeed.OFFERED) & (rows["price"] > 0) & ~np.isin(rows["person"], mine)
     ]
     priced = priced[np.lexsort((priced["coin"], priced["kind"]))]
-    ends = np.flatnonzero((np.diff(priced["kind"]) != 0) | (np.diff(priced["coin"]) != 0))
-    found: list[KindPrice] = []
-    usual: dict[tuple[int, int], float] = {}
-    for group in np.split(priced, ends + 1):
+    boundaries = np.flatnonzero((np.diff(priced["kind"]) != 0) | (np.diff(priced["coin"]) != 0))
+    prices: list[KindPrice] = []
+    medians: dict[tuple[int, int], float] = {}
+    for group in np.split(priced, boundaries + 1):
         if len(group) < PRICES_MIN:
             continue
-        people, whose, each = np.unique(group["person"], return_inverse=True, return_counts=True)
-        low, middle, high = _quartiles(group["price"], 1 / each[whose])
+        people, seller_indexes, offers_per_seller = np.unique(
+            group["person"], return_inverse=True, return_counts=True
+        )
+        low, median, high = _quartiles(group["price"], 1 / offers_per_seller[seller_indexes])
         kind, coin = int(group["kind"][0]), int(group["coin"][0])
-        usual[kind, coin] = middle
-        found.append(
+        medians[kind, coin] = median
+        prices.append(
             KindPrice(
-                known.kinds[kind], known.coins[coin], middle, low, high, len(group), len(people)
+                known.kinds[kind], known.coins[coin], median, low, high, len(group), len(people)
             )
         )
-    return found, usual
+    return prices, medians
 
 
 def _quartiles(prices: NDArray[Any], weights: NDArray[np.float64]) -> list[float]:
     order = np.argsort(prices, kind="stable")
     weights = weights[order]
-    middles = (np.cumsum(weights) - weights / 2) / weights.sum()
-    found: list[float] = np.interp((0.25, 0.5, 0.75), middles, prices[order]).tolist()
-    return found
+    cumulative = (np.cumsum(weights) - weights / 2) / weights.sum()
+    quartiles: list[float] = np.interp((0.25, 0.5, 0.75), cumulative, prices[order]).tolist()
+    return quartiles
 
 
-def _chances(
-    known: History, usual: dict[tuple[int, int], float], now_ms: int
+def _train_sale_model(
+    history: History, medians: dict[tuple[int, int], float], now_ms: int
 ) -> tuple[NDArray[np.float64], JudgedModel]:
-    """Learn how soon things go at which price, from the days on which each was on offer."""
-    offers = known.of(MarketDeed.OFFERED)
-    offers = offers[_newest(offers["person"], OFFERS_EACH_MAX)][-PRICE_LOTS_MAX:]
-    # A kind and a coin as one number.
-    names = offers["kind"].astype(np.int64) * COINS_MAX + offers["coin"]
-    told = np.array([kind * COINS_MAX + coin for kind, coin in usual], np.int64)
-    price = np.array(list(usual.values()))
-    order = np.argsort(told)
-    at = np.minimum(np.searchsorted(told, names, sorter=order), max(len(told) - 1, 0))
-    has = np.zeros(len(offers), bool) if not len(told) else told[order][at] == names
-    offers = offers[has]
-    share = offers["price"] / price[order][at[has]] if len(offers) else np.empty(0)
-    gone_ms = _gone(offers["lot"], known.of(MarketDeed.TOOK))
-    is_gone = gone_ms > 0
-    until_ms = np.where(is_gone, gone_ms, np.minimum(offers["until_ms"], now_ms))
-    lasts = np.clip((offers["until_ms"] - offers["at_ms"]) // DAY_MS + 1, 1, LEARN_DAYS)
-    days = np.clip((until_ms - offers["at_ms"]) // DAY_MS + 1, 1, lasts)
-    # One row for each day on which each was there.
-    lot = np.repeat(np.arange(len(offers)), days)
-    day = np.arange(len(lot)) - np.repeat(np.cumsum(days) - days, days)
-    left, shares = lasts[lot] - day, share[lot]
-    went = is_gone[lot] & (day == days[lot] - 1)
-    cut = int(len(lot) * (1 - _LATER))
-    market = PastSales()
-    market.note_days(left[:cut], shares[:cut], went[:cut])
-    judged_by = _chances_judged(market.chances(), went[:cut], left[cut:], shares[cut:], went[cut:])
-    market.note_days(left[cut:], shares[cut:], went[cut:])
-    return market.chances(), judged_by
+    """Estimate and evaluate the daily sale probability by price and days left.
+
+    An offer counts as sold on the day of its first proposal.
+    """
+    offers = history.of(MarketDeed.OFFERED)
+    offers = offers[_newest_per_owner(offers["person"], OFFERS_EACH_MAX)][-PRICE_LOTS_MAX:]
+    # Encode each (kind, coin) pair as one integer.
+    offer_keys = offers["kind"].astype(np.int64) * COINS_MAX + offers["coin"]
+    price_keys = np.array([kind * COINS_MAX + coin for kind, coin in medians], np.int64)
+    median_prices = np.array(list(medians.values()))
+    order = np.argsort(price_keys)
+    position = np.minimum(
+        np.searchsorted(price_keys, offer_keys, sorter=order), max(len(price_keys) - 1, 0)
+    )
+    has_median = (
+        np.zeros(len(offers), bool)
+        if not len(price_keys)
+        else price_keys[order][position] == offer_keys
+    )
+    offers = offers[has_median]
+    share = (
+        offers["price"] / median_prices[order][position[has_median]] if len(offers) else np.empty(0)
+    )
+    sold_at_ms = _first_proposal_times(offers["lot"], history.of(MarketDeed.TOOK))
+    is_sold = sold_at_ms > 0
+    until_ms = np.where(is_sold, sold_at_ms, np.minimum(offers["until_ms"], now_ms))
+    lifetime_days = np.clip((offers["until_ms"] - offers["at_ms"]) // DAY_MS + 1, 1, LEARN_DAYS)
+    open_days = np.clip((until_ms - offers["at_ms"]) // DAY_MS + 1, 1, lifetime_days)
+    # Expand each offer into one row for every day on which it was open.
+    offer_index = np.repeat(np.arange(len(offers)), open_days)
+    day = np.arange(len(offer_index)) - np.repeat(np.cumsum(open_days) - open_days, open_days)
+    days_left, shares = lifetime_days[offer_index] - day, share[offer_index]
+    sold = is_sold[offer_index] & (day == open_days[offer_index] - 1)
+    split = int(len(offer_index) * (1 - _TEST_FRACTION))
+    sales = PastSales()
+    sales.note_days(days_left[:split], shares[:split], sold[:split])
+    evaluation = _evaluate_sale_model(
+        sales.chances(), sold[:split], days_left[split:], shares[split:], sold[split:]
+    )
+    sales.note_days(days_left[split:], shares[split:], sold[split:])
+    return sales.chances(), evaluation
 
 
-def _gone(lots: NDArray[np.uint64], took: NDArray[Any]) -> NDArray[np.int64]:
-    """Return when somebody first wanted each lot, 0 for never."""
-    wanted, first = np.unique(took["lot"], return_index=True)
-    if not len(wanted):
+def _first_proposal_times(lots: NDArray[np.uint64], proposals: NDArray[Any]) -> NDArray[np.int64]:
+    """Return the time of the first proposal for each offer in Unix milliseconds, or 0 if none."""
+    proposed_lots, first = np.unique(proposals["lot"], return_index=True)
+    if not len(proposed_lots):
         return np.zeros(len(lots), np.int64)
-    at = np.minimum(np.searchsorted(wanted, lots), len(wanted) - 1)
-    found: NDArray[np.int64] = np.where(wanted[at] == lots, took["at_ms"][first[at]], 0)
-    return found
+    position = np.minimum(np.searchsorted(proposed_lots, lots), len(proposed_lots) - 1)
+    times_ms: NDArray[np.int64] = np.where(
+        proposed_lots[position] == lots, proposals["at_ms"][first[position]], 0
+    )
+    return times_ms
 
 
-def _chances_judged(
+def _evaluate_sale_model(
     chances: NDArray[np.float64],
-    early: NDArray[np.bool_],
-    left: NDArray[Any],
+    training_sold: NDArray[np.bool_],
+    days_left: NDArray[Any],
     shares: NDArray[Any],
-    went: NDArray[np.bool_],
+    sold: NDArray[np.bool_],
 ) -> JudgedModel:
-    """Judge chances beside one that is the same for all prices and days."""
-    if not len(early) or not len(went):
-        return JudgedModel("price", "log loss", {}, "", len(went))
+    """Compare the sale model with a constant probability by log loss on the held-out days."""
+    if not len(training_sold) or not len(sold):
+        return JudgedModel("price", "log loss", {}, "", len(sold))
 
-    def lost(chance: NDArray[np.float64]) -> NDArray[np.float64]:
-        sure = np.clip(chance, _SURE, 1 - _SURE)
-        return -np.log(np.where(went, sure, 1 - sure))
+    def log_loss(probability: NDArray[np.float64]) -> NDArray[np.float64]:
+        clipped = np.clip(probability, _PROBABILITY_MARGIN, 1 - _PROBABILITY_MARGIN)
+        return -np.log(np.where(sold, clipped, 1 - clipped))
 
-    model, same = lost(chances[places(left, shares)]), lost(np.full(len(went), early.mean()))
-    results = {_MODEL: round(float(model.mean()), 4), _SAME: round(float(same.mean()), 4)}
-    return JudgedModel("price", "log loss", results, chosen(_MODEL, _SAME, same - model), len(went))
+    model, baseline = (
+        log_loss(chances[places(days_left, shares)]),
+        log_loss(np.full(len(sold), training_sold.mean())),
+    )
+    results = {_MODEL: round(float(model.mean()), 4), _CONSTANT: round(float(baseline.mean()), 4)}
+    return JudgedModel(
+        "price", "log loss", results, chosen(_MODEL, _CONSTANT, baseline - model), len(sold)
+    )
