@@ -29,6 +29,7 @@ def test_people_who_trade_at_random_agree_after_each_pause(seed: int) -> None:
     assert play(seed).moves
 
 
+@pytest.mark.slow
 def test_in_these_plays_people_do_trade() -> None:
     assert sum(play(seed).trades for seed in SEEDS) > len(SEEDS)
 

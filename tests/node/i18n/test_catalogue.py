@@ -115,6 +115,7 @@ def test_whoever_makes_a_home_in_german_goes_on_in_german(tmp_path: Path) -> Non
     assert "The node of" in typed("status", language="de_DE.UTF-8")
 
 
+@pytest.mark.slow
 def test_labels_are_found_wherever_commands_stand() -> None:
     places = all_texts()
     for label, folder in (

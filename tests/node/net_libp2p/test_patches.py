@@ -143,6 +143,7 @@ def test_a_dropped_message_is_logged(caplog: pytest.LogCaptureFixture) -> None:
 
 
 @pytest.mark.usefixtures("autojump_clock")
+@pytest.mark.slow
 async def test_heartbeats_continue_after_a_failure(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(GossipSub, "heartbeat", stock := AsyncMock(side_effect=KeyError))
     with trio.move_on_after(10):
