@@ -1,18 +1,16 @@
-"""Entry types, and the stateless validation of entries and gossip messages.
+"""Entry types, and the stateless validation of entries.
 
 `SHAPES` lists the refs, stock and facts that each type must have. Apart from canonical encoding, it
 is everything that a reader may require of an entry without looking at other entries. Entries of
 unknown types are stored and forwarded, so that later versions can add types.
 
-The module also maps H3 cells to gossip topics. See docs/reference/protocol/entries.md and
-gossip.md.
+See docs/reference/protocol/entries.md.
 """
 
 from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable
-from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final
 
@@ -26,19 +24,15 @@ from passby.protocol.entry import (
     Body,
     Entry,
     Record,
-    read_records,
 )
 from passby.protocol.errors import Code, RemoteError
+from passby.protocol.gossip_topics import TOPIC_RESOLUTION, is_cell_at
 from passby.protocol.keys import KEY_BYTES, is_point, verify
 from passby.protocol.limits import (
     AMOUNT_MAX,
     AT_MS_MAX,
     FACTS_MAX,
-    FUTURE_MAX_S,
-    GOSSIP_BUNDLE_MAX,
-    GOSSIP_RECORDS_MAX,
     LOTS_PER_PROPOSE_MAX,
-    PAST_MAX_S,
     PAYLOAD_MAX,
     REFS_MAX,
     SEQ_MAX,
@@ -361,124 +355,6 @@ def noted_key(kind: int, subject: bytes) -> bytes:
     return hashlib.sha256(bytes([kind]) + subject).digest()
 
 
-# Stateless gossip validation: `judge` maps (bytes, topic, time) to Accept, Ignore or Reject.
-#
-# Reject penalises the sender, so it is only for messages that every honest node rejects, regardless
-# of its state. Ignore is for messages on which honest nodes may disagree, for example because their
-# clocks differ. The caller decides whether an entry is new, wanted and consistent with its chain.
-# It verifies the signature last, after cheaper checks such as whether it already has the entry.
-
-# Gossip topics: there is one for each H3 cell of resolution 5.
-#
-# This code uses only the bit layout of H3 indexes ("H3 Index Bit Layout" in the H3 specification),
-# so that validating a cell needs no H3 library.
-
-TOPIC_RESOLUTION: Final = 5
-"""H3 resolution of the cells that have a gossip topic.
-
-Each covers about 250 km², and a subscription reveals a node's location no more precisely.
-"""
-TOPIC_PREFIX: Final = "passby/1/"
-_FINEST_RESOLUTION: Final = 15
-_MODE_CELL: Final = 1
-
-
-def topic_for(cell: int) -> str:
-    """Return the name of the gossip topic of an H3 cell of resolution 5."""
-    return f"{TOPIC_PREFIX}{cell:x}"
-
-
-def topic_cell(topic: str) -> int | None:
-    """Return the H3 cell of a gossip topic, or None if `topic` is not a valid passby topic."""
-    text = topic.removeprefix(TOPIC_PREFIX)
-    if text == topic or len(text) != 15 or not set(text) <= set("0123456789abcdef"):
-        return None
-    cell = int(text, 16)
-    return cell if is_cell_at(cell, TOPIC_RESOLUTION) else None
-
-
-def is_cell_at(cell: int, resolution: int) -> bool:
-    """Return whether `cell` has the bit layout of an H3 cell index at `resolution`.
-
-    Checks the mode, the reserved bits, the resolution and the base cell. The digits up to
-    `resolution` must be in use, and all finer digits must have the unused value 7.
-    """
-    if cell >> 59 != _MODE_CELL or cell >> 52 & 0xF != resolution or cell >> 56 & 7:
-        return False
-    if cell >> 45 & 0x7F > 121:
-        return False
-    for level in range(1, _FINEST_RESOLUTION + 1):
-        digit = cell >> 3 * (_FINEST_RESOLUTION - level) & 7
-        if (digit == 7) != (level > resolution):
-            return False
-    return True
-
-
-def resolution_of(cell: int) -> int:
-    """Return the resolution field of an H3 cell index."""
-    return cell >> 52 & 0xF
-
-
-@dataclass(frozen=True, slots=True)
-class Accept:
-    """Verdict that all records in a gossip message are well formed and recent.
-
-    Their signatures have not been verified yet.
-    """
-
-    records: tuple[Record, ...]
-
-
-@dataclass(frozen=True, slots=True)
-class Ignore:
-    """Verdict to drop a gossip message without penalising its sender."""
-
-    reason: str
-
-
-@dataclass(frozen=True, slots=True)
-class Reject:
-    """Verdict that a gossip message is invalid and could not have come from an honest node."""
-
-    error: RemoteError
-
-
-Judgement = Accept | Ignore | Reject
-
-
-def judge(data: bytes, topic: str, now_ms: int) -> Judgement:
-    """Validate a gossip message of up to 16 records, without verifying their signatures.
-
-    Returns Reject for an invalid message, and Ignore for an unknown topic or a timestamp too far
-    from `now_ms`. See docs/reference/protocol/gossip.md.
-    """
-    cell = topic_cell(topic)
-    if cell is None:
-        return Ignore("not a topic of ours")
-    if len(data) > GOSSIP_BUNDLE_MAX:
-        return Reject(RemoteError(Code.TOO_LARGE, f"a gossip message of {len(data)} bytes"))
-    try:
-        records = read_records(data, GOSSIP_RECORDS_MAX)
-        if not records:
-            raise RemoteError(Code.MALFORMED, "an empty bundle")
-        for record in records:
-            check_record(record)
-            _check_topic(record.entry, cell)
-            # The signature covers only the payload's hash. A peer that forwarded the entry without
-            # its payload would make every recipient treat the entry as already known.
-            if record.payload is None and record.entry.body.payload_len:
-                raise RemoteError(Code.BAD_PAYLOAD, "news without its payload")
-    except RemoteError as error:
-        return Reject(error)
-    for record in records:
-        ahead_ms = record.entry.at_ms - now_ms
-        if ahead_ms > FUTURE_MAX_S * 1000:
-            return Ignore("dated ahead of our clock")
-        if -ahead_ms > PAST_MAX_S * 1000:
-            return Ignore("too old for gossip; it comes by sync")
-    return Accept(tuple(records))
-
-
 def check_record(record: Record) -> None:
     """Run all stateless checks on a parsed record, except signature verification.
 
@@ -507,11 +383,3 @@ def check_signature(entry: Entry) -> None:
         raise RemoteError(Code.BAD_KEY, "an author that is no curve point")
     if not verify(entry.author, entry.raw):
         raise RemoteError(Code.BAD_SIGNATURE, "an entry not signed by its author")
-
-
-def _check_topic(entry: Entry, cell: int) -> None:
-    if entry.body.type not in GOSSIPED_TYPES:
-        raise RemoteError(Code.WRONG_TOPIC, "a type that is not gossiped")
-    # An adjust or close references an offer, not a cell, so its topic cannot be checked here.
-    if entry.body.type in PLACED_TYPES and entry.body.facts[0] != cell:
-        raise RemoteError(Code.WRONG_TOPIC, "a lot gossiped under another cell")

@@ -27,7 +27,7 @@ from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import KEY_BYTES, is_point
 from passby.protocol.limits import SEQ_MAX
-from passby.protocol.trade_turns import Mark, MarkKind
+from passby.protocol.trade_marks import Mark, MarkKind
 
 _FULL_KEY = re.compile("[0-9a-f]{64}")
 _JOIN_NOTES: dict[InviteAnswer | None, str] = {

@@ -25,8 +25,9 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Terms
 from passby.protocol.trade import TAKER, Leg, Trade
+from passby.protocol.trade_marks import Mark, MarkKind
 from passby.protocol.trade_parties import Custody, brought_to, says_call_off
-from passby.protocol.trade_turns import Mark, MarkKind, Step
+from passby.protocol.trade_turns import Step
 from passby.protocol.units import Unit
 
 # Number of hex digits of an ID in a suggested command.

@@ -42,13 +42,13 @@ from passby.node.network.rpc import ask
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.direct_messages import (
     RECEIPT_BYTES,
-    MailStatus,
     Message,
     Status,
     parse_status,
     seal_message,
 )
 from passby.protocol.errors import RemoteError
+from passby.protocol.mailbox_requests import MailStatus
 from passby.protocol.payloads import Posted
 from passby.protocol.sealed_box import KEY_ID_BYTES
 

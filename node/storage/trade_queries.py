@@ -15,8 +15,9 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import FUTURE_MAX_S, TRADE_STEPS_MAX
 from passby.protocol.payloads import LotTerms, Offer, Propose, Terms, decode_payload, terms_hash
 from passby.protocol.trade import Leg, Trade, TradeState, fold
+from passby.protocol.trade_marks import Mark, marks
 from passby.protocol.trade_parties import causes
-from passby.protocol.trade_turns import Mark, Step, marks
+from passby.protocol.trade_turns import Step
 
 LOT_ENTRIES_BEHIND_MAX: Final = 256
 """Entries of one lot, the newest, among which an adjust is looked for that answers a return or a

@@ -42,8 +42,8 @@ from passby.protocol.errors import RefusedError, RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Note, Offer, decode_payload, encode_payload, plain_text
 from passby.protocol.trade import Trade, TradeState
+from passby.protocol.trade_marks import Mark, MarkKind
 from passby.protocol.trade_parties import CallOff
-from passby.protocol.trade_turns import Mark, MarkKind
 
 REPUTATION_AGAIN_MS: Final = 1000
 """The least time between two computations of reputations, however often they are asked for."""

@@ -18,8 +18,8 @@ from passby.node.network.interface import PeerId, Stream
 from passby.node.participant import NETWORK_ID
 from passby.node.sync.replication import SYNC_PROTOCOL
 from passby.node.sync.rollback_check import OWN_HEAD_WAIT_S
-from passby.protocol.entry_types import topic_for
 from passby.protocol.errors import RemoteError
+from passby.protocol.gossip_topics import topic_for
 from passby.protocol.sync_messages import (
     Frame,
     FrameKind,

@@ -22,8 +22,8 @@ from passby.geo.cells import cell_text, topic_cell
 from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.network.interface import PeerId
-from passby.protocol.entry_types import topic_for
 from passby.protocol.errors import LocalError
+from passby.protocol.gossip_topics import topic_for
 
 MIB: Final = 2**20
 GROWTH_MAX: Final = 64 * MIB

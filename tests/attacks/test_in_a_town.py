@@ -31,8 +31,8 @@ from passby.ledger.ingest import SignatureCheck
 from passby.node.clock import machine_clock
 from passby.node.features.audit.proof_bundle import About, Bundle, check_bundle, encode_bundle
 from passby.protocol.entry import Record, parse_entry
-from passby.protocol.entry_types import topic_for
 from passby.protocol.errors import RemoteError
+from passby.protocol.gossip_topics import topic_for
 from passby.protocol.keys import SigningKey, is_point, verify
 from passby.protocol.trade import TradeState
 

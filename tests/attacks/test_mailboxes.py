@@ -37,14 +37,15 @@ from passby.node.messages.messenger import MailboxErrand
 from passby.node.network.interface import Stream
 from passby.node.network.rpc import Buckets, ask, read_framed
 from passby.protocol.codec import encode, encode_uvarint
-from passby.protocol.direct_messages import (
+from passby.protocol.direct_messages import MessageKind, MessageText, compose, seal_message
+from passby.protocol.entry_types import EntryType
+from passby.protocol.errors import LocalError, RefusedError, RemoteError
+from passby.protocol.keys import SIGNATURE_BYTES, SigningKey
+from passby.protocol.mailbox_requests import (
     ANSWER_MAX,
     NONCE_BYTES,
     SEALED_MAX,
     MailStatus,
-    MessageKind,
-    MessageText,
-    compose,
     encode_ask,
     encode_back,
     encode_fetch,
@@ -54,11 +55,7 @@ from passby.protocol.direct_messages import (
     mail_id,
     parse_answer,
     parse_request,
-    seal_message,
 )
-from passby.protocol.entry_types import EntryType
-from passby.protocol.errors import LocalError, RefusedError, RemoteError
-from passby.protocol.keys import SIGNATURE_BYTES, SigningKey
 from passby.protocol.payloads import Posted, encode_payload
 
 MAKERS: list[type[MemoryMaker] | type[Libp2pMaker]] = [MemoryMaker, Libp2pMaker]

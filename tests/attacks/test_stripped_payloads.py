@@ -10,7 +10,7 @@ from passby.ledger.ingest import SignatureCheck
 from passby.ledger.verdicts import Duplicate
 from passby.node.network.interface import GossipVerdict
 from passby.protocol.entry import Record, encode_record
-from passby.protocol.entry_types import topic_for
+from passby.protocol.gossip_topics import topic_for
 from passby.protocol.sync_messages import Copy
 
 TOPIC = topic_for(topic_cell(HOME))

@@ -21,8 +21,9 @@ from passby.node.sync import quotas as quotas_module
 from passby.node.sync.gossip import GOSSIP_AUTHOR_BURST, GOSSIP_CROWD_BURST
 from passby.node.sync.quotas import CHAIN_WEIGHT_MIN, STRANGERS_BURST, UNVOUCHED_BYTES
 from passby.protocol.entry import Record, encode_record, parse_entry
-from passby.protocol.entry_types import EntryType, topic_for
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
+from passby.protocol.gossip_topics import topic_for
 from passby.protocol.payloads import Genesis, Offer, encode_payload
 from passby.protocol.price import Price
 from passby.protocol.trade import TradeState

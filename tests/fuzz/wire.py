@@ -54,18 +54,7 @@ from passby.protocol.backup_messages import (
     parse_keeper_request,
 )
 from passby.protocol.codec import Value, decode, encode, read_uvarint
-from passby.protocol.direct_messages import (
-    TALK_PREFIX,
-    MailStatus,
-    encode_answer,
-    encode_ask,
-    encode_back,
-    encode_fetch,
-    encode_named,
-    encode_put,
-    parse_answer,
-)
-from passby.protocol.direct_messages import parse_request as parse_mail
+from passby.protocol.direct_messages import TALK_PREFIX
 from passby.protocol.discovery_messages import (
     RECORD_PREFIX,
     PeerRecord,
@@ -81,18 +70,23 @@ from passby.protocol.entry import (
     read_records,
     sign,
 )
-from passby.protocol.entry_types import (
-    SHAPES,
-    EntryType,
-    Reject,
-    check_shape,
-    judge,
-    topic_cell,
-    topic_for,
-)
+from passby.protocol.entry_types import SHAPES, EntryType, check_shape
 from passby.protocol.errors import Code, LocalError, RemoteError
+from passby.protocol.gossip_topics import topic_cell, topic_for
+from passby.protocol.gossip_validation import Reject, judge
 from passby.protocol.item_events import live, read_steps
 from passby.protocol.keys import Certificate, SigningKey, certificate_commitment
+from passby.protocol.mailbox_requests import (
+    MailStatus,
+    encode_answer,
+    encode_ask,
+    encode_back,
+    encode_fetch,
+    encode_named,
+    encode_put,
+    parse_answer,
+)
+from passby.protocol.mailbox_requests import parse_request as parse_mail
 from passby.protocol.maker_notice import parse_notice_message
 from passby.protocol.payloads import (
     Adjust,

@@ -27,8 +27,9 @@ from passby.node.trade.accept import CONFIRM_WITHIN_S
 from passby.node.trade.limits import RESPOND_WITHIN_S
 from passby.node.trade.proposal_checks import HANDOVER_WITHIN_S
 from passby.protocol.entry import encode_record
-from passby.protocol.entry_types import EntryType, topic_for
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError
+from passby.protocol.gossip_topics import topic_for
 from passby.protocol.limits import AMOUNT_MAX
 from passby.protocol.payloads import LotTerms, Offer, Propose, Terms, encode_payload, terms_hash
 from passby.protocol.price import Price
@@ -658,7 +659,7 @@ async def test_a_fork_told_by_gossip_is_proven_too(lane: Street) -> None:
     async with stranger.run():
         await stranger.connect(ann.network.addresses()[0])
         from passby.protocol.entry import encode_record
-        from passby.protocol.entry_types import topic_for
+        from passby.protocol.gossip_topics import topic_for
 
         topic = topic_for(topic_cell(HOME))
         await stranger.subscribe(topic)

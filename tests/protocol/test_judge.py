@@ -7,17 +7,10 @@ from tests.protocol.chains import CELL, T0, Party
 
 from passby.protocol.codec import encode
 from passby.protocol.entry import Body, Record, encode_record, payload_hash, sign
-from passby.protocol.entry_types import (
-    Accept,
-    EntryType,
-    Ignore,
-    Reject,
-    check_record,
-    check_signature,
-    judge,
-    topic_for,
-)
+from passby.protocol.entry_types import EntryType, check_record, check_signature
 from passby.protocol.errors import Code, RemoteError
+from passby.protocol.gossip_topics import topic_for
+from passby.protocol.gossip_validation import Accept, Ignore, Reject, judge
 from passby.protocol.keys import SigningKey
 from passby.protocol.limits import FUTURE_MAX_S, GOSSIP_BUNDLE_MAX, PAST_MAX_S
 

@@ -6,7 +6,7 @@ from tests.protocol.chains import DAY, HANDOVER_UNTIL, HOUR, Deal
 from tests.protocol.expectations import rules
 
 from passby.protocol.trade import TradeState
-from passby.protocol.trade_turns import Mark, MarkKind, marks
+from passby.protocol.trade_marks import Mark, MarkKind, marks
 
 WEEK_S = 7 * 24 * 3600
 FAR = HANDOVER_UNTIL + 100 * DAY

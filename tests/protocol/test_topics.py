@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.protocol.entry_types import (
+from passby.protocol.gossip_topics import (
     TOPIC_RESOLUTION,
     is_cell_at,
     resolution_of,

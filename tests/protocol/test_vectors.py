@@ -12,19 +12,7 @@ from tests.vectors.make import FOLDER, build, text
 
 from passby.ledger.item_provenance import check, read_history, title_lies
 from passby.protocol.codec import decode, encode, read_uvarint
-from passby.protocol.direct_messages import (
-    REQUEST_MAX,
-    MailAsk,
-    MailBack,
-    MailFetch,
-    MailPut,
-    fetching,
-    mail_id,
-    open_message,
-    parse,
-    parse_answer,
-    parse_request,
-)
+from passby.protocol.direct_messages import open_message, parse
 from passby.protocol.discovery_messages import (
     AddressNews,
     PeerRecord,
@@ -46,8 +34,9 @@ from passby.protocol.discovery_messages import (
     table_distance,
 )
 from passby.protocol.entry import encode_record, entry_id, parse_entry, payload_hash, read_record
-from passby.protocol.entry_types import Accept, Ignore, Reject, check_record, check_signature, judge
+from passby.protocol.entry_types import check_record, check_signature
 from passby.protocol.errors import RemoteError
+from passby.protocol.gossip_validation import Accept, Ignore, Reject, judge
 from passby.protocol.handover_secret import code_from, secret_hash, stretch
 from passby.protocol.item_events import encode_steps
 from passby.protocol.keys import (
@@ -58,6 +47,17 @@ from passby.protocol.keys import (
     verify,
 )
 from passby.protocol.limits import TALK_MAX
+from passby.protocol.mailbox_requests import (
+    REQUEST_MAX,
+    MailAsk,
+    MailBack,
+    MailFetch,
+    MailPut,
+    fetching,
+    mail_id,
+    parse_answer,
+    parse_request,
+)
 from passby.protocol.payloads import Note, Offer, Posted, decode_payload
 from passby.protocol.picture import PictureSize, check_jpeg, jpeg_in, parse_picture_asked
 from passby.protocol.price import Price

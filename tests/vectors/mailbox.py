@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from passby.protocol.direct_messages import (
+from passby.protocol.keys import SigningKey
+from passby.protocol.mailbox_requests import (
     MailStatus,
     encode_answer,
     encode_ask,
@@ -13,7 +14,6 @@ from passby.protocol.direct_messages import (
     fetching,
     mail_id,
 )
-from passby.protocol.keys import SigningKey
 from passby.protocol.payloads import Posted, encode_payload
 
 OWNER = SigningKey(b"\x32" * 32)

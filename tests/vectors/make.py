@@ -46,7 +46,9 @@ from passby.protocol.entry import (
     payload_hash,
     sign,
 )
-from passby.protocol.entry_types import Accept, EntryType, Ignore, Reject, judge, topic_for
+from passby.protocol.entry_types import EntryType
+from passby.protocol.gossip_topics import topic_for
+from passby.protocol.gossip_validation import Accept, Ignore, Reject, judge
 from passby.protocol.handover_secret import code_from, secret_hash, stretch
 from passby.protocol.keys import (
     Certificate,

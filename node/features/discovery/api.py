@@ -55,7 +55,7 @@ class DiscoveryFeature(NodeFeature):
 async def _discover_on_lan(node: Participant) -> None:
     """Run mDNS discovery, and connect to peers on the LAN as they are found."""
     from passby.node.features.discovery.mdns import MdnsDiscovery, connect_found
-    from passby.protocol.entry_types import topic_for
+    from passby.protocol.gossip_topics import topic_for
 
     network, topic = node.network, topic_for(node.location_privacy.topic)
     discovery = MdnsDiscovery(network.peer_id, network.addresses, topic)

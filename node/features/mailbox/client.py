@@ -31,30 +31,27 @@ from passby.node.storage.chains import Chains
 from passby.node.trust.invite_link import Invite
 from passby.node.trust.invite_redemption import Joining
 from passby.protocol.codec import decode, encode_uvarint
-from passby.protocol.direct_messages import (
-    ANSWER_MAX,
-    NONCE_BYTES,
-    SEALED_MAX,
-    MailStatus,
-    Message,
-    Status,
-    encode_ask,
-    encode_back,
-    encode_fetch,
-    encode_named,
-    encode_put,
-    encode_status,
-    fetching,
-    mail_id,
-    parse_answer,
-    seal_message,
-)
+from passby.protocol.direct_messages import Message, Status, encode_status, seal_message
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import Code, LocalError, RefusedError, RemoteError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import SigningKey
 from passby.protocol.limits import MAIL_ADDRESSES_MAX
+from passby.protocol.mailbox_requests import (
+    ANSWER_MAX,
+    NONCE_BYTES,
+    SEALED_MAX,
+    MailStatus,
+    encode_ask,
+    encode_back,
+    encode_fetch,
+    encode_named,
+    encode_put,
+    fetching,
+    mail_id,
+    parse_answer,
+)
 from passby.protocol.payloads import Posted, decode_payload, encode_payload
 
 MAIL_MOVES_MAX: Final = 256

@@ -29,7 +29,11 @@ from passby.node.network.rpc import Buckets, read_framed
 from passby.node.parsing.json_value import HexText
 from passby.node.storage.chains import Chains
 from passby.protocol.codec import encode, encode_uvarint
-from passby.protocol.direct_messages import (
+from passby.protocol.direct_messages import Status
+from passby.protocol.errors import Code, LocalError, RemoteError
+from passby.protocol.keys import SIGNATURE_BYTES, verify
+from passby.protocol.limits import MAIL_ADDRESSES_MAX
+from passby.protocol.mailbox_requests import (
     ANSWER_MAX,
     NONCE_BYTES,
     REQUEST_MAX,
@@ -38,14 +42,10 @@ from passby.protocol.direct_messages import (
     MailFetch,
     MailPut,
     MailStatus,
-    Status,
     encode_answer,
     fetching,
     parse_request,
 )
-from passby.protocol.errors import Code, LocalError, RemoteError
-from passby.protocol.keys import SIGNATURE_BYTES, verify
-from passby.protocol.limits import MAIL_ADDRESSES_MAX
 
 MAIL_PEER_RATE_PER_S: Final = 1.0
 """Rate limit on mailbox requests from one peer, per second. Each may write a file."""

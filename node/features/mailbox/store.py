@@ -38,9 +38,9 @@ from passby.node.home.atomic_files import (
 )
 from passby.node.messages.message_store import MAIL_AUTHOR_MAX, MAIL_BOX_MAX, MAIL_FOR_S
 from passby.node.network.interface import PeerId
-from passby.protocol.direct_messages import ANSWER_MAX, ID_BYTES, SEALED_MAX, MailStatus, mail_id
 from passby.protocol.errors import LocalError
 from passby.protocol.keys import KEY_BYTES
+from passby.protocol.mailbox_requests import ANSWER_MAX, ID_BYTES, SEALED_MAX, MailStatus, mail_id
 
 MAIL_BYTES_MAX: Final = 16 * 2**20
 """Maximum total size in bytes of all messages in the mailbox, to limit the host's disk use."""

@@ -18,8 +18,9 @@ from passby.node.network.interface import GossipVerdict, Judge, PeerId
 from passby.node.storage.callbacks import Recent
 from passby.node.storage.writer_thread import InlineStorage
 from passby.protocol.entry import Body, Record, encode_record, payload_hash, sign
-from passby.protocol.entry_types import EntryType, topic_for
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError
+from passby.protocol.gossip_topics import topic_for
 from passby.protocol.keys import SigningKey
 from passby.protocol.limits import RUN_MAX
 from passby.protocol.payloads import Offer, encode_payload
