@@ -15,10 +15,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from operator import le
 from typing import Final, NamedTuple
 
-from passby.geo.book_columns import is_by_number
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.match import Match, fit, matches_in_steps
 from passby.geo.order_book import Book
+from passby.geo.quantity_rules import is_by_number
 from passby.geo.score import ScorePart, points_of
 
 SUGGEST_ROUNDS_MAX: Final = 24

@@ -24,7 +24,7 @@ from typing import Final, NamedTuple, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
-from passby.geo.book_columns import UNIT_NUMBER, Numbers, Rows, comparable
+from passby.geo.book_columns import UNIT_NUMBER, Numbers, Rows
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.categories import ancestors
 from passby.geo.cells import (
@@ -38,6 +38,7 @@ from passby.geo.cells import (
 )
 from passby.geo.limits import DEFAULT_RADIUS_M
 from passby.geo.product_kinds import UNKNOWN, is_unknown
+from passby.geo.quantity_rules import comparable
 
 COVERS_REMEMBERED: Final = 4096
 """Maximum number of cached neighbourhoods, each a set of about 80 grid cells.

@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from passby.geo.book_columns import CONDITION_RANK, WORST, can_compare, taken
+from passby.geo.book_columns import CONDITION_RANK, WORST
 from passby.geo.book_index import Marked, gtin_label, slots_of, suiting, units_of
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.cells import distance_m, spread_m
@@ -26,6 +26,7 @@ from passby.geo.kind_filter import labels_for
 from passby.geo.limits import ANY_PRICE_MINOR, DEFAULT_RADIUS_M
 from passby.geo.order_book import Book
 from passby.geo.product_kinds import is_same
+from passby.geo.quantity_rules import can_compare, taken
 from passby.geo.score import (
     Features,
     ScoreReason,

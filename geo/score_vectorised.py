@@ -16,19 +16,12 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from passby.geo.book_columns import (
-    CONDITION_RANK,
-    UNIT_NUMBER,
-    WORST,
-    Rows,
-    Slots,
-    in_portions,
-    taken_in_portions,
-)
+from passby.geo.book_columns import CONDITION_RANK, UNIT_NUMBER, WORST, Rows, Slots
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.cells import EARTH_RADIUS_M, spread_m, unit_vector
 from passby.geo.limits import ANY_PRICE_MINOR, DEFAULT_RADIUS_M
 from passby.geo.order_book import Book
+from passby.geo.quantity_rules import in_portions, taken_in_portions
 from passby.geo.score import (
     DISTANCE_HALF_M,
     EXPIRY_HALF_S,

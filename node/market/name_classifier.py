@@ -28,14 +28,8 @@ from passby.geo.lexicon.classify import SURE, ThingNames, shipped_names
 from passby.geo.lexicon.name_index import ThingLine, read_lines
 from passby.geo.limits import WAY_LENGTH_MAX
 from passby.geo.order_book import Book
-from passby.geo.product_kinds import (
-    UNKNOWN,
-    AskedCategory,
-    is_unknown,
-    kind_of,
-    way_kind,
-    without_destination,
-)
+from passby.geo.product_kinds import UNKNOWN, AskedCategory, is_unknown, kind_of
+from passby.geo.ride_matching import way_kind, without_destination
 from passby.ledger.lot_views import said_in
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.node.home.atomic_files import PrivateFile

@@ -10,9 +10,9 @@ from typing import Final
 import msgspec
 import trio
 
-from passby.geo.book_columns import can_compare
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.match import Match, fit, same_product
+from passby.geo.quantity_rules import can_compare
 from passby.ledger.lot_views import said_in
 from passby.node.clock import Clock
 from passby.node.home.atomic_files import PrivateFile

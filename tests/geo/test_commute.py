@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
-from passby.geo.route_corridor import TRIPS_MIN, Commute, Fix, learn
+from passby.geo.commute_detection import TRIPS_MIN, Commute, learn
+from passby.geo.route_corridor import Fix
 
 HOME = (52.37, 4.89)
 WORK = (52.31, 4.94)

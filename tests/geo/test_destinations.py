@@ -5,13 +5,8 @@ from __future__ import annotations
 import pytest
 
 from passby.geo.cells import cell_at
-from passby.geo.product_kinds import (
-    alike,
-    is_taken_along,
-    lies_along,
-    way_kind,
-    without_destination,
-)
+from passby.geo.product_kinds import alike
+from passby.geo.ride_matching import is_taken_along, lies_along, way_kind, without_destination
 from passby.protocol.payloads import Carriage, Offer, Request, Window
 from passby.protocol.price import Price
 from passby.protocol.units import Unit

@@ -54,7 +54,7 @@ class LearningFeature(NodeFeature):
         """Return what was learnt, and how each model did beside the simplest guesses."""
         import msgspec
 
-        from passby.geo.product_kinds import is_way
+        from passby.geo.ride_matching import is_way
 
         learned, parts = self._parts.learner.learned, self._parts
         judged = (*learned.judged, parts.next_places.judged)
@@ -177,7 +177,7 @@ class LearningFeature(NodeFeature):
         Of each kind there is the nearest.
         """
         from passby.geo.book_lots import Side
-        from passby.geo.product_kinds import is_way
+        from passby.geo.ride_matching import is_way
         from passby.node.features.learning.report_text import kind_words
 
         has = self._parts.kinds_at_home()

@@ -16,7 +16,7 @@ import trio
 
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.lexicon.classify import listed_categories
-from passby.geo.product_kinds import is_way
+from passby.geo.ride_matching import is_way
 from passby.node import installation
 from passby.node.api.service import Service
 from passby.node.callbacks import Callbacks

@@ -19,7 +19,7 @@ from passby.protocol.errors import LocalError, RefusedError
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from passby.geo.route_corridor import Commute
+    from passby.geo.commute_detection import Commute
     from passby.node.api.service import Service
     from passby.node.features.rides.ride import Ride
     from passby.node.parsing.json_value import Json

@@ -23,7 +23,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from passby.geo.cells import cell_at, cell_text
-from passby.geo.product_kinds import drive_ms
+from passby.geo.ride_matching import drive_ms
 from passby.geo.route_corridor import wishes
 from passby.ledger.entry_drafts import Draft
 from passby.node.clock import Clock

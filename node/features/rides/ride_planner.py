@@ -20,16 +20,14 @@ import trio
 from passby.geo.book_index import EVERYTHING
 from passby.geo.book_lots import BookLot
 from passby.geo.cells import topics_around
+from passby.geo.commute_detection import Commute, is_same_way, learn
 from passby.geo.kind_filter import in_category
 from passby.geo.route_corridor import (
     LIKELY,
-    Commute,
     Fix,
     Meeting,
     Way,
     farthest_m,
-    is_same_way,
-    learn,
     meeting,
     meeting_at,
     stretches,
