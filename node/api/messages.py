@@ -17,7 +17,7 @@ from passby.node.market.find_lots import share_of
 from passby.node.market.listing import ListingWindow
 from passby.node.messages.message_store import StoredMessage, is_between_devices
 from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shown
-from passby.node.parsing.gtin import epc_code
+from passby.node.parsing.bank_transfer import epc_code
 from passby.node.parsing.json_value import Json, Latitude, Longitude, plain
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import (

@@ -274,7 +274,7 @@ def _qr_code(text: str) -> list[str]:
 
     if not sys.stdout.isatty():
         return []
-    from passby.node.parsing.gtin import epc_picture
+    from passby.node.parsing.bank_transfer import epc_picture
 
     drawn = io.StringIO()
     epc_picture(text).terminal(drawn, compact=True)

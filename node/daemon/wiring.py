@@ -40,7 +40,7 @@ from passby.node.network.reachability import RelayFinder
 from passby.node.notifications.from_events import News
 from passby.node.notifications.notice_store import NoticeStore
 from passby.node.notifications.notifier import Notifier
-from passby.node.parsing.gtin import parse_iban
+from passby.node.parsing.bank_transfer import parse_iban
 from passby.node.participant import Participant, Private
 from passby.node.pictures.exchange import Pictures
 from passby.node.pictures.store import PictureStore

@@ -42,6 +42,7 @@ from passby.node.parsing.calendar_words import (
     WEEKDAYS,
     WEEKENDS,
 )
+from passby.node.parsing.clock_phrases import Clock
 from passby.node.parsing.datetime_grammar import (
     Span,
     When,
@@ -50,7 +51,7 @@ from passby.node.parsing.datetime_grammar import (
     read_when,
     span_of,
 )
-from passby.node.parsing.day_phrases import Clock, apart
+from passby.node.parsing.day_phrases import apart
 from passby.node.parsing.epoch_ms import from_ms, to_ms
 from passby.node.parsing.periods import parse_period
 from passby.node.parsing.sentence_times import timely_words

@@ -1,24 +1,11 @@
-"""Detect the encoding of an imported text file (Unicode or a legacy code page) and read JSON."""
+"""Detect the encoding of an imported text file (Unicode or a legacy code page)."""
 
 from __future__ import annotations
 
 import codecs
-import json
-import lzma
 import re
-import zipfile
-import zlib
 from pathlib import Path
-from typing import Any, Final, NamedTuple, NoReturn
-
-from passby.protocol.errors import UsageError
-from passby.protocol.i18n import gettext as _
-
-IMPORT_FILE_MAX: Final = 64 * 1024 * 1024
-"""Maximum size of an imported file in bytes, enough for a table of a million products.
-
-A JSON file is loaded into memory in full.
-"""
+from typing import Final, NamedTuple
 
 
 class Encoding(NamedTuple):
@@ -133,58 +120,3 @@ def _is_invalid_utf8(run: bytes) -> bool:
     except UnicodeDecodeError:
         return True
     return False
-
-
-def read_document(path: Path) -> Any:
-    """Read and parse a JSON file, detecting its encoding.
-
-    Raises:
-        OSError: the file cannot be read.
-        UsageError: the file is too large, empty, undecodable or not valid JSON.
-    """
-    if path.stat().st_size > IMPORT_FILE_MAX:
-        raise UsageError(
-            _("{path} is larger than {most} MB.", path=path, most=IMPORT_FILE_MAX // 2**20)
-        )
-    try:
-        text = path.read_text(encoding=encoding_of(path).codec).strip("\ufeff\0 \t\r\n")
-    except UnicodeDecodeError:
-        raise UsageError(
-            _("{path} is in old letters, in which some could be mistaken.", path=path),
-            "Save it as UTF-8.",
-        ) from None
-    if not text:
-        raise UsageError(_("{path} is empty.", path=path))
-    try:
-        return json.loads(text, parse_constant=_reject_constant)
-    except json.JSONDecodeError as error:
-        raise UsageError(
-            _(
-                "{path} is no JSON: line {line}, column {column}.",
-                path=path,
-                line=error.lineno,
-                column=error.colno,
-            ),
-            "Export it again where it comes from, as JSON.",
-        ) from None
-    except (ValueError, RecursionError):
-        raise UsageError(
-            _("{path} holds values that JSON does not have.", path=path),
-            "Export it again where it comes from, as JSON.",
-        ) from None
-
-
-def _reject_constant(value: str) -> NoReturn:
-    raise ValueError(value)
-
-
-DAMAGED_ZIP: Final = (
-    zipfile.BadZipFile, zlib.error, lzma.LZMAError, EOFError, LookupError, RuntimeError, OSError,
-    ValueError,
-)  # fmt: skip
-"""Exceptions that reading a corrupt ZIP archive can raise, not all documented by `zipfile`.
-
-LookupError means that a member is missing. A single flipped bit can make the archive require a
-password or an unknown compression method (RuntimeError). It can also select a different method, and
-then lzma raises its own error and bz2 raises OSError.
-"""

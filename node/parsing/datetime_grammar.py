@@ -27,7 +27,8 @@ from passby.node.parsing.calendar_words import (
     TO,
     UNTIL,
 )
-from passby.node.parsing.day_phrases import Clock, Days, read_clock, read_days
+from passby.node.parsing.clock_phrases import Clock, read_clock
+from passby.node.parsing.day_phrases import Days, read_days
 from passby.node.parsing.epoch_ms import from_ms, to_ms
 from passby.node.parsing.months import months_later
 from passby.protocol.errors import UsageError

@@ -39,7 +39,8 @@ from passby.node.market.listing import draft_of, read_listed
 from passby.node.net_libp2p.addresses import read_peer
 from passby.node.network.subnets import read_ip, read_subnet
 from passby.node.parsing.amounts import parse_amount
-from passby.node.parsing.gtin import parse_gtin, parse_iban
+from passby.node.parsing.bank_transfer import parse_iban
+from passby.node.parsing.gtin import parse_gtin
 from passby.node.parsing.numbers import parse_number
 from passby.node.parsing.offer_edits import LotFacts, read_change
 from passby.node.parsing.offer_sentence import read_sentence

@@ -24,7 +24,7 @@ from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.documents import ThingImports
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.node.parsing.ambiguity import habits_of
-from passby.node.parsing.charset import IMPORT_FILE_MAX
+from passby.node.parsing.import_files import IMPORT_FILE_MAX
 from passby.node.parsing.json_value import Json, plain
 from passby.node.parsing.prices import decimals_of
 from passby.node.parsing.times import local_zone

@@ -115,7 +115,7 @@ def document_in(path: Path, *more: Path) -> Any:
 
 def _read_json_or_jwt(path: Path) -> Any:
     """Return the JSON object or JWT string in a file, or None if it holds anything else."""
-    from passby.node.parsing.charset import read_document
+    from passby.node.parsing.import_files import read_document
 
     try:
         with path.open("rb") as file:

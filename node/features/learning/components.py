@@ -44,7 +44,7 @@ from passby.node.market.name_classifier import NameClassifier
 from passby.node.market.offer_entries import first_id
 from passby.node.notifications.from_events import thing_called
 from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shortened
-from passby.node.parsing.charset import DAMAGED_ZIP
+from passby.node.parsing.import_files import DAMAGED_ZIP
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.protocol.errors import LocalError

@@ -20,7 +20,7 @@ from numpy.typing import NDArray
 from passby.geo.book_lots import Side
 from passby.geo.cells import is_peer_cell
 from passby.ledger.verdicts import Head
-from passby.node.parsing.charset import DAMAGED_ZIP
+from passby.node.parsing.import_files import DAMAGED_ZIP
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.limits import AT_MS_MAX

@@ -24,9 +24,9 @@ from typing import Final, NamedTuple
 
 from passby.node.features.rides.track_json import Trips, json_trips
 from passby.node.features.rides.track_times import TrackPoint, fix_of, has_month_first, ms_of
-from passby.node.parsing.html_text import BadXml, read_records
 from passby.node.parsing.table_loader import folded
 from passby.node.parsing.table_loader import folded_words as words
+from passby.node.parsing.xml_records import BadXml, read_records
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_encoding import in_utf_8

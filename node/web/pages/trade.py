@@ -8,7 +8,7 @@ from urllib.parse import quote, urlencode
 
 from starlette.responses import Response
 
-from passby.node.parsing.gtin import epc_picture
+from passby.node.parsing.bank_transfer import epc_picture
 from passby.node.parsing.times import parse_until
 from passby.node.web import formatting, qr_code
 from passby.node.web.forms import COMPARED, trade_in

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from segno.helpers import make_epc_qr
 
-from passby.node.parsing.gtin import epc_code, epc_picture, parse_iban
+from passby.node.parsing.bank_transfer import epc_code, epc_picture, parse_iban
 from passby.protocol.errors import UsageError
 
 

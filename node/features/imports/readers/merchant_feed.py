@@ -41,10 +41,11 @@ from passby.node.features.imports.readers.offer_terms import why_gone
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.charset import UTF_8, encoding_of
 from passby.node.parsing.gtin import product_gtin
-from passby.node.parsing.html_text import WORD_MAX, BadXml, XmlRecord, clean, read_records
+from passby.node.parsing.html_text import WORD_MAX, clean
 from passby.node.parsing.numbers import parse_number, shown
 from passby.node.parsing.prices import parse_price
 from passby.node.parsing.times import parse_moment
+from passby.node.parsing.xml_records import BadXml, XmlRecord, read_records
 from passby.protocol.errors import UsageError
 from passby.protocol.units import Unit
 

@@ -46,8 +46,8 @@ from passby.node.features.items.standards.item_draft import (
 )
 from passby.node.network.http_client import HttpEndpoint, ask_place
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.charset import DAMAGED_ZIP, IMPORT_FILE_MAX
 from passby.node.parsing.html_text import WORD_MAX
+from passby.node.parsing.import_files import DAMAGED_ZIP, IMPORT_FILE_MAX
 from passby.node.parsing.numbers import shown
 from passby.node.parsing.table_loader import folded, tables
 from passby.protocol.errors import LocalError, UsageError
