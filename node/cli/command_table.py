@@ -52,7 +52,7 @@ FURTHER: Final = {
         "down": "daemon",
         "id": "daemon",
         "config": "settings",
-        "place": "settings",
+        "place": "named_places",
         "notify": "notifications",
     },
     "Neighbours": {
@@ -102,8 +102,8 @@ FURTHER: Final = {
 UNLISTED: Final = {
     "name": "settings",
     "move": "settings",
-    "hide": "settings",
-    "unhide": "settings",
+    "hide": "hide",
+    "unhide": "hide",
     "remind": "notifications",
     "leave": "backup",
     "pay": "pay",

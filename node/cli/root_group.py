@@ -1,7 +1,7 @@
-"""The command line: every command by its task, and what a person reads when one fails.
+"""The root `passby` command group, which loads and runs a command and reports its errors.
 
-A command's module is imported when the command is called. `passby status` must answer at once, so
-nothing here may import the network, numpy or the database; tests/test_house.py checks that.
+A command's module is imported when the command is called. `passby status` must start quickly, so
+nothing here may import the network, numpy or the database. tests/test_house.py checks this.
 """
 
 from __future__ import annotations
@@ -12,37 +12,23 @@ import re
 from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import click
 
 from passby.node.cli.aliases import (
-    ALIASES,
     MEANT,
-    NO_SENTENCE,
     OPTIONS,
-    VAGUE,
-    CommandSuggestionError,
-    OpenSentenceError,
     better_hint,
-    deed_instead,
-    is_rule,
-    no_command,
-    own_list,
-    words_end,
 )
 from passby.node.cli.command_table import COMMANDS, DAILY, FURTHER, SUMMARIES, UNLISTED
-from passby.node.cli.file_arguments import file_typed
 from passby.node.cli.framework import LocalisedCommand, Session, clean, home_option
+from passby.node.cli.sentence_routing import is_sentence, line_of, line_to_run, unquoted
 from passby.node.home.data_directory import default_path
 from passby.node.i18n.catalogue import catalogue, of_system
 from passby.protocol.errors import ChangedError, Exit, LocalError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import use_catalogue
-
-if TYPE_CHECKING:
-    from passby.node.cli.interpret import InterpretedLine
-
 
 __all__ = [
     "COMMANDS",
@@ -60,14 +46,6 @@ __all__ = [
 
 SHELL_WORDS: Final = frozenset({"passby", "chmod", "sudo", "kill", "pip"})
 """The first words of hints that are commands to copy."""
-
-_ID: Final = re.compile(r"(?=.*[0-9])(?=.*[a-f])[0-9a-f]{6,64}")
-_BEGIN_SENTENCES: Final = frozenset(
-    {"offer", "give", "lend", "request", "swap", "buy", "bid", "quote", "edit"}
-    | {"accept", "cancel", "later", "handover", "receive", "return", "pay", "refund", "rate"}
-    | {"close", "say", "ask", "answer", "pause", "resume", "move"}
-)
-"""Commands behind which people go on as they speak."""
 INTERRUPTED: Final = 130
 """128 + SIGINT, as in shells."""
 
@@ -95,8 +73,8 @@ class Commands(LocalisedCommand, click.Group):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Find the command, also by another name, or say which one was probably meant."""
-        args, home = _unquoted(args), _home_of(ctx, args)
-        if _is_sentence(args):
+        args, home = unquoted(args), _home_of(ctx, args)
+        if is_sentence(args):
             from passby.node.cli.sentence_actions import last_line
 
             session = Session(home, as_json="--json" in args)
@@ -128,158 +106,6 @@ def _home_of(ctx: click.Context, args: list[str]) -> Path | None:
     """Return what stands behind --home, wherever that is."""
     told = args[args.index("--home") + 1 :][:1] if "--home" in args else []
     return Path(told[0]) if told else ctx.params.get("home_path")
-
-
-def _unquoted(args: list[str]) -> list[str]:
-    """Return a line whose first words stood in quotes as if they had not: no command has two."""
-    return [*args[0].split(), *args[1:]] if args[0].split() else args
-
-
-def _is_sentence(args: list[str]) -> bool:
-    """Tell whether words are to be read against what is open.
-
-    Who names an id or an option behind a command says what they mean, and so does a program.
-    """
-    end, first = words_end(args), args[0].casefold()
-    if len(" ".join(args[:end]).split()) < 2 or first in NO_SENTENCE:
-        return False
-    if first == "help" and args[1:] and args[1].casefold() in {*COMMANDS, *UNLISTED, *ALIASES}:
-        return False
-    if first not in {*COMMANDS, *UNLISTED} - VAGUE:
-        return not (first in ALIASES and _has_id(args))
-    is_exact = "--json" in args or _options(args[end:]) - SAID_BESIDES or _has_id(args)
-    return first in _BEGIN_SENTENCES and not is_exact
-
-
-def line_to_run(args: list[str], home: Path | None) -> list[str]:
-    """Return what `line_of` does; words that begin with no command are about an offer."""
-    line = line_of(args, home)
-    if line[0] in {*COMMANDS, *UNLISTED, "help"} or line[0].startswith("-"):
-        return line
-    said = " ".join(line[: words_end(line)]).split()
-    # An id follows a command, and not the name of a thing.
-    if len(said) < 2 or (len(said) == 2 and _ID.fullmatch(said[1])):
-        raise no_command(line[0])
-    return ["edit", "--said", *line]  # "drill 28 euro"
-
-
-def line_of(args: list[str], home: Path | None = None) -> list[str]:
-    """Return a call with the command's own name: `sell` is `offer`, `help offer` its help.
-
-    Args:
-        args: as they were typed.
-        home: whose node knows the names in it; None for the usual one.
-
-    Raises:
-        UsageError: it has two meanings, or words that belong to nothing; or it is less sure, and
-            the hint has the line to copy.
-    """
-    args = _unquoted(args)
-    first = args[0].casefold().rstrip(".!")
-    if first == "help" and args[1:]:
-        return [*line_of(args[1:], home), "--help"]
-    end = words_end(args)
-    if not end:
-        return args
-    if end == 1 and first in COMMANDS:
-        return [first, *args[1:]]
-    if end == 1 and first not in {*UNLISTED, *ALIASES}:
-        from difflib import get_close_matches
-
-        if get_close_matches(first, COMMANDS, cutoff=0.8):
-            return args  # a misspelt command is no sentence: it is asked about
-    if first == "import" and (file := file_typed(args[1:end])):
-        return [first, file, *args[end:]]
-    is_command = first in COMMANDS or first in UNLISTED
-    if is_command and _options(args[end:]) - SAID_BESIDES:
-        return [first, *args[1:]]
-    if _has_id(args) and (is_command or first in ALIASES):
-        return [*([first] if is_command else ALIASES[first]), *args[1:]]
-    line = _meant(first, args[:end], home)
-    return [*(own_list(line) or line), *args[end:]]
-
-
-SAID_BESIDES: Final = frozenset({"--yes", "--json", "--home", "--text"})
-"""Options that change nothing of what a sentence says."""
-
-
-def _options(args: list[str]) -> set[str]:
-    return {word.partition("=")[0] for word in args if word.startswith("--")}
-
-
-def _has_id(args: list[str]) -> bool:
-    return len(args) > 1 and _ID.fullmatch(args[1].rstrip("…")) is not None
-
-
-def _meant(first: str, words: list[str], home: Path | None) -> list[str]:
-    """Return the command line that words mean; as they are, if they only name a thing."""
-    # Many words, which a command by itself does not need: `passby status` must answer at once.
-    from passby.node.cli.interpret import heard_line
-    from passby.node.nlu.phrase_commands import SPEAKERS, is_question
-    from passby.node.parsing.money_words import CURRENCIES
-
-    if first in NO_SENTENCE:
-        return [*ALIASES[first], *words[1:]]
-    session = Session(home, as_json=False)
-    heard = heard_line(session, words, {*COMMANDS, *UNLISTED})
-    if not heard.is_sure and not (heard.question and first in ALIASES):
-        from passby.node.nlu.time_slots import tells_time
-        from passby.node.nlu.tokenizer import words_of
-
-        is_hour = not heard.is_left and any(map(tells_time, words_of(heard.about)))
-        raise CommandSuggestionError(heard.line, heard.question if is_hour else "")
-    is_command = first in COMMANDS or first in UNLISTED
-    if heard.line[:1] in (["book"], ["buy"]) and is_rule(words):
-        return ["rule", "add", *words]  # "coffee under 200 g, buy more"
-    if not heard.line and first in VAGUE | {"remind"} and is_rule(words):
-        return ["rule", "add", *words]  # "remind me when the oil gets low"
-    line = heard.line or [*([first] if is_command else ALIASES.get(first, words[:1])), *words[1:]]
-    is_command = line[0] in COMMANDS or line[0] in UNLISTED
-    command = line[0] if is_command and (heard.line or first not in VAGUE) else None
-    near = None
-    if not heard.line or command == "book":
-        near = deed_instead(command, words)
-        line = near or line
-    if line[0] in COMMANDS or line[0] in UNLISTED:
-        if not heard.line and not near and _is_open(line[0], words, heard):
-            raise OpenSentenceError(heard.question or _("No command does all of that. Say less."))
-        return line
-    if heard.line:
-        return line
-    if is_rule(words):
-        return ["rule", "add", *words]
-    has_price = not CURRENCIES.keys().isdisjoint(" ".join(words).casefold().split())
-    if heard.question and first in SPEAKERS and heard.is_left == has_price:
-        raise OpenSentenceError(heard.question)  # no ad; and no menu settles it
-    return ["ask", *line] if is_question(words) else line
-
-
-def _is_open(command: str, words: list[str], heard: InterpretedLine) -> bool:
-    """Tell whether a command would leave out, or misread, a part of a sentence."""
-    rest = " ".join(words).split()[1:]
-    if heard.do or (command in BINDING and EITHER.intersection(map(str.casefold, rest))):
-        return True
-    if not heard.question:
-        return False
-    from passby.node.nlu.dispatch import is_plain, leaves_open
-
-    if command in BINDING:
-        return not is_plain(" ".join(rest))
-    if command not in PUBLISHING:
-        return False
-    left = " ".join(word for word in heard.about.split() if word != words[0])
-    is_name = not rest or rest[0].casefold() not in NO_NAME
-    return not is_name or (heard.is_left and leaves_open(left))
-
-
-NO_NAME: Final = frozenset({"to", "why", "how", "when", "if", "or", "whether"})
-"""Words with which no name of a thing begins."""
-EITHER: Final = frozenset({"or", "oder"})
-PUBLISHING: Final = frozenset({"offer", "give", "lend", "request"})
-BINDING: Final = frozenset(
-    {"buy", "bid", "accept", "cancel", "later", "receive", "refund", "close"}
-)
-"""Commands by which somebody agrees to something: no word may be left over in what they take."""
 
 
 def _show_version(ctx: click.Context, _option: click.Parameter, is_asked: object) -> None:

@@ -1,95 +1,19 @@
-"""place: own names for places, such as "school"."""
+"""The `passby config`, `passby name` and `passby move` commands, which manage settings."""
 
 from __future__ import annotations
 
 import time
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final
+from typing import Final
 
 import click
 
 from passby.node.cli import formatting
 from passby.node.cli.daemon import LOOK_EVERY_S
-from passby.node.cli.edit_offers import pause_command, resume_command
-from passby.node.cli.framework import CommandGroup, Session, clean, command, run_instead
+from passby.node.cli.framework import CommandGroup, Session, clean, command
 from passby.node.cli.options import change
-from passby.node.cli.peers import block_command, unblock_command
-from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
+from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.text_folding import folded
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from passby.node.home.named_places import Landmark, OwnPlaces
-
-
-place_command = CommandGroup(
-    "place", help="Name the places of your days. You can then type them wherever a place is asked."
-)
-place_command.examples = ("passby place add school 52.37,4.88",)
-
-
-@place_command.add("add", "passby place add school 52.37,4.88", 'passby place add mum "1012 AB"')
-@click.argument("name")
-@click.argument("place")
-def place_add(session: Session, *, name: str, place: str) -> None:
-    """Give a place a name. Only you see it: it stays in your home folder and in your backups."""
-    places = _places(session)
-    added = places.add(name, place)
-    session.out(
-        _record(added),
-        lambda: [
-            _(
-                "{name} is in or near {town}. Nobody else learns this name.",
-                name=clean(added.name),
-                town=_town(added),
-            )
-        ],
-    )
-
-
-@place_command.add("list", "passby place list")
-def place_list(session: Session) -> None:
-    """Show the places that you have named."""
-    held = _places(session).landmarks()
-    session.out(
-        {"places": [_record(one) for one in held]},
-        lambda: formatting.table(
-            ["name", "in or near"],
-            [[_("home") if one.name == "home" else clean(one.name), _town(one)] for one in held],
-        ),
-    )
-
-
-@place_command.add("remove", "passby place remove school")
-@click.argument("name")
-def place_remove(session: Session, *, name: str) -> None:
-    """Forget a name."""
-    gone = _places(session).remove(name)
-    session.out(_record(gone), lambda: [_("{name} is removed.", name=clean(gone.name))])
-
-
-def _places(session: Session) -> OwnPlaces:
-    from passby.node.home.named_places import OwnPlaces
-
-    return OwnPlaces.of(session.home)
-
-
-def _town(landmark: Landmark) -> str:
-    from passby.geo.places.reverse_geocode import nearest_place
-
-    town = nearest_place((landmark.latitude, landmark.longitude))
-    return town.name if town else f"{landmark.latitude:.3f},{landmark.longitude:.3f}"
-
-
-def _record(landmark: Landmark) -> dict[str, object]:
-    return {
-        "name": landmark.name,
-        "latitude": landmark.latitude,
-        "longitude": landmark.longitude,
-    }
-
 
 # name and move: what you are called and where you live. A running node takes it at once.
 
@@ -150,67 +74,6 @@ def _take_up(session: Session, key: str, value: str) -> None:
         "Your node does not answer yet.",
         _("Wait a little, then: {command}", command=session.line("status")),
     )
-
-
-# hide and unhide: a person or an offer of yours, whichever is called so.
-
-
-@command("hide", "passby hide Cem", "passby hide ladder")
-@click.argument("words", nargs=-1, required=True, metavar="NAME")
-def hide_command(session: Session, *, words: tuple[str, ...]) -> None:
-    """Hide somebody whom you do not want to see, or an offer of yours that others shall not see."""
-    if _is_person(session, words, "pause"):
-        run_instead(session, block_command, who=words)
-    else:
-        run_instead(session, pause_command, lot=words)
-
-
-@command("unhide", "passby unhide Cem", "passby unhide ladder")
-@click.argument("words", nargs=-1, required=True, metavar="NAME")
-def unhide_command(session: Session, *, words: tuple[str, ...]) -> None:
-    """Show again whom or what you have hidden."""
-    if _is_person(session, words, "resume"):
-        run_instead(session, unblock_command, who=words)
-    else:
-        run_instead(session, resume_command, lot=words)
-
-
-def _is_person(session: Session, words: Sequence[str], step: str) -> bool:
-    """Return whether a person is called so, and no offer of yours."""
-    person, offer = (_found(session, purpose, words) for purpose in ("person", step))
-    if not person and not offer:
-        raise RefusedError(
-            _("Neither a person nor an offer of yours is called “{name}”.", name=" ".join(words)),
-            "`passby peers` lists neighbours, and `passby book --own` what you offer.",
-        )
-    if not person or not offer:
-        return bool(person)
-    is_person, is_offer = (
-        folded(str(one["name"])) == folded(" ".join(words)) for one in (person, offer)
-    )
-    if is_person != is_offer:
-        return is_person
-    question = _("Is {name} the person whom you mean, and not your offer?", name=person["name"])
-    if session.can_ask:
-        return click.confirm(question)
-    raise UsageError(
-        question,
-        "\n".join(
-            session.line(f"{name} {one['id'][:8]}")
-            for name, one in (("block" if step == "pause" else "unblock", person), (step, offer))
-        ),
-    )
-
-
-def _found(session: Session, purpose: str, words: Sequence[str]) -> dict[str, Any] | None:
-    try:
-        answer = session.get("/v1/which", **{"for": purpose}, words=" ".join(words))
-    except LocalError as error:
-        if error.exit_code == Exit.REFUSED:
-            return None
-        raise
-    found: dict[str, Any] = answer["found"][0]
-    return found
 
 
 # config: read, change and check the settings in config.toml.

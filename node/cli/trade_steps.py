@@ -10,6 +10,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, command
 from passby.node.cli.lot_input import until_clear
+from passby.node.cli.no_show import says_nobody_came, tell_nobody_came
 from passby.node.cli.options import (
     amount_option,
     in_unit,
@@ -21,25 +22,25 @@ from passby.node.cli.options import (
 from passby.node.cli.pay import how_to_pay, paid_trade, tell_paid
 from passby.node.cli.quotes import refuse_bid, take_bid, take_quote
 from passby.node.cli.render_trades import whose_turn
+from passby.node.cli.reschedule import (
+    ask_another_day,
+    meant_in,
+    moment_of,
+    reason_in,
+    without_asking,
+)
 from passby.node.cli.resolve import can_be_done, thing_in, which
 from passby.node.cli.trade_prompts import (
     anyway_option,
-    ask_another_day,
     asked_at_door,
     at_most,
     check_call_off,
     is_known,
-    meant_in,
-    moment_of,
     note_left_off,
     open_leg,
     post_as_seen,
-    reason_in,
     said_at_return,
-    says_nobody_came,
     tell_known,
-    tell_nobody_came,
-    without_asking,
     yes_to_day,
     yes_to_trade,
 )

@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from passby.node.cli.trade_prompts import on_that_day
+from passby.node.cli.reschedule import on_that_day
 from passby.node.parsing.epoch_ms import from_ms, to_ms
 
 TZ = ZoneInfo("Europe/Amsterdam")

@@ -1,0 +1,81 @@
+"""The `passby place` commands, which manage the user's named places, such as "school"."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import CommandGroup, Session, clean
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.home.named_places import Landmark, OwnPlaces
+
+
+place_command = CommandGroup(
+    "place", help="Name the places of your days. You can then type them wherever a place is asked."
+)
+place_command.examples = ("passby place add school 52.37,4.88",)
+
+
+@place_command.add("add", "passby place add school 52.37,4.88", 'passby place add mum "1012 AB"')
+@click.argument("name")
+@click.argument("place")
+def place_add(session: Session, *, name: str, place: str) -> None:
+    """Give a place a name. Only you see it: it stays in your home folder and in your backups."""
+    places = _places(session)
+    added = places.add(name, place)
+    session.out(
+        _record(added),
+        lambda: [
+            _(
+                "{name} is in or near {town}. Nobody else learns this name.",
+                name=clean(added.name),
+                town=_town(added),
+            )
+        ],
+    )
+
+
+@place_command.add("list", "passby place list")
+def place_list(session: Session) -> None:
+    """Show the places that you have named."""
+    held = _places(session).landmarks()
+    session.out(
+        {"places": [_record(one) for one in held]},
+        lambda: formatting.table(
+            ["name", "in or near"],
+            [[_("home") if one.name == "home" else clean(one.name), _town(one)] for one in held],
+        ),
+    )
+
+
+@place_command.add("remove", "passby place remove school")
+@click.argument("name")
+def place_remove(session: Session, *, name: str) -> None:
+    """Forget a name."""
+    gone = _places(session).remove(name)
+    session.out(_record(gone), lambda: [_("{name} is removed.", name=clean(gone.name))])
+
+
+def _places(session: Session) -> OwnPlaces:
+    from passby.node.home.named_places import OwnPlaces
+
+    return OwnPlaces.of(session.home)
+
+
+def _town(landmark: Landmark) -> str:
+    from passby.geo.places.reverse_geocode import nearest_place
+
+    town = nearest_place((landmark.latitude, landmark.longitude))
+    return town.name if town else f"{landmark.latitude:.3f},{landmark.longitude:.3f}"
+
+
+def _record(landmark: Landmark) -> dict[str, object]:
+    return {
+        "name": landmark.name,
+        "latitude": landmark.latitude,
+        "longitude": landmark.longitude,
+    }

@@ -1,0 +1,82 @@
+"""Reporting that the other party did not come to a handover, and relisting the offer."""
+
+from __future__ import annotations
+
+import re
+from typing import Any, Final
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, clean
+from passby.node.cli.trade_state import seen
+from passby.protocol.errors import RefusedError
+from passby.protocol.i18n import gettext as _
+
+_NOBODY_CAME: Final = re.compile(
+    r"(?:because )?(?:nobody|no one|noone|they|he|she|niemand|keiner|er|sie)"
+    r"(?: has| have| is| ist| did| hat)?"
+    r"(?: (?:came|come|not come|never came|didn'?t come|not show(?: up)?|didn'?t show(?: up)?"
+    r"|showed up|turned up|kam|kam nicht|nicht gekommen|gekommen))"
+    r"|no[- ]show|didn'?t (?:come|show(?: up)?)|did not (?:come|show(?: up)?)|nicht gekommen",
+    re.IGNORECASE,
+)
+OFFERED_FOR_MS: Final = 14 * 86_400_000
+"""For how long a thing is on offer again whose offer has ended meanwhile: two weeks."""
+
+
+def says_nobody_came(text: str) -> bool:
+    """Return whether somebody says that they have waited in vain."""
+    return _NOBODY_CAME.fullmatch(text.replace("’", "'").strip(" ,.;!")) is not None
+
+
+def tell_nobody_came(session: Session, trade_id: str) -> None:
+    """Say that nobody came to a hand-over. Nobody is blamed, since nobody can know who stayed away.
+
+    Once its time is over, the goods are free by themselves, and an offer that has ended is put up
+    again. Before that they stay set aside, since only who calls off could free them.
+    """
+    trade = session.get(f"/v1/trades/{trade_id}")
+    (leg, *__), other = seen(trade)
+    thing = clean(leg["name"] or "?")
+    if trade["state"] == "NO_SHOW":
+        if leg["own"]:
+            _offer_again(session, leg["lot"])
+        session.out(trade, lambda: [_told(leg, thing)])
+        return
+    if not trade["can_ask_later"]:
+        raise RefusedError(
+            _("Nobody is to come for “{thing}”.", thing=thing),
+            session.line(f"trade show {formatting.short(trade_id)}"),
+        )
+    text = _("Nobody came for “{thing}”. Shall we find another day?", thing=thing)
+    after = session.post(f"/v1/trades/{trade_id}/say", {"text": text})
+    until = formatting.hour(trade["put_off_until_ms"] or leg["handover_until_ms"])
+    identity = formatting.short(trade_id)
+    session.out(
+        after,
+        lambda: [
+            _("Sent to {name}: {text}", name=formatting.who(*other), text=text),
+            _(
+                "If you do not meet by {until}, nobody is blamed, and “{thing}” is free again.",
+                until=until,
+                thing=thing,
+            ),
+            _(
+                "To free it now, and be seen to have called it off: {command}",
+                command=session.line(f'cancel {identity} --reason "no time to wait"'),
+            ),
+        ],
+    )
+
+
+def _told(leg: dict[str, Any], thing: str) -> str:
+    if leg["own"]:
+        return _("Nobody came, and nobody is blamed. “{thing}” is on offer again.", thing=thing)
+    return _("Nobody came, and nobody is blamed. You can ask for “{thing}” again.", thing=thing)
+
+
+def _offer_again(session: Session, lot_id: str) -> None:
+    """Put up an offer again that has ended while somebody was waited for."""
+    lot = session.get(f"/v1/lots/{lot_id}")
+    if lot["until_ms"] and lot["until_ms"] <= formatting.now_ms():
+        until_ms = formatting.now_ms() + OFFERED_FOR_MS
+        session.post(f"/v1/lots/{lot['id']}/edit", {"changes": {"until_ms": until_ms}})
