@@ -22,7 +22,7 @@ from passby.node.home.config import KEYS, read_settings, typed_value, with_value
 from passby.node.home.data_directory import Home
 from passby.node.home.initialize import UnwrittenWords
 from passby.node.home.named_places import Landmark, OwnPlaces, home_cell
-from passby.node.market.recurring_offers import LeftLot, left_behind, list_again
+from passby.node.market.lost_device_listings import LeftLot, left_behind, list_again
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.storage.chains import CALL

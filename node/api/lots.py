@@ -36,6 +36,7 @@ from passby.node.api.paused_offers import resting_offers
 from passby.node.api.routing import ApiComponent, whole_body
 from passby.node.feature import route
 from passby.node.idle_scheduling import a_piece, in_pieces
+from passby.node.market.ended_listings import ended
 from passby.node.market.limits import API_LOTS_MAX, FILES_FOLLOWED_MAX
 from passby.node.market.listing import (
     UNSAID,
@@ -47,7 +48,7 @@ from passby.node.market.listing import (
     read_listed,
 )
 from passby.node.market.market import best_matches, shared_out
-from passby.node.market.offer_entries import ended, thing_named
+from passby.node.market.offer_entries import thing_named
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.pictures.exchange import Pictures

@@ -1,12 +1,12 @@
 """Ledger queries and entry drafts for editing, pausing and relisting the user's listings.
 
-This module makes no decisions and writes nothing. `own_offers` and `recurring_offers` do that.
+This module makes no decisions and writes nothing. Its callers, such as `own_offers`, do that.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Container, Iterable, Iterator, Sequence
-from typing import Final, Literal, NamedTuple, Protocol
+from collections.abc import Collection, Container, Iterable, Sequence
+from typing import Final, Protocol
 
 import msgspec
 
@@ -18,13 +18,12 @@ from passby.node.market.listing import AtMs, lot_json
 from passby.node.market.location_privacy import LocationPrivacy
 from passby.node.market.market import Market
 from passby.node.parsing.json_value import HexText, Json
-from passby.node.parsing.lot_fields import MOMENTS
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import LOAD_SLICE
 from passby.node.storage.writer_tasks import Noter
 from passby.protocol.entry import Entry, Record
 from passby.protocol.entry_types import PLACED_TYPES, EntryType
-from passby.protocol.errors import LocalError, RefusedError, RemoteError
+from passby.protocol.errors import RefusedError, RemoteError
 from passby.protocol.loan_due_dates import is_due_with_window
 from passby.protocol.payloads import Adjust, Offer, Request, decode_payload, encode_payload
 from passby.protocol.stock_accounting import LotStock
@@ -331,96 +330,6 @@ def as_told(cell: int) -> int:
     A cell that has already been published is not coarsened again, however many authors it has now.
     """
     return cell
-
-
-# The user's ended listings, prepared for relisting.
-
-ENTRIES_READ_MAX: Final = 1_000
-"""Maximum number of this device's latest entries that are scanned for ended listings.
-
-This is about a year's worth for a household. On a slow machine, the scan blocks the node for a
-tenth of a second.
-"""
-_PAGE_SIZE: Final = 250
-
-Why = Literal["over", "gone", "closed"]
-"""The reason a listing ended: it expired ("over"), sold out ("gone") or its owner "closed" it."""
-
-
-class EndedLot(NamedTuple):
-    """One of the user's listings that is no longer on the market.
-
-    Attributes:
-        first: the listing's original ID.
-        why: the reason it ended.
-        lot: the local API input that would relist it.
-    """
-
-    first: bytes
-    why: Why
-    lot: Json
-
-
-def ended(chains: Chains, now_ms: int) -> Iterator[EndedLot]:
-    """Yield this device's recently ended offers and requests, newest first."""
-    seen: set[bytes] = set()
-    for record in _own_listing_records(chains):
-        first = first_of(record) or record.entry.id
-        if first in seen:
-            continue  # replaced by a newer version
-        seen.add(first)
-        reason = _end_reason(chains, record, now_ms)
-        if reason is None:
-            continue
-        try:
-            lot = listed_anew(record, now_ms)
-        except LocalError:  # the payload was erased
-            continue
-        yield EndedLot(first, reason, lot)
-
-
-def _own_listing_records(chains: Chains) -> Iterator[Record]:
-    """Yield the listings among this device's latest `ENTRIES_READ_MAX` entries, newest first."""
-    before_seq: int | None = None
-    for _ in range(ENTRIES_READ_MAX // _PAGE_SIZE):
-        records = chains.reader.log(chains.author, before_seq, _PAGE_SIZE)
-        yield from (record for record in records if record.entry.body.type in PLACED_TYPES)
-        if len(records) < _PAGE_SIZE:
-            return
-        before_seq = records[-1].entry.seq
-
-
-def _end_reason(chains: Chains, record: Record, now_ms: int) -> Why | None:
-    entry = record.entry
-    is_over = cell_until(record)[1] <= now_ms
-    if entry.body.type == EntryType.REQUEST:
-        is_closed = bool(chains.reader.noted(EntryType.WITHDRAW, entry.id, entry.author))
-        return "closed" if is_closed else "over" if is_over else None
-    stock = chains.reader.lot(entry.id)
-    if stock is None or stock.closed:
-        return "closed"
-    if not stock.remaining and not stock.reserved and not put_by(chains, entry.author, stock):
-        return "gone"
-    return "over" if is_over else None
-
-
-def listed_anew(record: Record, now_ms: int) -> Json:
-    """Return the local API input for relisting a listing, without its expiry or any past times.
-
-    Raises:
-        RefusedError: the payload is missing or unreadable.
-    """
-    stock = record.entry.body.stock
-    lot = listing_of(record, stock[3] if stock else 0)
-    for name in MOMENTS:
-        if name == "until_ms" or (lot.get(name) or now_ms) <= now_ms:
-            lot.pop(name, None)
-    if (window := lot["window"]) and window["until_ms"] <= now_ms:
-        lot["window"] = None
-    knots = lot["price"].setdefault("knots", [])
-    if knots and knots[-1][0] <= now_ms:
-        lot["price"] |= {"minor": knots[0][1], "knots": []}
-    return {name: value for name, value in lot.items() if value is not None}
 
 
 # Private state about this device's offers that is not in the ledger.

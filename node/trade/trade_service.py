@@ -24,13 +24,8 @@ from passby.node.market.find_lots import is_swapped_only
 from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import fold_of, offer_of, parties_of, receipts_for
-from passby.node.trade.accept import (
-    Free,
-    ProposalAcceptor,
-    commit_entry,
-    confirm_entry,
-    ending_entries,
-)
+from passby.node.trade.accept import Free, ProposalAcceptor
+from passby.node.trade.entry_drafts import commit_entry, confirm_entry, ending_entries
 from passby.node.trade.handover import HandoverCodes, Handovers, OfferAgain
 from passby.node.trade.limits import HANDOVER_GRACE_S, RESPOND_WITHIN_S
 from passby.node.trade.open_trades import OpenSteps, OpenTrades, is_gift, is_smaller_gift

@@ -10,7 +10,7 @@ import trio
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
-from passby.node.trade.accept import CONFIRM_WITHIN_S
+from passby.node.trade.entry_drafts import CONFIRM_WITHIN_S
 from passby.protocol.errors import RefusedError
 from passby.protocol.trade import OPEN_STATES, TradeState
 

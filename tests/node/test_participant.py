@@ -23,7 +23,7 @@ from passby.node.api.trade_json import shown_trade
 from passby.node.lab.simulate.memory_stream import NetworkFaults
 from passby.node.parsing.times import show_moment
 from passby.node.sync.gossip import GOSSIP_TOPIC_BURST
-from passby.node.trade.accept import CONFIRM_WITHIN_S
+from passby.node.trade.entry_drafts import CONFIRM_WITHIN_S
 from passby.node.trade.limits import RESPOND_WITHIN_S
 from passby.node.trade.proposal_checks import HANDOVER_WITHIN_S
 from passby.protocol.entry import encode_record

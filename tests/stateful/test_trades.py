@@ -47,9 +47,9 @@ from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.storage.chains import Chains
 from passby.node.storage.writer_thread import InlineStorage
 from passby.node.trade import handover as codes_module
-from passby.node.trade.accept import WaitingList
 from passby.node.trade.quotes import Quotes
 from passby.node.trade.trade_service import TradeService
+from passby.node.trade.waitlist import WaitingList
 from passby.node.trust.display_names import Identity
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError

@@ -10,8 +10,8 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.node.participant import Private
-from passby.node.trade.accept import CONFIRM_WITHIN_S
 from passby.node.trade.auto_accept import parse_rules
+from passby.node.trade.entry_drafts import CONFIRM_WITHIN_S
 from passby.protocol.errors import ConfigError, RefusedError, UsageError
 from passby.protocol.trade import TradeState
 

@@ -14,7 +14,7 @@ from passby.ledger.checkpoint import origin_of
 from passby.ledger.merkle import root_at
 from passby.ledger.witness_policy import Policy, k_of
 from passby.node.api.witnesses import WitnessesApi
-from passby.node.trade.accept import CONFIRM_WITHIN_S
+from passby.node.trade.entry_drafts import CONFIRM_WITHIN_S
 from passby.node.trust.quorum import Cover, NoQuorumError
 from passby.protocol.errors import ConfigError, RefusedError
 from passby.protocol.trade import TradeState
