@@ -14,9 +14,9 @@ from passby.node.api.app import make_app
 from passby.node.compat.node_components import OwnDevices, recalls_of
 from passby.node.compat.pages import FormerLocalApi
 from passby.node.compat.signature_adapters import at_once
-from passby.node.features.items.components import ChangingHands
 from passby.node.features.items.history_exchange import Histories
 from passby.node.features.items.inventory import OwnThings
+from passby.node.features.items.ownership_transfer import ChangingHands
 from passby.node.features.makers.owner_contact import MakerContact
 from passby.node.features.push.api import PushFeature
 from passby.node.features.saved_searches.components import WishParts

@@ -16,8 +16,8 @@ from passby.geo.cells import cell_at
 from passby.ledger.store_sqlite import MemoryStore
 from passby.ledger.witness_policy import NO_POLICY
 from passby.node.clock import machine_clock
-from passby.node.features.items.components import ChangingHands
 from passby.node.features.items.inventory import OwnThings
+from passby.node.features.items.ownership_transfer import ChangingHands
 from passby.node.features.makers.owner_contact import MakerContact
 from passby.node.home.rollback_guard import begin
 from passby.node.market.listing import draft_of, read_listed

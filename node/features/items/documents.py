@@ -18,6 +18,7 @@ from passby.node.features.items.standards.battery_passport import (
     battery_draft,
     is_battery_pass,
 )
+from passby.node.features.items.standards.data_integrity import prove
 from passby.node.features.items.standards.digital_link import thing_link
 from passby.node.features.items.standards.epcis_export import epcis_document
 from passby.node.features.items.standards.epcis_import import (
@@ -35,7 +36,6 @@ from passby.node.features.items.standards.product_passport import (
     Issuer,
     passport_notes,
     product_passport,
-    prove,
     read_passport,
 )
 from passby.node.features.items.standards.scanned_code import (

@@ -19,8 +19,8 @@ from typing import Any, Final
 import msgspec
 import trio
 
-from passby.node.features.items.components import ChangingHands
 from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.items.ownership_transfer import ChangingHands
 from passby.node.features.items.provenance_checks import ThingJudge
 from passby.node.features.items.provenance_text import cautions
 from passby.node.features.items.standards.epcis_import import draft_of as retold

@@ -10,7 +10,8 @@ from tests.node.networks import MemoryMaker
 from tests.node.street import street
 
 from passby.node.features.items.documents import ThingDocuments
-from passby.node.features.items.qr_links import FoodFacts, ProductCodes, ProductFacts
+from passby.node.features.items.open_food_facts import FoodFacts, ProductFacts
+from passby.node.features.items.product_barcodes import ProductCodes
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.config import Config
 from passby.node.pictures.exchange import Pictures

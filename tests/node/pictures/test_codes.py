@@ -8,7 +8,7 @@ import pytest
 import segno
 from PIL import Image
 
-from passby.node.features.items.qr_links import CodeReader
+from passby.node.features.items.product_barcodes import CodeReader
 from passby.protocol.errors import UsageError
 
 PAPER = (205, 196, 180)

@@ -15,7 +15,9 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import replace
 
 from passby.ledger.item_provenance import ThingHistory, read_history
-from passby.node.features.items.standards.epcis_export import PROOF, epcis_document, event_id
+from passby.node.features.items.standards.data_integrity import did_of, key_of, proven_by
+from passby.node.features.items.standards.epcis_event_hash import event_id
+from passby.node.features.items.standards.epcis_export import PROOF, epcis_document
 from passby.node.features.items.standards.epcis_items import things_in
 from passby.node.features.items.standards.epcis_vocabulary import (
     DESCRIBED,
@@ -31,7 +33,6 @@ from passby.node.features.items.standards.item_draft import (
     ThingDraft,
     ThingNotes,
 )
-from passby.node.features.items.standards.product_passport import did_of, key_of, proven_by
 from passby.node.parsing.json_value import Json
 from passby.protocol.errors import RemoteError, UsageError
 from passby.protocol.i18n import gettext as _

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from tests.node.features.things.facts_server import NUTELLA, PRODUCT, FactsServer, facts_server
 
-from passby.node.features.items.qr_links import (
+from passby.node.features.items.open_food_facts import (
     FACTS_ASKED_AGAIN_MS,
     FACTS_PER_MINUTE,
     FoodFacts,

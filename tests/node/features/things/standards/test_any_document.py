@@ -11,15 +11,13 @@ from hypothesis import strategies as st
 from tests.node.features.things.standards.test_event_ids import WORKSHOP
 from tests.node.features.things.standards.test_product_passport import BIKE, ISSUER, KEY, NOW_MS
 
+from passby.node.features.items.standards.data_integrity import canonical_json, prove, proven_by
 from passby.node.features.items.standards.digital_link import WebLink, linkset, read_linkset
 from passby.node.features.items.standards.epcis_export import epcis_document
 from passby.node.features.items.standards.epcis_import import read_epcis
 from passby.node.features.items.standards.product_passport import (
     Factory,
-    canonical_json,
     product_passport,
-    prove,
-    proven_by,
     read_passport,
 )
 from passby.protocol.errors import UsageError

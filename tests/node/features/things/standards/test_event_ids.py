@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from passby.node.features.items.standards.epcis_export import event_id, hashed_text
+from passby.node.features.items.standards.epcis_event_hash import event_id, hashed_text
 from passby.node.features.items.standards.gs1_keys import canonical_link
 
 WORKSHOP: dict[str, Any] = json.loads(

@@ -10,14 +10,13 @@ import pytest
 
 from passby.node.features.items.provenance_text import in_order, measure_words
 from passby.node.features.items.standards.battery_passport import battery_draft
+from passby.node.features.items.standards.data_integrity import did_of, prove
 from passby.node.features.items.standards.epcis_import import read_epcis, unwrapped
 from passby.node.features.items.standards.epcis_vocabulary import to_base64
 from passby.node.features.items.standards.product_passport import (
     Issuer,
-    did_of,
     passport_notes,
     product_passport,
-    prove,
     read_passport,
 )
 from passby.node.features.items.standards.scanned_code import read_code

@@ -12,14 +12,16 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 from tests.node.features.things.standards.lives import products
 
+from passby.node.features.items.standards.data_integrity import (
+    canonical_json,
+    did_of,
+    prove,
+    proven_by,
+)
 from passby.node.features.items.standards.product_passport import (
     Factory,
     Issuer,
-    canonical_json,
-    did_of,
     product_passport,
-    prove,
-    proven_by,
     read_passport,
 )
 from passby.protocol.errors import UsageError

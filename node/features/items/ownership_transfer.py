@@ -1,0 +1,261 @@
+"""Ownership transfer: how a handover changes the inventories of the seller and the buyer.
+
+The transfer is automatic. The seller's node records the amount that has left. The buyer's node
+fetches the history to which the offer refers, verifies it and continues it. A crash in between is
+safe, because all trades are processed again at startup and each handover is recorded only once.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+import trio
+
+from passby.ledger.entry_drafts import Draft, OpenStock
+from passby.ledger.item_provenance import evidence_for
+from passby.ledger.lot_views import said_in
+from passby.node.features.items.history_exchange import Histories
+from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.items.standards.item_draft import ThingNotes
+from passby.node.participant import Participant
+from passby.node.storage.chains import CALL, Chains
+from passby.protocol.entry import SALT_BYTES, Entry
+from passby.protocol.entry_types import EntryType
+from passby.protocol.errors import LocalError, RefusedError, RemoteError, UsageError
+from passby.protocol.item_events import Happened, next_step
+from passby.protocol.payloads import Offer, decode_payload
+from passby.protocol.product_description import Detail
+from passby.protocol.trade import TAKER, Leg, Trade
+from passby.protocol.trade_parties import uint_fact
+
+log = logging.getLogger(__name__)
+
+
+HISTORY_ASKED_AGAIN_S: Final = 60
+"""Seconds between attempts to fetch a received item's history while the seller is offline."""
+
+
+class ChangingHands:
+    """Records trade handovers in the inventory, and keeps the item references of offers current."""
+
+    def __init__(self, things: OwnThings, node: Participant) -> None:
+        self._things = things
+        self._histories = node.part(Histories)
+        self._chains = node.chains
+        self._waiting: dict[bytes, Trade] = {}
+        self._wakeup = trio.Event()
+        self._histories.own = things.history
+        node.prepare = lambda drafts: name_things(drafts, things, node.chains)
+        node.desk.on_trade(self.see_trade)
+
+    def see_trade(self, trade: Trade) -> None:
+        """Queue an updated trade for processing if one of its handovers involves an item."""
+        if any(leg.handover is not None and _refers_to_item(leg) for leg in trade.legs):
+            self._waiting[trade.id] = trade
+            self._wakeup.set()
+
+    async def run(self) -> None:
+        """Record the handovers of queued trades, retrying unfinished ones, until cancelled."""
+        while True:
+            self._wakeup = trio.Event()
+            for trade in list(self._waiting.values()):
+                try:
+                    if await self._settle(trade) and self._waiting.get(trade.id) is trade:
+                        del self._waiting[trade.id]
+                except LocalError as error:
+                    log.warning("a hand-over is not written down yet: %s", error)
+                except Exception:
+                    # Entries and histories are untrusted, so one bad trade must not block the rest.
+                    log.exception("a bug in what trade %s has brought", trade.id.hex())
+                    self._waiting.pop(trade.id, None)
+            with trio.move_on_after(HISTORY_ASKED_AGAIN_S if self._waiting else float("inf")):
+                await self._wakeup.wait()
+
+    async def _settle(self, trade: Trade) -> bool:
+        """Record a trade's handovers and returns. Return False if a history is still missing."""
+        me, is_done = self._chains.author, True
+        for leg in trade.legs:
+            if leg.offer is None or leg.handover is None or not _refers_to_item(leg):
+                continue
+            if leg.lister == me:
+                await self._record_sale(leg.offer, leg.handover)
+            final_leg = _last_leg(trade, leg)
+            if trade.taker == me and final_leg is not None and final_leg.handover is not None:
+                if final_leg.returned is not None:
+                    await self._record_return(final_leg.handover, final_leg.returned)
+                else:
+                    amount = uint_fact(leg.handover, 1)
+                    is_done &= await self._record_receipt(leg.offer, final_leg.handover, amount)
+            elif leg.lister == me and leg.returned is not None:
+                is_done &= await self._record_receipt(
+                    leg.offer, leg.returned, uint_fact(leg.returned, 1)
+                )
+        return is_done
+
+    async def _record_sale(self, offer: Entry, handover: Entry) -> None:
+        item_record = self._chains.reader.record(offer.body.refs[0])
+        items = [] if item_record is None else await self._things.named_by(item_record.entry)
+        await self._deduct(items, handover)
+
+    async def _record_return(self, came_by: Entry, handover: Entry) -> None:
+        """Record that the items received by the handover `came_by` have been given back."""
+        await self._deduct(self._things.brought_by(came_by.id), handover)
+
+    async def _deduct(self, items: Sequence[OwnThing], handover: Entry) -> None:
+        """Deduct a handover's amount from the given items, as far as their quantities allow.
+
+        Does nothing if the handover is already recorded in the history of one of the items.
+        """
+        for item in items:
+            steps = await self._things.steps_of(item.number)
+            if any(handover.id in step.event.refs for step in steps):
+                return
+        remaining = uint_fact(handover, 1)
+        for item in items:
+            amount = min(remaining, item.life.amount)
+            if amount:
+                await self._things.happened(
+                    item,
+                    Happened.HANDED_ON,
+                    amount=amount,
+                    at_ms=handover.at_ms,
+                    refs=(handover.id,),
+                )
+                remaining -= amount
+
+    async def _record_receipt(self, offer: Entry, handover: Entry, amount: int) -> bool:
+        """Add a received item to the inventory with its history. Return False to retry later.
+
+        A retry is needed if no peer supplies the history now. An item whose history is invalid, or
+        that the user has deleted, is not added.
+        """
+        if self._things.was_erased(handover.id):
+            return True
+        received_rows = {item.number for item in self._things.brought_by(handover.id)}
+        if (
+            received_rows
+            and (item_record := self._chains.reader.record(offer.body.refs[0])) is not None
+        ):
+            # One handover by a carrier can deliver several items.
+            received_rows &= {
+                item.number for item in await self._things.named_by(item_record.entry)
+            }
+        if received_rows:
+            return True
+        try:
+            result = await self._histories.get(offer.body.refs[0], offer.author)
+        except RemoteError as error:
+            log.warning("a thing came with a false history, which is not kept: %s", error)
+            return True
+        if result is None:
+            return False
+        history, checked = result
+        salt = self._chains.draw(SALT_BYTES)
+        step = next_step(
+            checked.life.head,
+            handover.at_ms,
+            Happened.RECEIVED,
+            Detail(),
+            salt,
+            amount=min(amount, checked.life.amount),
+            refs=(handover.id,),
+        )
+        evidence = {entry.id: entry for entry in (history.thing, *history.entries)}
+        evidence |= {entry.id: entry for entry in self._evidence(handover)}
+        existing = self._things.get(checked.life.thing)
+        notes = self._notes_from_offer(offer) if existing is None else existing.notes
+        await self._things.keep(
+            (*history.steps, step), list(evidence.values()), notes, history.openings
+        )
+        return True
+
+    def _notes_from_offer(self, offer: Entry) -> ThingNotes:
+        """Return the initial notes for a purchased item, which hold the photos from its offer."""
+        payload = said_in(self._chains.reader.record(offer.id))
+        pictures = payload.pictures if isinstance(payload, Offer) else ()
+        return ThingNotes(pictures=tuple(picture.hex() for picture in pictures))
+
+    def _evidence(self, handover: Entry) -> Iterator[Entry]:
+        """Yield the ledger entries that prove that a handover delivered an item to the user."""
+        reader = self._chains.reader
+
+        def entry_by_id(entry: bytes) -> Entry | None:
+            record = reader.record(entry)
+            return None if record is None else record.entry
+
+        def entry_at(author: bytes, seq: int) -> Entry | None:
+            record = reader.record_at(author, seq)
+            return None if record is None else record.entry
+
+        yield from evidence_for((handover.id,), entry_by_id, entry_at)
+
+
+def _refers_to_item(leg: Leg) -> bool:
+    """Return whether a leg's offer refers to an item, whose ownership passes with the goods."""
+    return leg.offer is not None and bool(leg.offer.body.refs)
+
+
+def _last_leg(trade: Trade, leg: Leg) -> Leg | None:
+    """Follow a leg through any carriers and return the leg that delivers to the buyer."""
+    for __ in trade.legs:
+        if leg.to == TAKER:
+            return leg
+        leg = trade.legs[leg.to - 1]
+    return None
+
+
+# Keeping offers consistent: an offer must refer to an item entry that matches the item's state.
+#
+# An offer can be edited, repeated weekly or relisted years later. If it then referred to an item
+# that has been sold, or to the item as it was before it was returned, its next handover would prove
+# that the owner has sold the same item twice.
+
+
+async def name_things(drafts: Sequence[Draft], things: OwnThings, chains: Chains) -> list[Draft]:
+    """Return the drafts with each offer's item reference updated to the item's current state.
+
+    An offer loses its item reference if the item is gone or less of it is left than is offered. A
+    new item entry is published if the existing one is out of date.
+
+    Raises:
+        RefusedError: an offer refers to another person's item.
+        UsageError: an offer uses a different unit than its item.
+    """
+    return [
+        await _name(draft, things, chains)
+        if draft.type == EntryType.OFFER and draft.refs
+        else draft
+        for draft in drafts
+    ]
+
+
+async def _name(draft: Draft, things: OwnThings, chains: Chains) -> Draft:
+    record = chains.reader.record(draft.refs[0])
+    if record is None or record.entry.body.type != EntryType.THING:
+        return draft
+    person_of = chains.reader.person_of
+    if person_of(record.entry.author) != person_of(chains.author):
+        raise RefusedError("This thing is somebody else's.", "`passby thing list` shows yours.")
+    items = await things.named_by(record.entry)
+    item = next((candidate for candidate in items if candidate.is_here), None)
+    if item is None:
+        return replace(draft, refs=())
+    product = item.life.product
+    if product and draft.payload and decode_payload(draft.payload, Offer).unit != product.unit:
+        raise UsageError(
+            "This thing is measured otherwise than you offer it.",
+            "Offer it as it is written down, or without its history.",
+        )
+    if isinstance(draft.move, OpenStock) and draft.move.amount > item.life.amount:
+        return replace(draft, refs=())
+    if record.entry.author == chains.author and record.entry.body.refs == things.origin(item.life):
+        return draft
+    # Clear the idempotency key: it belongs to the offer, which this entry does not complete.
+    token = CALL.set("")
+    try:
+        return replace(draft, refs=(await things.publish(item),))
+    finally:
+        CALL.reset(token)
