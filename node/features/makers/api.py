@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from passby.node.api.service import Service
     from passby.node.features.items.inventory import OwnThing
     from passby.node.features.makers.notice_matching import Concern
-    from passby.node.features.makers.owner_contact import GivenAnswer
+    from passby.node.features.makers.owner_answers import GivenAnswer
     from passby.node.parsing.json_value import Json
     from passby.node.participant import Participant
     from passby.protocol.entry import Record
@@ -35,7 +35,8 @@ class MakersFeature(NodeFeature):
     def __init__(self, node: Service) -> None:
         from passby.node.features.items.api import ItemsFeature
         from passby.node.features.makers.anonymous_replies import MakerNotices
-        from passby.node.features.makers.owner_contact import MakerContact, tell_of_makers
+        from passby.node.features.makers.notifications import tell_of_makers
+        from passby.node.features.makers.owner_contact import MakerContact
 
         self._node = node.participant
         items_feature = node.feature(ItemsFeature)

@@ -18,7 +18,8 @@ import trio
 from passby.geo.cells import cell_at, cell_text, topic_cell
 from passby.node.features.items.inventory import OwnThings
 from passby.node.features.items.standards.item_draft import ThingDraft
-from passby.node.features.makers.owner_contact import MakerContact, tell_of_makers
+from passby.node.features.makers.notifications import tell_of_makers
+from passby.node.features.makers.owner_contact import MakerContact
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
 from passby.node.lab.simulate.node_cluster import Village, Villager, homes, neighbours, simulate

@@ -12,7 +12,7 @@ import trio
 from trio.testing import MockClock
 
 from passby.node.features.items.persistent_maps import KeptMaps
-from passby.node.features.makers.anonymous_replies import (
+from passby.node.features.makers.owner_counts import (
     COUNT_EPSILON,
     COUNT_GATHER_S,
     Counting,

@@ -14,7 +14,7 @@ from tests.node.street import AWAY, Household, Street, street
 from trio.testing import MockClock
 
 from passby.node.features.items.standards.item_draft import ThingDraft
-from passby.node.features.makers import anonymous_replies, owner_contact
+from passby.node.features.makers import owner_contact, owner_counts
 from passby.node.features.makers.notice_matching import Concern
 from passby.node.features.makers.notice_replication import NOTICES_PROTOCOL
 from passby.node.network.rpc import Buckets, ask
@@ -190,7 +190,7 @@ async def test_the_maker_s_files_name_no_owner(
 async def test_without_noise_the_count_is_the_number_of_homes_that_have_one(
     lane: Street, autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(anonymous_replies, "noise", lambda _draw: 0)
+    monkeypatch.setattr(owner_counts, "noise", lambda _draw: 0)
     volt, ann, ben, cem, dan = await in_a_row(lane, "volt", "ann", "ben", "cem", "dan")
     await dan.join(ben)
     for home in (ben, dan):
