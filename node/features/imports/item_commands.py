@@ -98,7 +98,7 @@ def _upload_photos(session: Session, table: Path, data: bytes) -> bytes:
     Only paths of the form that `passby export everything` writes are recognised. `table` is the
     path of the CSV file and `data` is its content. Returns the updated content.
     """
-    from passby.node.features.imports.readers.lot_draft import photo_file
+    from passby.node.features.imports.readers.photo_paths import photo_file
 
     def upload_photo(match: re.Match[bytes]) -> bytes:
         file = photo_file(table, match[0].decode())
@@ -115,7 +115,10 @@ def _load_export(
     If `files` is a URL, the export is downloaded from that Grocy or Homebox server. Several files
     are packed into one ZIP archive.
     """
-    from passby.node.features.imports.readers.inventory.detect_format import ask_program, is_address
+    from passby.node.features.imports.readers.inventory.server_download import (
+        ask_program,
+        is_address,
+    )
     from passby.node.network.http_client import find_place
 
     if is_address(files[0]):

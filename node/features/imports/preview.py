@@ -16,7 +16,7 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
 from passby.node.cli.render_lots import named, price_of
 from passby.node.features.imports.readers import TableLots
-from passby.node.features.imports.readers.lot_draft import photo_file
+from passby.node.features.imports.readers.photo_paths import photo_file
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 

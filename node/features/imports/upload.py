@@ -20,7 +20,7 @@ from passby.node.features.imports.preview import lot_line
 from passby.node.features.imports.readers import BadRow, GoneRow, LotDraft, TableLots
 from passby.node.features.imports.readers.api_payloads import keyed_rows
 from passby.node.features.imports.readers.cell_grid import too_many_rows
-from passby.node.features.imports.readers.lot_draft import photo_file
+from passby.node.features.imports.readers.photo_paths import photo_file
 from passby.node.parsing.lot_row import photo_name
 from passby.protocol.errors import Exit, LocalError, NotRunningError
 from passby.protocol.i18n import gettext as _

@@ -23,7 +23,7 @@ from passby.node.features.imports.readers import (
     written_ms,
 )
 from passby.node.features.imports.readers.api_payloads import keyed_rows, keys_of
-from passby.node.features.imports.readers.lot_draft import photo_file
+from passby.node.features.imports.readers.photo_paths import photo_file
 from passby.node.features.imports.stock_files import StockFiles
 from passby.node.home.config import Config
 from passby.node.market.limits import LISTED_FOR_S

@@ -30,7 +30,8 @@ from passby.node.features.imports.readers.column_headers import (
     Title,
     is_value,
 )
-from passby.node.features.imports.readers.lot_draft import SideName, exported_id, is_photo
+from passby.node.features.imports.readers.lot_draft import SideName, exported_id
+from passby.node.features.imports.readers.photo_paths import is_photo
 from passby.node.features.imports.readers.status_remarks import asks_for_whom, left_in
 from passby.node.parsing.amount_words import CONTAINERS, UNITS
 from passby.node.parsing.money_words import CURRENCIES

@@ -32,7 +32,6 @@ from passby.node.features.imports.readers.lot_draft import (
     latlon_of,
     name_of,
     naming,
-    photos_in,
     place_of,
     span_s_of,
     text_of,
@@ -49,6 +48,7 @@ from passby.node.features.imports.readers.number_conventions import (
     unit_code,
     without_unit,
 )
+from passby.node.features.imports.readers.photo_paths import photos_in
 from passby.node.features.imports.readers.status_remarks import (
     left_in,
     priced_taken,

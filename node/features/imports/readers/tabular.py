@@ -69,9 +69,10 @@ from passby.node.features.imports.readers.number_conventions import (
     has_dollars,
     is_bare,
 )
+from passby.node.features.imports.readers.passby_export import as_lots
 from passby.node.features.imports.readers.rows import RowReader
 from passby.node.features.imports.readers.table_cells import is_mistyped
-from passby.node.features.imports.readers.unrelated_tables import as_lots, doubt_of
+from passby.node.features.imports.readers.unrelated_tables import doubt_of
 from passby.node.parsing.numbers import shown
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _

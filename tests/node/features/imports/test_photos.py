@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.features.imports.readers.lot_draft import photo_file, photos_in
+from passby.node.features.imports.readers.photo_paths import photo_file, photos_in
 
 
 @pytest.mark.parametrize(

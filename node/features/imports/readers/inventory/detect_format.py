@@ -1,35 +1,28 @@
 """Detection of the program that wrote an inventory export, and parsing of its items.
 
-A table from no known program is read by a generic reader. This module also unpacks ZIP archives of
-export files, and downloads exports from running Grocy and Homebox servers.
+An export can be a ZIP archive of several files. A table from no known program is read by
+`generic_table`.
 """
 
 from __future__ import annotations
 
-import json
-import re
-import unicodedata
 import zipfile
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import lru_cache, partial
+from collections.abc import Callable, Iterator, Sequence
 from hashlib import sha256
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import msgspec
 
-from passby.node.features.imports.readers.column_headers import TITLES, TOTALS, read_title
 from passby.node.features.imports.readers.inventory import (
     grocy,
     homebox,
     inventree,
     snipe_it,
 )
-from passby.node.features.imports.readers.inventory.export_row import ONE, OpenRow, read_rows
-from passby.node.features.imports.readers.inventory.grocy import ENTITIES
+from passby.node.features.imports.readers.inventory.generic_table import is_known, read_any_table
 from passby.node.features.imports.readers.inventory.tables import (
-    ASKED_WITHIN_S,
     EXPORT_FILES_MAX,
     Doubts,
     ExportTable,
@@ -39,159 +32,12 @@ from passby.node.features.imports.readers.inventory.tables import (
 from passby.node.features.imports.readers.lot_draft import Reading
 from passby.node.features.items.standards.item_draft import (
     BadThing,
-    DraftEvent,
     NothingThere,
     ThingDraft,
-    ThingNotes,
 )
-from passby.node.network.http_client import HttpEndpoint, ask_place
-from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.html_text import WORD_MAX
 from passby.node.parsing.import_files import DAMAGED_ZIP, IMPORT_FILE_MAX
-from passby.node.parsing.numbers import shown
-from passby.node.parsing.table_loader import folded, tables
-from passby.protocol.errors import LocalError, UsageError
+from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import Happened
-from passby.protocol.product_description import Product
-
-# The generic reader for inventory tables. It recognises column headers in five languages.
-
-_INVENTORY_HEADERS: Final = tables(__file__)
-"""Header phrases for the fields that occur in household inventories but not in shop lists."""
-_SHARED_FIELDS: Final = (
-    "name", "amount", "unit", "best_before", "gtin", "brand", "category", "photo", "text",
-    "currency",
-)  # fmt: skip
-
-
-def _build_ranks() -> dict[str, list[tuple[str, int]]]:
-    """Map each known header phrase to its `(field, rank)` candidates.
-
-    The rank is the 0-based position of the phrase in the field's list.
-    """
-    candidates: dict[str, list[tuple[str, int]]] = {}
-    for field, phrases in {
-        **_INVENTORY_HEADERS,
-        **{field: TITLES[field] for field in _SHARED_FIELDS},
-    }.items():
-        for rank, phrase in enumerate(phrases.split("|")):
-            candidates.setdefault(" ".join(folded(phrase)), []).append((field, rank))
-    return candidates
-
-
-_RANKS: Final = _build_ranks()
-_QUALIFIER: Final = re.compile(r"\([^()]*\)|\[[^\[\]]*\]|(?<=\S)\s+(?:in|en)\s+\S{1,4}$")
-"""Matches a qualifier in a column header, as in "Price (EUR)" or "Preis in €"."""
-
-
-@lru_cache(maxsize=1024)
-def _fields(title: str) -> tuple[tuple[str, int], ...]:
-    """Return the `(field, rank)` candidates for a column header, or () if it is unknown."""
-    normalised = unicodedata.normalize("NFKC", title)
-    for text in (normalised, _QUALIFIER.sub(" ", normalised)):
-        if candidates := _RANKS.get(" ".join(folded(text))):
-            return tuple(candidates)
-    return ()
-
-
-def is_known(title: str) -> bool:
-    """Return whether the generic inventory reader recognises a column header."""
-    return bool(_fields(title))
-
-
-def _map_columns(table: ExportTable) -> Mapping[str, str]:
-    """Map item fields to the headers of their columns, using each column at most once."""
-    order = list(_INVENTORY_HEADERS) + list(_SHARED_FIELDS)
-    candidates = sorted(
-        # "model" comes last, because such a column may be the only source of names.
-        (field == "model", rank, order.index(field), index, field)
-        for index, title in enumerate(table.columns)
-        for field, rank in _fields(title)
-    )
-    columns: dict[str, str] = {}
-    for *__, index, field in candidates:
-        title = table.columns[index]
-        if field not in columns and title not in columns.values():
-            columns[field] = title
-    return columns
-
-
-def read_any_table(
-    tables: Sequence[ExportTable], reading: Reading, doubts: Doubts
-) -> Iterator[ThingDraft | BadThing]:
-    """Yield the items in generic inventory tables, or a `BadThing` for each unusable row.
-
-    Raises:
-        UsageError: a table has no name column.
-    """
-    for table in tables:
-        columns = _map_columns(table)
-        if "name" not in columns:
-            raise UsageError(
-                _("{file} has no column that says what the things are called", file=table.name),
-                _("call one of them {name}", name='"name"'),
-            )
-        currency = read_title(columns.get("paid", "")).currency
-        yield from read_rows(
-            table, reading, doubts, partial(_read_item, columns=columns, currency=currency)
-        )
-
-
-def _read_item(row: OpenRow, columns: Mapping[str, str], currency: str) -> ThingDraft | None:
-    def header_of(field: str) -> str:
-        return columns.get(field, "")
-
-    name = row.see(header_of("name"))
-    if name and all(word in TOTALS for word in folded(name)):
-        raise UsageError(_('"{text}" is the sum below the table, and no thing', text=shown(name)))
-    amount = _amount(row, header_of("amount"), header_of("unit"))
-    if amount is None:
-        return None
-    bought_ms, opened_ms = row.day_ms(header_of("bought")), row.day_ms(header_of("opened"))
-    paid, currency = row.money(
-        header_of("paid"), currency=row.take(header_of("currency")) or currency
-    )
-    opened = DraftEvent(kind=Happened.OPENED, at_ms=opened_ms or row.now_ms)
-    text = "\n".join(filter(None, (row.take(header_of("text")), row.take(header_of("notes")))))
-    return ThingDraft(
-        product=Product(
-            name=row.name(header_of("name")),
-            unit=amount.unit,
-            brand=row.words(WORD_MAX, header_of("brand")),
-            model=row.words(WORD_MAX, header_of("model")),
-            gtin=row.gtin(header_of("gtin")),
-            batch=row.words(WORD_MAX, header_of("batch")),
-            serial=row.words(WORD_MAX, header_of("serial")),
-            best_before_ms=row.day_ms(header_of("best_before"), is_end=True),
-            warranty_until_ms=row.day_ms(header_of("warranty"), is_end=True),
-        ),
-        amount=amount.value,
-        at_ms=bought_ms,
-        events=(opened,) if opened_ms is not None or row.says_yes(header_of("opened")) else (),
-        notes=ThingNotes(
-            place=row.parts(r"[/>]", header_of("place")),
-            text=text,
-            tags=(*row.parts("[;,]", header_of("category")), *row.parts("[;,]", header_of("tags"))),
-            paid_minor=paid or None,
-            currency=currency,
-            bought_ms=bought_ms,
-            bought_at=row.take(header_of("shop")),
-            pictures=row.pictures(header_of("photo")),
-            fields=row.rest(),
-        ),
-    )
-
-
-def _amount(row: OpenRow, column: str, unit: str) -> TypedAmount | None:
-    """Return a row's amount: one piece if it is missing or unreadable, None if it is zero."""
-    text = row.see(column)
-    if not text or (text[0].isdecimal() and not any(map(str.isalpha, text))):
-        number = row.count(column)
-        return row.amount(number, row.take(unit)) if number else None
-    typed = row.typed_amount(column)
-    return typed or row.amount(ONE)
-
 
 # ZIP archives that hold several files of one export, as created by other programs and by the CLI.
 
@@ -349,86 +195,3 @@ def _with_unique_sources(things: Sequence[ThingDraft], program: str) -> tuple[Th
             )
         )
     return tuple(identified)
-
-
-# Download of an export from a running Grocy or Homebox server.
-#
-# Requests carry the API key that the user created there, and go only to the address that the user
-# entered.
-#
-# Based on the source code of Grocy v4.6.0 (`grocy.openapi.json`: the key goes in the header
-# GROCY-API-KEY) and Homebox v0.26.2 (`routes.go`: `/api/v1/status` needs no key and returns the
-# program's name, and other routes need a bearer token).
-
-_HOMEBOX_EXPORT: Final = "/api/v1/entities/export"
-"""URL path of Homebox's CSV export."""
-_OLD_HOMEBOX_EXPORT: Final = "/api/v1/items/export"
-"""URL path of Homebox's CSV export before version 0.26."""
-
-
-def is_address(text: str) -> bool:
-    """Return whether a command-line argument is an HTTP(S) URL rather than a file name."""
-    return text.casefold().startswith(("http://", "https://"))
-
-
-def ask_program(program: HttpEndpoint, key: str) -> tuple[str, bytes]:
-    """Download the inventory of a Grocy or Homebox server, and return a file name and content.
-
-    `key` is the user's API key for the server.
-
-    Raises:
-        LocalError: the server rejects the key, or does not respond like Grocy or Homebox.
-    """
-    if _is_homebox(program):
-        headers = {"Authorization": f"Bearer {key}"}
-        status, data = _get(program, _HOMEBOX_EXPORT, headers)
-        if status == _NOT_FOUND:
-            status, data = _get(program, _OLD_HOMEBOX_EXPORT, headers)
-        return "homebox.csv", _check_response(status, data)
-    headers = {"GROCY-API-KEY": key}
-    responses: dict[str, Any] = {"config": _get_json(program, "/api/system/config", headers)}
-    for entity in ENTITIES:
-        responses[entity] = _get_json(program, f"/api/objects/{entity}", headers)
-    return "grocy.json", json.dumps(responses).encode()
-
-
-_NOT_FOUND: Final = 404
-_UNAUTHORISED: Final = (401, 403)
-_OK: Final = 200
-
-
-def _is_homebox(program: HttpEndpoint) -> bool:
-    """Return whether the server identifies itself as Homebox. Does not send the API key."""
-    status, data = _get(program, "/api/v1/status", {})
-    try:
-        return status == _OK and "Homebox" in str(json.loads(data)["title"])
-    except (KeyError, TypeError, ValueError, RecursionError):
-        return False
-
-
-def _get_json(program: HttpEndpoint, path: str, headers: Mapping[str, str]) -> Any:
-    data = _check_response(*_get(program, path, headers))
-    try:
-        return json.loads(data)
-    except (ValueError, RecursionError):
-        raise LocalError(
-            "This is neither Grocy nor Homebox.", "Give the address of its pages."
-        ) from None
-
-
-def _check_response(status: int, data: bytes) -> bytes:
-    if status in _UNAUTHORISED:
-        raise LocalError(
-            "The program refuses this key.",
-            "Make one in its settings: an API key that may read everything.",
-        )
-    if status != _OK:
-        raise LocalError(
-            _("The program does not answer as Grocy or Homebox do (HTTP {code}).", code=status),
-            "Give the address of its pages, and not one that leads on to them.",
-        )
-    return data
-
-
-def _get(program: HttpEndpoint, path: str, headers: Mapping[str, str]) -> tuple[int, bytes]:
-    return ask_place(program, path, headers, within_s=ASKED_WITHIN_S, most=IMPORT_FILE_MAX)

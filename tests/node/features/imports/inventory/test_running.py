@@ -8,8 +8,8 @@ from collections.abc import Mapping
 import pytest
 from tests.node.features.imports.programs import KEY, Answer, grocy, homebox, program
 
-from passby.node.features.imports.readers.inventory.detect_format import ask_program, is_address
 from passby.node.features.imports.readers.inventory.grocy import ENTITIES
+from passby.node.features.imports.readers.inventory.server_download import ask_program, is_address
 from passby.node.network.http_client import find_place
 from passby.protocol.errors import LocalError, UsageError
 
