@@ -21,7 +21,8 @@ from passby.node.features.rides.api import RidesFeature
 from passby.node.features.rides.ride_planner import Rides
 from passby.node.features.saved_searches.api import SavedSearchesFeature
 from passby.node.features.saved_searches.auto_buy import AutoBuy
-from passby.node.features.sensors.components import LearntWays, make_parts
+from passby.node.features.sensors.commute_learning import LearntWays
+from passby.node.features.sensors.components import make_parts
 from passby.node.features.sensors.registry import Sensors
 from passby.node.features.sensors.rule_drafts import RuleDrafts
 from passby.node.features.sensors.sources import SensorSources

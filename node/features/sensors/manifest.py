@@ -36,7 +36,7 @@ FEATURE: Final = Manifest(
     services=_services,
     commands=(
         CommandRef("sensor", "Things and wishes"),
-        CommandRef("rule", "Things and wishes", after="sensor"),
+        CommandRef("rule", "Things and wishes", after="sensor", module="inventory_rule_commands"),
     ),
     web=_web,
     templates="templates",

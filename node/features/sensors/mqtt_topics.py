@@ -15,32 +15,30 @@ from typing import Any, Final
 
 import msgspec
 
-from passby.node.features.sensors.home_assistant import (
-    PREFIX,
-    Announced,
+from passby.node.features.sensors.data_limits import FOUND_SENSORS_MAX
+from passby.node.features.sensors.device_formats import (
     Described,
-    announced,
     attribute,
     described,
     is_value,
     tasmota,
     zigbee2mqtt,
 )
-from passby.node.features.sensors.value_parsing import (
-    FOUND_SENSORS_MAX,
-    MESSAGE_MAX,
+from passby.node.features.sensors.home_assistant import PREFIX, Announced, announced
+from passby.node.features.sensors.reading_types import (
     SENSOR_NAME_MAX,
     FoundSensor,
     Measured,
     NoReading,
     PositionFix,
     SensorReading,
+)
+from passby.node.features.sensors.signed_readings import from_text, looks_signed, read_signed
+from passby.node.features.sensors.value_parsing import (
+    MESSAGE_MAX,
     fields_in,
-    from_text,
     json_in,
-    looks_signed,
     number_in,
-    read_signed,
     with_unit,
 )
 from passby.protocol.errors import RemoteError

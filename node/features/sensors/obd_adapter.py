@@ -13,7 +13,7 @@ import trio
 
 from passby.node.clock import Clock
 from passby.node.features.sensors.obd_logs import CAR_QUANTITIES, car_title
-from passby.node.features.sensors.value_parsing import SensorReading
+from passby.node.features.sensors.reading_types import SensorReading
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
 

@@ -19,15 +19,15 @@ from datetime import datetime, timedelta, timezone, tzinfo
 from typing import Final, NamedTuple
 
 from passby.node.features.rides.track_times import ms_of
+from passby.node.features.sensors.data_limits import POSITIONS_EVERY_S
 from passby.node.features.sensors.quantities import converted
-from passby.node.features.sensors.value_parsing import (
-    POSITIONS_EVERY_S,
+from passby.node.features.sensors.reading_types import (
     Measured,
     NoReading,
     PositionFix,
     SensorReading,
-    number_in,
 )
+from passby.node.features.sensors.value_parsing import number_in
 from passby.node.parsing.table_loader import lines_of, tables
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded

@@ -32,6 +32,15 @@ from passby.ledger.sensor_series_sqlite import (
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.features.items.persistent_maps import StoreAccess
+from passby.node.features.sensors.data_limits import (
+    AHEAD_MAX_S,
+    FOUND_SENSORS_MAX,
+    HOURS_KEPT_S,
+    MINUTES_KEPT_S,
+    POSITIONS_EVERY_S,
+    POSITIONS_KEPT_S,
+    RAW_KEPT_S,
+)
 from passby.node.features.sensors.quantities import (
     QUANTITIES,
     Doubt,
@@ -41,21 +50,14 @@ from passby.node.features.sensors.quantities import (
     doubt_of,
     quantity_of,
 )
-from passby.node.features.sensors.value_parsing import (
-    AHEAD_MAX_S,
-    FOUND_SENSORS_MAX,
-    HOURS_KEPT_S,
-    MINUTES_KEPT_S,
-    POSITIONS_EVERY_S,
-    POSITIONS_KEPT_S,
-    RAW_KEPT_S,
+from passby.node.features.sensors.reading_types import (
     SENSOR_NAME_MAX,
     FoundSensor,
     PositionFix,
     SensorReading,
-    called,
-    read_signed,
 )
+from passby.node.features.sensors.signed_readings import read_signed
+from passby.node.features.sensors.value_parsing import called
 from passby.node.home.atomic_files import go_on_with_copy
 from passby.node.home.corrupt_files import is_run_here, read_or_begin
 from passby.protocol.errors import LocalError, RefusedError, UsageError

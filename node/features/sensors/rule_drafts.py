@@ -33,6 +33,7 @@ from passby.geo.book_lots import Side
 from passby.ledger.lot_views import said_in
 from passby.node.callbacks import Callbacks
 from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.sensors.data_limits import RULES_LOOK_S
 from passby.node.features.sensors.registry import SensorNow, Sensors
 from passby.node.features.sensors.rule_conditions import (
     RunsOut,
@@ -44,7 +45,6 @@ from passby.node.features.sensors.rule_conditions import (
     lot_of,
     maker_way,
 )
-from passby.node.features.sensors.value_parsing import RULES_LOOK_S
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.market.inventory_rules import WhenRule
 from passby.node.market.listing import close, draft_of, read_listed

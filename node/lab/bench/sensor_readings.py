@@ -25,16 +25,12 @@ import trio
 
 from passby.ledger.sensor_series_sqlite import DAY_S, HOUR_S, MINUTE_S, KeptReading, SeriesStore
 from passby.node.clock import machine_clock
+from passby.node.features.sensors.data_limits import HOURS_KEPT_S, MINUTES_KEPT_S, RAW_KEPT_S
 from passby.node.features.sensors.mqtt import Broker, BrokerAddress, BrokerMessage
 from passby.node.features.sensors.mqtt_topics import Topics
+from passby.node.features.sensors.reading_types import SensorReading
 from passby.node.features.sensors.registry import Sensors, SensorSaid
-from passby.node.features.sensors.value_parsing import (
-    HOURS_KEPT_S,
-    MINUTES_KEPT_S,
-    RAW_KEPT_S,
-    SensorReading,
-    sign_reading,
-)
+from passby.node.features.sensors.signed_readings import sign_reading
 from passby.node.lab.demo.inventory_scenes import Mosquitto
 from passby.protocol.keys import SigningKey, verify
 

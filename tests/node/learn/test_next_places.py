@@ -6,8 +6,8 @@ from datetime import UTC
 
 from passby.geo.cells import cell_at
 from passby.node.features.learning.location_prediction import MODEL, PLACE_RESOLUTION, NextPlaces
+from passby.node.features.sensors.reading_types import PositionFix
 from passby.node.features.sensors.registry import Sensors, SensorSaid
-from passby.node.features.sensors.value_parsing import PositionFix
 
 HOME, WORK, POOL = (52.30, 4.80), (52.40, 4.95), (52.20, 4.70)
 HOUR_MS = 3_600_000

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from passby.node.features.sensors.file_sources import FileLines
 from passby.node.features.sensors.rule_parser import add_when
-from passby.node.features.sensors.sources import FileLines
 from passby.node.trade.auto_accept import read_rules
 
 

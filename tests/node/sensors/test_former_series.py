@@ -6,8 +6,8 @@ import shutil
 from contextlib import closing
 from pathlib import Path
 
+from passby.node.features.sensors.reading_types import SensorReading
 from passby.node.features.sensors.registry import Sensors, SensorSaid
-from passby.node.features.sensors.value_parsing import SensorReading
 
 FORMER = Path(__file__).parents[2] / "ledger" / "schemas" / "series.1.db"
 NOW_MS = 1_800_000_000_000

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from tests.node.sensors.shapes import NOW_MS, SHAPES, Shape
 
 from passby.node.features.sensors.mqtt_topics import Told, Topics
-from passby.node.features.sensors.value_parsing import (
+from passby.node.features.sensors.reading_types import (
     FoundSensor,
     NoReading,
     PositionFix,

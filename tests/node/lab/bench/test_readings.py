@@ -6,7 +6,7 @@ from datetime import UTC
 
 from passby.node.clock import machine_clock
 from passby.node.features.sensors.mqtt_topics import Topics
-from passby.node.features.sensors.value_parsing import SensorReading
+from passby.node.features.sensors.reading_types import SensorReading
 from passby.node.lab.bench.sensor_readings import SENSORS, SIGNING, spoken
 
 

@@ -1,0 +1,208 @@
+"""The `passby rule` commands, which manage inventory rules and their drafts."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import CommandGroup, Session, clean
+from passby.node.cli.resolve import can_be_done
+from passby.node.features.sensors.api import rule_json
+from passby.protocol.errors import NotRunningError, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.text_folding import folded
+
+if TYPE_CHECKING:
+    from passby.node.market.inventory_rules import WhenRule
+
+
+rule_command = CommandGroup("rule", help="Say what to do when something runs low or spoils.")
+rule_command.examples = (
+    'passby rule add "when the oil is under a litre, ask for more for at most 10 euro"',
+    "passby rule list",
+    "passby rule yes 3f2a",
+)
+
+
+@rule_command.add(
+    "add",
+    'passby rule add "when the oil is under a litre, ask for more for at most 10 euro"',
+    "passby rule add when milk expires in 2 days, give it away",
+    "passby rule add low",
+)
+@click.argument("words", nargs=-1, required=True)
+def rule_add(session: Session, *, words: tuple[str, ...]) -> None:
+    """Add a rule in your own words, or a ready one.
+
+    It proposes, and you say yes; with "without asking, up to 20 euro a month" it acts by itself.
+    """
+    text, path = " ".join(words), session.home.rules_path
+    try:
+        added = session.post("/v1/rules", {"words": text})
+    except NotRunningError:
+        from passby.node.features.sensors.rule_parser import add_when
+
+        added = rule_json(add_when(path, text, session.home.config().currency))
+    result = {**added, "file": str(path)}
+    session.out(
+        result,
+        lambda: [
+            clean(added["words"]),
+            _("It stands in {path}.", path=path),
+            *_missing_item_hint(session, added),
+        ],
+    )
+
+
+def _missing_item_hint(session: Session, added: dict[str, Any]) -> list[str]:
+    """Return a hint to add the item if a new rule names one that is not in the inventory."""
+    import tomllib
+
+    thing = tomllib.loads(added["rule"])["when"][0].get("thing")
+    if added["name"] or not thing or not session.is_running:
+        return []
+    if can_be_done(session, "owned", thing.split()):
+        return []
+    line = session.line(f"thing add {thing}")
+    return [_("It watches nothing yet. Write down what you have: {line}", line=line)]
+
+
+@rule_command.add("remove", "passby rule remove oil", "passby rule remove low")
+@click.argument("words", nargs=-1, required=True)
+def rule_remove(session: Session, *, words: tuple[str, ...]) -> None:
+    """Remove a rule, by its name or by words in it."""
+    from passby.node.features.sensors.rule_parser import ready_name
+    from passby.node.trade.auto_accept import read_rules
+
+    text, path = folded(" ".join(words)), session.home.rules_path
+    rules = read_rules(path).when
+    matches = [rule for rule in rules if text in (ready_name(rule), rule.id)]
+    matches = matches or [rule for rule in rules if text in folded(_rule_text(rule))]
+    if len(matches) != 1:
+        raise UsageError(
+            _("{number} rules can be meant.", number=len(matches)), "`passby rule list` shows them."
+        )
+    try:
+        removed = session.post(f"/v1/rules/{matches[0].id}/remove")
+    except NotRunningError:
+        from passby.node.features.sensors.rule_parser import remove_when
+
+        removed = rule_json(remove_when(path, matches[0].id))
+    session.out(removed, lambda: [_("Removed: {rule}", rule=clean(removed["words"]))])
+
+
+@rule_command.add("list", "passby rule list")
+def rule_list(session: Session) -> None:
+    """Show your rules, and what they propose."""
+    from passby.node.market.inventory_rules import READY
+    from passby.node.trade.auto_accept import read_rules
+
+    rules = read_rules(session.home.rules_path).when
+    drafts = session.get("/v1/drafts")["drafts"]
+    result = {"rules": [_rule_text(rule) for rule in rules], "drafts": drafts, "ready": list(READY)}
+
+    def lines() -> list[str]:
+        rule_lines = [f"  {words}" for words in result["rules"]]
+        output = [_("Your rules:"), *rule_lines] if rule_lines else [_("You have no rules yet.")]
+        if visible_drafts := [
+            draft
+            for draft in drafts
+            if draft["state"] in ("open", "done")[: 1 + bool(draft["lot"])]
+        ]:
+            output += [
+                _("They propose:"),
+                *(f"  {_draft_line(draft)}" for draft in visible_drafts[:20]),
+            ]
+        output.append(_("Ready ones, to add by their name:"))
+        output += [
+            f"  {name}: {_rule_text(rule)}" for name, rule in READY.items() if rule not in rules
+        ]
+        return output
+
+    session.out(result, lines)
+
+
+def _act_on_draft(session: Session, words: tuple[str, ...], step: str) -> dict[str, Any]:
+    """Approve, reject or undo the draft that `words` name, and return the updated draft.
+
+    Without words, this acts on the only open draft or, for undo, on the newest completed one.
+    """
+    state, query = "done" if step == "undo" else "open", " ".join(words)
+    drafts = [
+        candidate
+        for candidate in session.get("/v1/drafts")["drafts"]
+        if candidate["state"] == state
+    ]
+    matches = [
+        candidate
+        for candidate in drafts
+        if not query
+        or candidate["id"].startswith(query)
+        or folded(query) in folded(candidate["name"])
+    ]
+    if step == "undo" and not query:
+        matches = matches[:1]
+    if len(matches) != 1:
+        raise UsageError(
+            _("{number} drafts can be meant.", number=len(matches)),
+            "`passby rule list` shows them.",
+        )
+    updated: dict[str, Any] = session.post(f"/v1/drafts/{matches[0]['id']}/{step}")
+    return updated
+
+
+@rule_command.add("yes", "passby rule yes", "passby rule yes brake fluid")
+@click.argument("draft", nargs=-1)
+def rule_yes(session: Session, *, draft: tuple[str, ...]) -> None:
+    """Agree to what a rule proposes to do."""
+    updated = _act_on_draft(session, draft, "agree")
+    thing = clean(updated["name"])
+    session.out(
+        updated,
+        lambda: [
+            _("{thing} is on the market.", thing=thing)
+            if updated["lot"]
+            else _("You will not be reminded of {thing} again for now.", thing=thing)
+        ],
+    )
+
+
+@rule_command.add("no", "passby rule no oil")
+@click.argument("draft", nargs=-1)
+def rule_no(session: Session, *, draft: tuple[str, ...]) -> None:
+    """Let be what a rule proposes."""
+    updated = _act_on_draft(session, draft, "refuse")
+    session.out(
+        updated, lambda: [_("Nothing is done about {thing}.", thing=clean(updated["name"]))]
+    )
+
+
+@rule_command.add("undo", "passby rule undo")
+@click.argument("draft", nargs=-1)
+def rule_undo(session: Session, *, draft: tuple[str, ...]) -> None:
+    """Take back what a rule has put on the market."""
+    updated = _act_on_draft(session, draft, "undo")
+    session.out(updated, lambda: [_("{thing} is taken back.", thing=clean(updated["name"]))])
+
+
+def _draft_line(draft: dict[str, Any]) -> str:
+    lot = draft["lot"]
+    action = {
+        "ask": _("ask for {thing}", thing=clean((lot or draft)["name"])),
+        "offer": _("offer {thing}", thing=clean(draft["name"])),
+        "give": _("give {thing} away", thing=clean(draft["name"])),
+        "remind": clean(draft["name"]),
+    }[draft["then"]]
+    amount_text = f", {formatting.amount(lot['amount'], lot['unit'])}" if lot else ""
+    state = _("done") if draft["state"] == "done" else _("waits for your yes")
+    state = state if lot else _("a reminder")
+    explanation = " ".join(part for part in (draft["reason"], draft["link"]) if part)
+    return f"{draft['id']}  {action}{amount_text} ({state}). {clean(explanation)}"
+
+
+def _rule_text(rule: WhenRule) -> str:
+    from passby.node.features.sensors.rule_parser import rule_words
+
+    return clean(rule_words(rule))
