@@ -3,7 +3,7 @@
 The main methods of `Sensors` are:
 
     take              store a batch of readings from a source, durably
-    take_positions    store GPS positions, from which `components.py` learns commutes
+    take_positions    store GPS positions, from which `commute_learning.py` learns commutes
     listen            register a sensor and link it to an item
     now               return a sensor's current value, its age and any reason to doubt it
 """
