@@ -1,16 +1,12 @@
-"""Mapping between H3 cells and gossip topics.
+"""Gossip topics: there is one for each H3 cell of resolution 5.
 
-See docs/reference/protocol/gossip.md.
+This code uses only the bit layout of H3 indexes ("H3 Index Bit Layout" in the H3 specification), so
+that validating a cell needs no H3 library. See docs/reference/protocol/gossip.md.
 """
 
 from __future__ import annotations
 
 from typing import Final
-
-# Gossip topics: there is one for each H3 cell of resolution 5.
-#
-# This code uses only the bit layout of H3 indexes ("H3 Index Bit Layout" in the H3 specification),
-# so that validating a cell needs no H3 library.
 
 TOPIC_RESOLUTION: Final = 5
 """H3 resolution of the cells that have a gossip topic.

@@ -260,7 +260,7 @@ def _key(name: str) -> str:
 def _shipped_digest() -> bytes:
     """Return a hash of the built-in lexicon's data and of the code that interprets it."""
     digest = hashlib.blake2b(bytes([FOLDING]))
-    for part in ("product_kinds.py", "lexicon"):
+    for part in ("product_kinds.py", "ride_matching.py", "lexicon"):
         for file in _walk_files(files("passby.geo") / part):
             digest.update(file.read_bytes())
     return digest.digest()

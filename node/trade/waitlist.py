@@ -1,6 +1,4 @@
-"""The waiting list for the user's offers whose stock is reserved for someone else.
-
-The waiting list: proposals that the node accepts automatically once the stock is available again.
+"""The waiting list: proposals that the node accepts automatically once stock is available again.
 
 A seller accepts one buyer and queues the others. If that buyer does not confirm in time, cancels
 or fails to show up, the node reserves the goods for the next buyer. Each proposal's response

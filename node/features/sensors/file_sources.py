@@ -1,7 +1,7 @@
 """Following files, pipes and folders for new sensor readings, like `tail -f`.
 
-Following files that other programs write, like `tail -f` but from the beginning. A source is a
-single file or all the files in a folder.
+Unlike `tail -f`, reading starts at the beginning. A source is a single file or all the files in a
+folder.
 
 Each line is a JSON object, a number, or a row of a car log.
 """

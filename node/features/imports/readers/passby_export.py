@@ -1,6 +1,6 @@
 """Conversion of the tables written by `passby export everything` to importable listings.
 
-The tables of `passby export everything`, which include closed listings and use informal headers.
+These tables include closed listings and use informal headers.
 """
 
 from __future__ import annotations

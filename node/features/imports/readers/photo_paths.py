@@ -1,4 +1,4 @@
-"""Photos named in a table must be files inside the table's folder.
+"""Photo names in imported tables, which must refer to files inside the table's folder.
 
 The table may come from someone else. It must not be able to publish a photo from elsewhere on
 this machine, and nothing is downloaded from the internet.
