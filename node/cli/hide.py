@@ -1,4 +1,4 @@
-"""The `passby hide` and `passby unhide` commands, for a person or one of the user's offers."""
+"""The `hide` and `unhide` commands, for a person or one of the user's offers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `passby place` commands, which manage the user's named places, such as "school"."""
+"""The `place` commands, which manage the user's named places, such as "school"."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `passby config`, `passby name` and `passby move` commands, which manage settings."""
+"""The `config`, `name` and `move` commands, which manage settings."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `passby rule` commands, which manage inventory rules and their drafts."""
+"""The `rule` commands, which manage inventory rules and their drafts."""
 
 from __future__ import annotations
 
