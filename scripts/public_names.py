@@ -1,11 +1,14 @@
-"""List what a checkout offers to those who import it: a line for each module, with its names.
+"""Print the public names of this checkout, with one line per module.
 
     python scripts/public_names.py > tests/public_names/$(git rev-parse --short HEAD).txt
 
-With `--calls` and into a file `.calls`: a line for each function, method and record, with its
-parameters; `*` stands before those that are given by name, `?` behind those with a default.
-Names are classes, functions, type aliases and bounds that a module defines, or names in `__all__`;
-of a folder also what it imports from passby, as that is the place people import it from.
+With `--calls`, print one line per function, method and record class instead, with its parameters.
+Save that output in a `.calls` file. `*` precedes keyword-only parameters, and `?` follows
+parameters that have a default.
+
+Public names are the classes, functions, type aliases and constants that a module defines or lists
+in `__all__`. For a package, they also include the names that it imports from passby, because users
+import those from the package.
 """
 
 from __future__ import annotations
@@ -19,17 +22,18 @@ PACKAGES = ("protocol", "ledger", "geo", "node")
 
 
 def names_of(tree: ast.Module, folder: str | None) -> set[str]:
-    """Return the public names that a module defines at its top, and those that a folder hands on.
+    """Return the public top-level names of a module, including a package's re-exports.
 
-    `folder` is its path for an import, None for any other module. Its own modules are no names.
+    `folder` is the dotted path of a package, or None for a plain module. A package's own submodules
+    do not count as names.
     """
     names = set()
     for node in tree.body:
         match node:
-            case ast.ImportFrom(module=str(place)) if folder not in (None, place):
-                if not place.startswith("passby."):
+            case ast.ImportFrom(module=str(source)) if folder not in (None, source):
+                if not source.startswith("passby."):
                     continue
-                names |= {one.asname or one.name for one in node.names}
+                names |= {alias.asname or alias.name for alias in node.names}
             case ast.ClassDef(name=name) | ast.FunctionDef(name=name):
                 names.add(name)
             case ast.AsyncFunctionDef(name=name) | ast.AnnAssign(target=ast.Name(id=name)):
@@ -44,34 +48,44 @@ def names_of(tree: ast.Module, folder: str | None) -> set[str]:
 
 
 def calls_of(body: list[ast.stmt], within: str = "") -> Iterator[str]:
-    """Yield each public function, method and record with its parameters."""
+    """Yield one line per public function, method and record class, with its parameters."""
     for node in body:
         name = getattr(node, "name", "_")
         if name.startswith("_") and name != "__init__":
             continue
         if isinstance(node, ast.ClassDef):
-            kinds = ast.unparse(ast.Tuple([*node.bases, *node.decorator_list]))
-            if "Protocol" not in kinds:
+            markers = ast.unparse(ast.Tuple([*node.bases, *node.decorator_list]))
+            if "Protocol" not in markers:
                 yield from calls_of(node.body, f"{name}.")
-            is_whole = not any(ast.unparse(one)[0] == "_" for one in node.bases)
-            if is_whole and any(kind in kinds for kind in ("dataclass", "NamedTuple", "Struct")):
-                fields = [one for one in node.body if isinstance(one, ast.AnnAssign)]
-                fields = [one for one in fields if "init=False" not in ast.unparse(one)]
-                said = [ast.unparse(one.target) + "?" * bool(one.value) for one in fields]
-                said = ["*"] * any(one.arg == "kw_only" for one in node.keywords) + said
-                yield " ".join([name, *("*" if one == "_" else one for one in said)])
+            has_all_fields = not any(ast.unparse(base)[0] == "_" for base in node.bases)
+            if has_all_fields and any(
+                marker in markers for marker in ("dataclass", "NamedTuple", "Struct")
+            ):
+                fields = [
+                    statement for statement in node.body if isinstance(statement, ast.AnnAssign)
+                ]
+                fields = [field for field in fields if "init=False" not in ast.unparse(field)]
+                params = [ast.unparse(field.target) + "?" * bool(field.value) for field in fields]
+                params = ["*"] * any(keyword.arg == "kw_only" for keyword in node.keywords) + params
+                yield " ".join([name, *("*" if param == "_" else param for param in params)])
         elif isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-            has = node.args
-            placed = [one.arg for one in (*has.posonlyargs, *has.args)]
-            needed = len(placed) - len(has.defaults)
-            said = [one + "?" * (at >= needed) for at, one in enumerate(placed)]
-            named = zip(has.kwonlyargs, has.kw_defaults, strict=True)
-            said += ["*"] * bool(has.kwonlyargs) + [one.arg + "?" * bool(to) for one, to in named]
-            yield " ".join([within + name, *(one for one in said if one not in ("self", "cls"))])
+            arguments = node.args
+            positional = [arg.arg for arg in (*arguments.posonlyargs, *arguments.args)]
+            required = len(positional) - len(arguments.defaults)
+            params = [
+                arg_name + "?" * (index >= required) for index, arg_name in enumerate(positional)
+            ]
+            keyword_only = zip(arguments.kwonlyargs, arguments.kw_defaults, strict=True)
+            params += ["*"] * bool(arguments.kwonlyargs) + [
+                arg.arg + "?" * bool(default) for arg, default in keyword_only
+            ]
+            yield " ".join(
+                [within + name, *(param for param in params if param not in ("self", "cls"))]
+            )
 
 
 def main() -> None:
-    """Print the list of the checkout that this script lies in."""
+    """Print the public names, or with `--calls` the signatures, of this checkout."""
     root = Path(__file__).resolve().parent.parent
     for path in sorted(path for package in PACKAGES for path in (root / package).rglob("*.py")):
         module = ".".join(path.relative_to(root).with_suffix("").parts).removesuffix(".__init__")

@@ -1,4 +1,8 @@
-"""What neighbours have paused, as for a holiday: nobody can have it now, and it comes back."""
+"""Helpers for paused offers, which are temporarily unavailable, for example during a holiday.
+
+`resting_offers` finds other people's paused offers. `leave_off` pauses the user's own offers when a
+trade is cancelled because the goods are damaged or gone.
+"""
 
 from __future__ import annotations
 
@@ -21,25 +25,28 @@ from passby.protocol.trade import Trade
 
 _PEOPLE_MAX: Final = 50
 _ENTRIES_MAX: Final = 300
-"""The newest of each: this is looked for only where nothing is on offer."""
-_SHOWN_MAX: Final = 20
+"""Maximum number of recent entries per chain that are scanned for paused offers.
+
+The scan runs only when a search finds no open offer.
+"""
+_RESULTS_MAX: Final = 20
 
 
 def resting_offers(node: Participant, text: str | None) -> list[Json]:
-    """Return paused offers of people who are trusted here, of those that `text` names."""
-    wanted = set(telling_words(text or ""))
-    same = node.market.meanings.same
+    """Return paused offers from the user's web of trust whose name matches `text`, if given."""
+    query_words = set(telling_words(text or ""))
+    similarity = node.market.meanings.same
 
-    def is_meant(name: str) -> bool:
-        return wanted <= set(telling_words(name)) or same(text or "", name) >= SURE
+    def matches_query(name: str) -> bool:
+        return query_words <= set(telling_words(name)) or similarity(text or "", name) >= SURE
 
-    found = (one for one in _paused(node) if is_meant(str(one["name"])))
-    return list(islice(found, _SHOWN_MAX))
+    matches = (offer for offer in _paused_offers(node) if matches_query(str(offer["name"])))
+    return list(islice(matches, _RESULTS_MAX))
 
 
-def _paused(node: Participant) -> Iterator[Json]:
+def _paused_offers(node: Participant) -> Iterator[Json]:
     reader, now_ms = node.chains.reader, node.clock()
-    others = [one for one in node.circle.members() if one not in node.circle.own]
+    others = [member for member in node.circle.members() if member not in node.circle.own]
     for author in others[:_PEOPLE_MAX]:
         if node.blocking.has(author):
             continue
@@ -48,27 +55,25 @@ def _paused(node: Participant) -> Iterator[Json]:
             stock = reader.lot(record.entry.id) if is_offer else None
             if stock is None or stock.closed or stock.remaining or until_ms(record.entry) < now_ms:
                 continue
-            said = said_in(record)
-            if said is not None and put_by(node.chains, author, stock):
+            payload = said_in(record)
+            if payload is not None and put_by(node.chains, author, stock):
                 yield {
                     "id": record.entry.id.hex(),
-                    "name": said.name,
+                    "name": payload.name,
                     "author": author.hex(),
                     "author_name": node.names.of(author),
                 }
 
 
-# What its lister calls broken or gone while they leave a trade: it stays off the market.
-
-
 async def leave_off(node: Participant, trade: Trade, reason: str) -> None:
-    """Pause the own offers of a trade that the reason for leaving it says are no longer good.
+    """Pause our offers in `trade` if the cancellation `reason` says they are damaged or gone.
 
-    That comes first: whoever waits for them would otherwise get them at once.
+    Call this before cancelling. Otherwise, the released stock would go straight to a buyer on the
+    waiting list.
     """
     for leg in trade.legs:
-        said = said_in(node.chains.reader.record(leg.lot))
-        is_own = leg.lister == node.desk.me and said is not None
-        if is_own and said and tells_no_longer_good(reason, said.name):
-            with suppress(RefusedError):  # it is over, or closed
+        payload = said_in(node.chains.reader.record(leg.lot))
+        is_own = leg.lister == node.desk.me and payload is not None
+        if is_own and payload and tells_no_longer_good(reason, payload.name):
+            with suppress(RefusedError):  # the offer has expired or is closed
                 await node.own_offers.pause(leg.lot)

@@ -56,7 +56,7 @@ def missed_people(node: Participant) -> list[Json]:
 
 
 def missed_words(node: Participant) -> str:
-    """Return a message that names unreachable contacts and gives advice, or "" if there are none."""
+    """Return a message with the unreachable contacts and advice, or "" if there are none."""
     is_alone, now_ms = not node.network.connected_since(), node.clock()
     people = [
         _("{name} for {span}", name=person["name"], span=show_span(now_ms - person["since_ms"]))
@@ -267,8 +267,8 @@ class NeighboursApi(ApiComponent):
             return []
         return [block for block in blocks if (block.kind, block.value) == target]
 
-    def _resolve_target(self, who: str, *, device: bool) -> tuple[BlockKind, str]:
-        text, node = who.strip(), self._node
+    def _resolve_target(self, target: str, *, device: bool) -> tuple[BlockKind, str]:
+        text, node = target.strip(), self._node
         subnet, address = read_subnet(text), read_ip(text)
         if address is not None:
             subnet = read_subnet(f"{address}/{address.max_prefixlen}")

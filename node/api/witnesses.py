@@ -1,4 +1,4 @@
-"""Witnesses as the local API shows them: the own one, the neighbours', and what they vouch for."""
+"""API routes for witnesses: this node's own witness role and its peers' cosignatures."""
 
 from __future__ import annotations
 
@@ -19,20 +19,23 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.trade import Trade, TradeState
 
 FRESH_WITHIN_S: Final = 120
-"""Before paying in advance: how old a cosignature may be, which is how far clocks may differ."""
+"""Maximum age in seconds of a cosignature that is checked before paying in advance.
+
+This equals the tolerated difference between clocks.
+"""
 
 
 class WitnessesApi(ApiComponent):
-    """The witness in this node, and those that its policy names."""
+    """Routes for this node's witness role and for checking chains with other witnesses."""
 
     @route("GET /v1/witnesses")
     async def show(self) -> Json:
-        """Return what this node cosigned, and who of the neighbours is a witness."""
+        """Return the checkpoints that this node has cosigned, and the peers that are witnesses."""
         node = self._node
         names = {str(key): readable(name) for name, key in node.quorum.policy.witnesses.items()}
-        known = await node.quorum.known()
+        peer_witnesses = await node.quorum.known()
         cosigned = node.chains.reader.all_witnessed()
-        cosigned.sort(key=lambda found: (-found[1].at_s, found[0]))
+        cosigned.sort(key=lambda row: (-row[1].at_s, row[0]))
         return {
             "on": node.own_witness.is_on,
             "vkey": str(node.own_witness.verifier),
@@ -40,45 +43,46 @@ class WitnessesApi(ApiComponent):
                 {
                     "author": (author := author_of(origin)).hex(),
                     "name": node.names.of(author),
-                    "size": held.size,
-                    "root": held.root.hex(),
-                    "at_ms": held.at_s * 1000,
+                    "size": checkpoint.size,
+                    "root": checkpoint.root.hex(),
+                    "at_ms": checkpoint.at_s * 1000,
                 }
-                for origin, held in cosigned[:API_LIST_MAX]
+                for origin, checkpoint in cosigned[:API_LIST_MAX]
             ],
             "witnesses": [
                 {"peer": peer, "vkey": str(key), "policy_name": names.get(str(key))}
-                for peer, key in known.items()
+                for peer, key in peer_witnesses.items()
             ],
         }
 
     @route("GET /v1/witnesses/{id}")
     async def seen(self, id: str) -> Json:
-        """Return which neighbours have seen the chain of an entry as it is held here.
+        """Return the peers that confirm our version of an author's chain, up to a given entry.
 
         Args:
-            id: that of an entry up to which they must have seen it; or of a trade, for the
-                newest promise of who gives the goods.
+            id: the ID of the entry. For a trade, the seller's latest `commit` or `reserve` is used.
         """
         node = self._node
-        author, seq = self._place(find_lot(node, id).entry)
-        is_false = node.chains.is_frozen(author)
-        seen = None if is_false else await node.neighbour_witnesses.seen(author, seq)
-        last = node.chains.reader.record_at(author, seen.entries) if seen else None
+        author, seq = self._position_to_witness(find_lot(node, id).entry)
+        is_frozen = node.chains.is_frozen(author)
+        confirmations = None if is_frozen else await node.neighbour_witnesses.seen(author, seq)
+        last_record = (
+            node.chains.reader.record_at(author, confirmations.entries) if confirmations else None
+        )
         return {
             "author": author.hex(),
             "name": node.names.of(author),
-            "proven_false": is_false or node.chains.is_frozen(author),
-            "asked": seen.asked if seen else 0,
-            "until_ms": last.entry.at_ms if last else None,
+            "proven_false": is_frozen or node.chains.is_frozen(author),
+            "asked": confirmations.asked if confirmations else 0,
+            "until_ms": last_record.entry.at_ms if last_record else None,
             "seen_by": [
-                {"author": one.hex(), "name": node.names.of(one), "at_ms": at_s * 1000}
-                for one, at_s in (seen.by if seen else {}).items()
+                {"author": witness.hex(), "name": node.names.of(witness), "at_ms": at_s * 1000}
+                for witness, at_s in (confirmations.by if confirmations else {}).items()
             ],
         }
 
-    def _place(self, entry: Entry) -> tuple[bytes, int]:
-        """Return up to where a chain is to be seen for an offer, or for a trade."""
+    def _position_to_witness(self, entry: Entry) -> tuple[bytes, int]:
+        """Return the `(author, sequence number)` that witnesses must have seen for `entry`."""
         if entry.body.type == EntryType.PROPOSE:
             leg = self._node.desk.trade(entry.id).legs[0]
             if (promise := newest_promise(leg)) is not None:
@@ -89,19 +93,20 @@ class WitnessesApi(ApiComponent):
 
     @route("POST /v1/witness")
     def turn(self, *, on: bool) -> Json:
-        """Begin to cosign for neighbours, or end it."""
+        """Enable or disable cosigning the checkpoints of peers."""
         self._node.own_witness.is_on = on
         return {"on": on, "vkey": str(self._node.own_witness.verifier)}
 
     async def check(self, trade_id: bytes) -> Trade:
-        """Ask the witnesses once more before something is paid in advance.
+        """Check a confirmed trade with the witnesses again, before the user pays in advance.
 
-        The newest promise of each lister must be under a tree that a quorum has cosigned within
-        FRESH_WITHIN_S, and that shows nothing which took the promise back.
+        Each seller's latest `commit` or `reserve` must be covered by a checkpoint that a quorum has
+        cosigned within `FRESH_WITHIN_S`. The checkpoint must not include an entry that withdraws
+        the commitment.
 
         Raises:
-            RefusedError: not a trade that is waiting for goods, or no policy to ask by.
-            NoQuorumError: too few witnesses vouch for it now.
+            RefusedError: the trade is not in the CONFIRMED state, or there is no witness policy.
+            NoQuorumError: too few witnesses have cosigned.
         """
         node = self._node
         if node.quorum.policy.quorum == NONE:
@@ -110,7 +115,7 @@ class WitnessesApi(ApiComponent):
                 "Name witnesses that you trust in policy.txt; `passby policy show` tells where.",
             )
         since_s = node.clock() // 1000 - FRESH_WITHIN_S
-        cover = await node.quorum.renew(node.desk.trade(trade_id), since_s)
+        coverage = await node.quorum.renew(node.desk.trade(trade_id), since_s)
         trade = node.desk.trade(trade_id)
         if trade.state is not TradeState.CONFIRMED:
             raise RefusedError(
@@ -120,6 +125,6 @@ class WitnessesApi(ApiComponent):
                 ),
                 "`passby trade show` says what comes next.",
             )
-        if cover is not None and not cover.reached:
-            raise NoQuorumError(cover)
+        if coverage is not None and not coverage.reached:
+            raise NoQuorumError(coverage)
         return trade

@@ -1,5 +1,11 @@
-"""What `calls.py` needs: members that are gone, and new arguments from those of before."""
-# ruff: noqa: D103, SLF001 - the table says what each is for; members read what is their own
+"""Adapter functions for the deprecated calls that `signature_adapters.py` translates.
+
+The `[calls]` and `[answers]` tables in `node/data/former_names.txt` refer to these functions by
+name. Each function implements a removed member, computes a new argument from the old arguments, or
+post-processes the result of a call. The parameter `said` is a namespace that contains the arguments
+of the deprecated call under their old names.
+"""
+# ruff: noqa: D103, SLF001 - the tables document each adapter, and adapters need private state
 
 from __future__ import annotations
 
@@ -27,24 +33,26 @@ from passby.protocol.i18n import use_catalogue
 
 
 def feature(service: Any, path: str) -> Any:
-    """Return the feature "folder.Class" of a node."""
-    folder, kind = path.split(".")
-    return service.feature(getattr(import_module(f"passby.node.features.{folder}.api"), kind))
+    """Return a feature of `service`, given a path such as "package.ClassName"."""
+    package, class_name = path.split(".")
+    return service.feature(
+        getattr(import_module(f"passby.node.features.{package}.api"), class_name)
+    )
 
 
-# --- members of a participant: those of its service, or made when they are first asked for --------
+# --- Removed `Participant` members: taken from its service, or created on first access ---------
 
 
 def things(node: Participant) -> Any:
     if service := getattr(node, "service", None):
         return feature(service, "things.Keeping").things
-    own = OwnThings(node.private.things_path, node.chains)
-    node.add("things", own)
-    hands = ChangingHands(own, node)
-    node.add("changing_hands", hands, hands.run)
+    inventory = OwnThings(node.private.things_path, node.chains)
+    node.add("things", inventory)
+    transfers = ChangingHands(inventory, node)
+    node.add("changing_hands", transfers, transfers.run)
     for trade in node.desk.trades():
-        hands.see_trade(trade)
-    return own
+        transfers.see_trade(trade)
+    return inventory
 
 
 def changing_hands(node: Participant) -> Any:
@@ -74,7 +82,7 @@ def tell_of_stop(node: Participant, stop: Any) -> None:
     node.events.tell(events.lot_on_the_way(stop.ride.id, stop.lot, stop.meeting))
 
 
-# --- members of other parts -----------------------------------------------------------------------
+# --- Removed members of other components -------------------------------------------------------
 
 
 def see_wish(news: Any, wish: Any, match: Any) -> None:
@@ -125,19 +133,19 @@ def api(visit: Any) -> FormerLocalApi:
     return FormerLocalApi(make_app(visit._whole_node))
 
 
-# --- arguments, each from those of the call of before ---------------------------------------------
+# --- New arguments, each computed from the arguments of the deprecated call --------------------
 
 
 def running(said: Any) -> Any:
-    """Return the running node of a participant; or as much of one as was given."""
+    """Return the participant's `Service`, or a stand-in built from the old arguments."""
     node = getattr(said, "participant", None) or (getattr(said, "lots", None) and said.lots._node)
-    given = vars(said)
-    home = getattr(given.get("home"), "path", given.get("home"))
-    found = {"participant": node, "home": home and Path(home), "notices": given.get("book")}
-    daily = given.get("daily") or given.get("backups")
-    found["daily_backup"] = getattr(getattr(daily, "_running", None), "daily_backup", daily)
-    known = {name: one for name, one in (given | found).items() if one is not None}
-    return getattr(node, "service", None) or SimpleNamespace(**{"participant": None} | known)
+    arguments = vars(said)
+    home = getattr(arguments.get("home"), "path", arguments.get("home"))
+    derived = {"participant": node, "home": home and Path(home), "notices": arguments.get("book")}
+    backups = arguments.get("daily") or arguments.get("backups")
+    derived["daily_backup"] = getattr(getattr(backups, "_running", None), "daily_backup", backups)
+    attributes = {name: value for name, value in (arguments | derived).items() if value is not None}
+    return getattr(node, "service", None) or SimpleNamespace(**{"participant": None} | attributes)
 
 
 def service(said: Any) -> Any:
@@ -176,13 +184,15 @@ def buying_node(said: Any) -> Any:
     async def is_warned_of(_lot: bytes) -> bool:
         return False
 
-    parts = {"messenger": said.talk, "quotes": said.quoting, "is_warned_of": is_warned_of}
-    return SimpleNamespace(**vars(said), **parts)
+    components = {"messenger": said.talk, "quotes": said.quoting, "is_warned_of": is_warned_of}
+    return SimpleNamespace(**vars(said), **components)
 
 
 def giving_node(said: Any) -> Any:
-    desk = SimpleNamespace(on_trade=lambda _see: None)  # the caller did that
-    return SimpleNamespace(part={Histories: said.histories}.get, chains=said.chains, desk=desk)
+    trade_service = SimpleNamespace(on_trade=lambda _see: None)  # the caller has already subscribed
+    return SimpleNamespace(
+        part={Histories: said.histories}.get, chains=said.chains, desk=trade_service
+    )
 
 
 def open_steps(said: Any) -> OpenSteps:
@@ -234,7 +244,7 @@ def nothing(_said: Any) -> None:
     return None
 
 
-# --- what is left to do after today's call --------------------------------------------------------
+# --- Post-processing of the current function's result ------------------------------------------
 
 
 def up_to_limit(said: Any, found: Any) -> Any:
@@ -251,7 +261,8 @@ def with_phones(said: Any, _found: None) -> None:
 
 
 def with_error(said: Any, found: Any) -> Any:
-    said.visit.refused = said.error or said.visit.refused  # the page is made when it is awaited
+    # the page is not rendered until it is awaited
+    said.visit.refused = said.error or said.visit.refused
     return found
 
 

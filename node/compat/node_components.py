@@ -1,4 +1,4 @@
-"""Parts of a node that were made or asked by other calls."""
+"""Deprecated constructors and helpers for node components that are now wired differently."""
 
 from __future__ import annotations
 
@@ -40,13 +40,16 @@ Answer = Callable[[_T, Request], Any]
 
 
 class OwnDevices:
-    """Sends the steps that another device of this person has to sign to that device."""
+    """Forwards actions that another of the user's devices must sign to that device."""
 
     def __init__(self, participant: Participant) -> None:
         self._node = participant
 
     def sign_lot(self, answer: Answer[_T]) -> Answer[_T]:
-        """Return `answer` as it is for own lots, and for those of the other devices."""
+        """Wrap a listing handler to forward requests about listings of the user's other devices.
+
+        All other requests are passed to the handler `answer`.
+        """
 
         async def answered(body: _T, request: Request) -> Json:
             lot = find_lot(self._node, request.path_params["id"]).entry
@@ -58,11 +61,11 @@ class OwnDevices:
         return answered
 
     def sign_trade(self, answer: Answer[_T], show: Callable[[str], Json]) -> Answer[_T]:
-        """Return `answer` as it is for own trades, and for those of the other devices.
+        """Wrap a trade handler to forward steps that another of the user's devices must sign.
 
         Args:
-            answer: takes a step here.
-            show: returns a trade by its id.
+            answer: the handler that performs a trade step on this device.
+            show: returns the JSON of a trade, given its ID.
         """
 
         async def answered(body: _T, request: Request) -> Json:
@@ -75,12 +78,12 @@ class OwnDevices:
 
 
 async def _awaited(found: Any) -> Json:
-    answer: Json = await found if isawaitable(found) else found
-    return answer
+    result: Json = await found if isawaitable(found) else found
+    return result
 
 
 class SensingParts(NamedTuple):
-    """What a node does with sensors: it hears, keeps, and drafts."""
+    """A node's sensor components: registry, data sources, rule drafts and learnt routes."""
 
     sensors: Sensors
     sources: SensorSources
@@ -89,10 +92,10 @@ class SensingParts(NamedTuple):
 
 
 def make_sensing(home: Home, config: Config, node: Participant, rides: Rides) -> SensingParts:
-    """Return what the node does with sensors; nothing runs yet."""
-    things = OwnThings(home.things_path, node.chains)
+    """Create the node's sensor components without starting their tasks."""
+    inventory = OwnThings(home.things_path, node.chains)
     features = {
-        ItemsFeature: SimpleNamespace(things=things),
+        ItemsFeature: SimpleNamespace(things=inventory),
         RidesFeature: SimpleNamespace(rides=rides),
     }
     service = SimpleNamespace(
@@ -101,7 +104,7 @@ def make_sensing(home: Home, config: Config, node: Participant, rides: Rides) ->
         config=lambda: config,
         spoken=HomeLanguage(config.language),
         feature=features.__getitem__,
-        notices=NoticeStore(None, node.clock),  # whoever calls this tells the person
+        notices=NoticeStore(None, node.clock),  # the caller notifies the user
         at_end=[],
         tasks={},
     )
@@ -109,17 +112,18 @@ def make_sensing(home: Home, config: Config, node: Participant, rides: Rides) ->
 
 
 def make_auto_buy(home: Home, service: Service) -> AutoBuy:
-    """Return what lets saved wishes bid and propose by the person's rules.
+    """Return the component that bids and proposes for saved searches by the user's rules.
 
-    It is the one that the service has: a second one would buy everything twice.
+    This is the service's existing instance, because a second instance would buy everything twice.
     """
     del home
-    return service.feature(SavedSearchesFeature)._parts.buying  # noqa: SLF001 - nobody else asks for it
+    # only this shim needs it
+    return service.feature(SavedSearchesFeature)._parts.buying  # noqa: SLF001
 
 
 def recalls_of(node: Participant, life: Life) -> list[Json]:
-    """Return the recalls that are about a thing with this life, the most urgent first."""
-    # Who knows the makers of the things here also holds notices against things.
+    """Return the recalls that apply to an item with history `life`, most urgent first."""
+    # If the node has a `MakerContact`, the notice store's `is_known` callback is bound to it.
     contact = getattr(node.part(MakerNotices).held.is_known, "__self__", None)
     if not isinstance(contact, MakerContact):
         contact = MakerContact(node, OwnThings(None, node.chains))
@@ -128,16 +132,19 @@ def recalls_of(node: Participant, life: Life) -> list[Json]:
 
 
 def tell_mailbox(book: NoticeStore, node: Participant, gone: str, now_at: str | None) -> None:
-    """Note that a neighbour no longer keeps this device's messages, and who does now."""
-    who, other = (_name(node, peer) for peer in (gone, now_at))
-    text = _("{who} no longer keeps your messages while you are away.", who=who)
-    then = (
-        _("{other} does now.", other=other)
+    """Notify the user that peer `gone` has stopped acting as this device's mailbox.
+
+    `now_at` is the peer that replaces it, or None if there is no replacement.
+    """
+    old_name, new_name = (_name(node, peer) for peer in (gone, now_at))
+    text = _("{who} no longer keeps your messages while you are away.", who=old_name)
+    follow_up = (
+        _("{other} does now.", other=new_name)
         if now_at
         else _("Ask another neighbour: `passby mailbox use NAME`")
     )
-    named = notice_id("mailbox", gone, now_at or "", str(node.clock() // 86_400_000))
-    book.add(Notice(named, "mailbox", shortened(f"{text} {then}"), node.clock()))
+    notification_id = notice_id("mailbox", gone, now_at or "", str(node.clock() // 86_400_000))
+    book.add(Notice(notification_id, "mailbox", shortened(f"{text} {follow_up}"), node.clock()))
 
 
 def _name(node: Participant, peer: str | None) -> str:

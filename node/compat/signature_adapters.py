@@ -1,17 +1,19 @@
-"""Calls of before, made into those of today. passby's own commands never load this.
+"""Translate calls that use deprecated signatures into calls to the current functions.
 
-A line of `[calls]` or `[answers]` in `data/former_names.txt` names what is called, and then its
-parameters of before:
+passby's own commands never import this module. Each line of the `[calls]` and `[answers]` tables in
+`node/data/former_names.txt` names a callable, followed by its old parameters and any markers:
 
-    lot             as it was; left out where nothing takes it any more
-    lot>id          called `id` today
-    stock:Garage    a call with a `Garage` there is one of before, though it fits today's, too
-    body:Struct     a record, whose fields are parameters today
-    steps=open      `steps` is new: `open` of `made.py` returns it from those of before
-    then=more       `more` there returns the answer, from those of before and today's answer
-    instead=other   `other` there does it, and not today's
-    +plain          it answered at once, and is awaited today; +awaited the other way round
-    +method         it is gone, and `made.py` has it; +value likewise, for an attribute
+    lot             an unchanged parameter, dropped if the function no longer takes it
+    lot>id          a parameter that is now called `id`
+    stock:Garage    a `Garage` here marks an old call, even if it fits the new signature too
+    body:Struct     a struct whose fields are now separate parameters
+    steps=open      a new parameter `steps`, computed from the old ones by the adapter `open`
+    then=more       the adapter `more` computes the result from the old arguments and new result
+    instead=other   the adapter `other` runs instead of the current function
+    +plain          it was synchronous and is now async (`+awaited` means the reverse)
+    +method         a removed method, implemented by an adapter (`+value` for an attribute)
+
+The adapters are the functions in `call_adapters.py`.
 """
 
 from __future__ import annotations
@@ -33,52 +35,67 @@ def _made(name: str) -> Any:
 
 
 class _FormerCall:
-    """A line of the table."""
+    """A deprecated signature, parsed from one table line, that forwards to the current function."""
 
     def __init__(self, name: str, line: str, now: Callable[..., Any]) -> None:
         words = line.split()
         self.name, self.now = name, now
         self.marks = {word for word in words if word[0] == "+"}
         self.new = dict(word.split("=") for word in words if "=" in word)
-        before = [word.partition(":") for word in words if word[0] != "+" and "=" not in word]
-        self.renamed = {said.split(">")[0]: said.split(">")[-1] for said, _, _ in before}
-        self.kinds = {said.split(">")[0]: kind.split("|") for said, _, kind in before if kind}
+        old_params = [word.partition(":") for word in words if word[0] != "+" and "=" not in word]
+        self.renamed = {spec.split(">")[0]: spec.split(">")[-1] for spec, _, _ in old_params}
+        self.kinds = {
+            spec.split(">")[0]: type_names.split("|")
+            for spec, _, type_names in old_params
+            if type_names
+        }
 
     def is_meant(self, given: tuple[Any, ...], named: dict[str, Any]) -> bool:
-        """Tell whether these arguments are of before."""
+        """Return whether a call with these arguments uses the deprecated signature."""
         if len(given) > len(self.renamed) or named.keys() - self.renamed.keys():
             return False
-        said = dict(zip(self.renamed, given, strict=False)) | named
+        arguments = dict(zip(self.renamed, given, strict=False)) | named
         try:
             signature(self.now).bind(*given, **named)
         except TypeError:
             return True
         return any(
-            one.__name__ in self.kinds[name]
-            for name in self.kinds.keys() & said.keys()
-            for one in type(said[name]).__mro__
+            cls.__name__ in self.kinds[name]
+            for name in self.kinds.keys() & arguments.keys()
+            for cls in type(arguments[name]).__mro__
         )
 
     def __call__(self, /, *given: Any, **named: Any) -> Any:
         warnings.warn(f"{self.name} is called otherwise today", DeprecationWarning, stacklevel=3)
-        said = dict(zip(self.renamed, given, strict=False)) | named
-        asked = {self.renamed[name]: one for name, one in said.items()}
+        old_arguments = dict(zip(self.renamed, given, strict=False)) | named
+        new_arguments = {self.renamed[name]: value for name, value in old_arguments.items()}
         if "body" in self.kinds:
-            asked |= {name: getattr(said["body"], name) for name in said["body"].__struct_fields__}
-        before, taken = SimpleNamespace(**said), signature(self.now).parameters
+            new_arguments |= {
+                name: getattr(old_arguments["body"], name)
+                for name in old_arguments["body"].__struct_fields__
+            }
+        old_call, accepted = SimpleNamespace(**old_arguments), signature(self.now).parameters
         if "instead" in self.new:
-            return _made(self.new["instead"])(before)
-        asked |= {name: _made(make)(before) for name, make in self.new.items() if name in taken}
-        found = self.now(**{name: one for name, one in asked.items() if name in taken})
+            return _made(self.new["instead"])(old_call)
+        new_arguments |= {
+            name: _made(adapter)(old_call) for name, adapter in self.new.items() if name in accepted
+        }
+        result = self.now(
+            **{name: value for name, value in new_arguments.items() if name in accepted}
+        )
         if "then" in self.new:
-            found = _made(self.new["then"])(before, found)
+            result = _made(self.new["then"])(old_call, result)
         if "+plain" in self.marks:
-            found = at_once(found)
-        return _also_awaited(found) if self.marks else found
+            result = at_once(result)
+        return _also_awaited(result) if self.marks else result
 
 
 def at_once(answer: Coroutine[Any, Any, Any]) -> Any:
-    """Return the answer of an ability that waits for nothing."""
+    """Run a coroutine that never suspends, and return its result.
+
+    Raises:
+        TypeError: the coroutine suspended, so it must be awaited instead.
+    """
     try:
         answer.send(None)
     except StopIteration as done:
@@ -88,34 +105,36 @@ def at_once(answer: Coroutine[Any, Any, Any]) -> Any:
 
 
 def _also_awaited(found: Any) -> Any:
-    """Return a text or a dict that may be awaited, too: so it serves calls of then and of today."""
+    """Return an awaitable copy of a str or dict, so that it suits both sync and async callers."""
 
     async def itself() -> Any:
         return found
 
-    kind: Any = type(found)
-    return type(kind.__name__, (kind,), {"__await__": lambda _: itself().__await__()})(found)
+    result_type: Any = type(found)
+    return type(
+        result_type.__name__, (result_type,), {"__await__": lambda _: itself().__await__()}
+    )(found)
 
 
 def _either(former: _FormerCall) -> Callable[..., Any]:
-    """Return a function that takes the calls of today, and those of before."""
+    """Return a wrapper that accepts both the current and the deprecated signature."""
 
     @wraps(former.now)
     def either(*given: Any, **named: Any) -> Any:
-        # Nothing in its arguments tells whether a call is awaited.
-        caller = sys._getframe(1).f_globals.get("__name__", "")  # noqa: SLF001 - as warnings does
+        # The arguments do not reveal whether a call will be awaited, so check the calling module.
+        caller = sys._getframe(1).f_globals.get("__name__", "")  # noqa: SLF001 - as `warnings` does
         is_foreign = not caller.startswith("passby.") and named.keys() <= former.renamed.keys()
         if (former.marks and is_foreign) or former.is_meant(given, named):
             return former(*given, **named)
         return former.now(*given, **named)
 
-    found: Any = either
-    found.__kwdefaults__ = former.now.__kwdefaults__  # which `route` reads
+    wrapper: Any = either
+    wrapper.__kwdefaults__ = former.now.__kwdefaults__  # read by `route`
     return either
 
 
 class _GoneMember:
-    """An attribute or a method that is gone."""
+    """A descriptor that provides a removed attribute or method, with a deprecation warning."""
 
     def __init__(self, name: str, *, is_method: bool) -> None:
         self._name, self._is_method = name, is_method
@@ -124,57 +143,60 @@ class _GoneMember:
         if owner is None:
             return self
         warnings.warn(f"nothing has {self._name} today", DeprecationWarning, stacklevel=2)
-        found = _made(self._name)
-        return MethodType(found, owner) if self._is_method else found(owner)
+        adapter = _made(self._name)
+        return MethodType(adapter, owner) if self._is_method else adapter(owner)
 
 
 def take_former_calls(module: ModuleType) -> None:
-    """Have what a module holds take the calls of before, too."""
-    for place, line in CALLS.items():
-        path, _, name = place.partition(":")
+    """Patch the functions and classes of `module` to accept their deprecated signatures too."""
+    for target, line in CALLS.items():
+        path, _, name = target.partition(":")
         if module.__name__ != f"passby.{path}":
             continue
-        kind, _, member = name.rpartition(".")
-        owner = getattr(module, kind) if kind else module
+        class_name, _, member = name.rpartition(".")
+        owner = getattr(module, class_name) if class_name else module
         if line in ("+method", "+value"):
             setattr(owner, member, _GoneMember(member, is_method=line == "+method"))
         else:
-            now = getattr(owner, member)
+            current = getattr(owner, member)
             setattr(
-                owner, member, _either(_FormerCall(name, f"self {line}" if kind else line, now))
+                owner,
+                member,
+                _either(_FormerCall(name, f"self {line}" if class_name else line, current)),
             )
 
 
 class FormerPart:
-    """A feature, asked as the part of the API was that it has replaced.
+    """A proxy that presents a feature under the interface of the API class that it replaced.
 
-    It is that of the running node which one of the arguments is, or belongs to.
+    The feature is taken from the running node that one of the constructor's arguments is or belongs
+    to.
     """
 
     def __init__(self, *given: Any, **named: Any) -> None:
-        nodes = (getattr(one, "_node", one) for one in (*given, *named.values()))
+        nodes = (getattr(argument, "_node", argument) for argument in (*given, *named.values()))
         services = (getattr(node, "participant", node) for node in nodes)
         self._service = next(
-            filter(None, (getattr(one, "service", None) for one in services)), None
+            filter(None, (getattr(candidate, "service", None) for candidate in services)), None
         )
         if self._service is None:
             raise TypeError(f"a {type(self).__name__} is a part of a running node's Service")
 
     def __getattr__(self, name: str) -> Any:
-        kind = type(self).__name__
-        line = ANSWERS.get(f"{kind}.{name}", "")
+        class_name = type(self).__name__
+        line = ANSWERS.get(f"{class_name}.{name}", "")
         if line.startswith(">"):
-            there, _, line = line[1:].partition(" ")
-            feature, _, method = there.rpartition(".")
+            target, _, line = line[1:].partition(" ")
+            feature, _, method = target.rpartition(".")
         else:
-            feature, method = ANSWERS[kind], name
-        found = getattr(_made("feature")(self._service, feature), method)
-        return _FormerCall(f"{kind}.{name}", line, found) if line else found
+            feature, method = ANSWERS[class_name], name
+        attribute = getattr(_made("feature")(self._service, feature), method)
+        return _FormerCall(f"{class_name}.{name}", line, attribute) if line else attribute
 
 
 def __getattr__(name: str) -> type[FormerPart]:
-    """Return the class of a former part of the API."""
+    """Create the proxy class for the removed API class `name` on first access."""
     if name not in ANSWERS:
         raise AttributeError(name)
-    found = globals()[name] = type(name, (FormerPart,), {"__module__": __name__})
-    return found
+    proxy_class = globals()[name] = type(name, (FormerPart,), {"__module__": __name__})
+    return proxy_class

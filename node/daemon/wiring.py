@@ -1,8 +1,8 @@
-"""What a daemon runs, made from the files and the settings of its home.
+"""Build the daemon's components from the data directory and the settings.
 
-The participant is what neighbours meet. Beside it stand things that only the person sees: rides,
-saved wishes, own things. The API serves them all, so its `Service` is the one record
-that holds them.
+The `Participant` contains the components that interact with peers. Other components, such as
+routes, saved searches and the inventory, are visible only to the user. The API serves both kinds,
+so its `Service` object references all of them.
 """
 
 from __future__ import annotations
@@ -65,7 +65,10 @@ def make_participant(
     clock: Clock = machine_clock,
     chance: Callable[[int], bytes] = os.urandom,
 ) -> Participant:
-    """Return the home's participant, not yet running."""
+    """Build the `Participant` for a data directory, without starting it.
+
+    `chance` is the source of randomness: it returns the requested number of random bytes.
+    """
     identity = Identity(
         home.ledger_key(),
         config.name,
@@ -132,22 +135,24 @@ def make_service(
     network: RelayingNetwork,
     others_backups: BackupStore,
 ) -> Service:
-    """Return what the API serves: the participant, and what only the person sees."""
+    """Build the `Service` behind the API, which adds user-facing components to the participant."""
     node.messenger.has_guests = config.guests != "off"
     photos = PictureStore(home.pictures_path, node.clock)
     notices = NoticeStore(home.news_path, node.clock)
 
-    async def serve_anew() -> None:
+    async def reapply_service_settings() -> None:
         serve_others(node, network, home.config())
         await network.turn_away()
 
-    def tell_anew(now: Config) -> None:
-        node.contact_details.come_to(now.place)
-        node.contact_details.pay_to(_payment(now))
+    def update_contact_details(new_config: Config) -> None:
+        node.contact_details.come_to(new_config.place)
+        node.contact_details.pay_to(_payment(new_config))
         node.desk.look()
 
     notices.on_added(
-        lambda new: node.events.tell(person_told(new.id, new.kind, new.text, new.lot, new.trade))
+        lambda notice: node.events.tell(
+            person_told(notice.id, notice.kind, notice.text, notice.lot, notice.trade)
+        )
     )
     service = Service(
         node,
@@ -171,32 +176,32 @@ def make_service(
         pictures=Pictures(node.network, node.chains, node.peer_identities, photos),
         others_backups=others_backups,
         relay_use=network.relay_use,
-        serve_anew=serve_anew,
+        serve_anew=reapply_service_settings,
         offers_max=config.offers_max,
     )
-    service.on_settings.append(tell_anew)
+    service.on_settings.append(update_contact_details)
     return service
 
 
 def keep_backups(home: Home, node: Participant) -> BackupKeeper:
-    """Keep the backups of those whose mail is held here, and of the person's other devices."""
-    person = None if home.is_trip else Certificate.parse(home.certificate).root
+    """Start storing backups for this node's mailbox clients and for the user's other devices."""
+    root_key = None if home.is_trip else Certificate.parse(home.certificate).root
     store = BackupStore(home.backups_path, node.clock)
-    return BackupKeeper(node.network, node.chains, store, node.holds_for, person)
+    return BackupKeeper(node.network, node.chains, store, node.holds_for, root_key)
 
 
 def make_daily_backup(home: Home, node: Participant) -> DailyBackup:
-    """Return what leaves a backup of this home with others every day."""
+    """Build the component that uploads an encrypted backup of this node to peers every day."""
 
-    def whole(peers: Sequence[str], now_ms: int) -> Backup:
-        # Read from the file: this runs in a thread, and the node's own list moves meanwhile.
+    def full_backup(peers: Sequence[str], now_ms: int) -> Backup:
+        # This runs in a thread while the node modifies its peer list, so read the list from disk.
         return Backup.of(home, [*peers, *to_call(home)], now_ms)
 
     def sealed_backup(peers: Sequence[str], now_ms: int) -> bytes:
-        return whole(peers, now_ms).seal()
+        return full_backup(peers, now_ms).seal()
 
     def small_backup(peers: Sequence[str], now_ms: int) -> bytes:
-        return whole(peers, now_ms).without_things().seal()
+        return full_backup(peers, now_ms).without_things().seal()
 
     return DailyBackup(
         node.network,
@@ -213,28 +218,34 @@ def make_daily_backup(home: Home, node: Participant) -> DailyBackup:
 
 
 def make_news(config: Config, service: Service) -> News:
-    """Return what makes notices for the person of what happens in the node."""
+    """Build the component that turns node events into notifications for the user.
+
+    Also switches the service's translation catalogue to the configured language.
+    """
     service.spoken.become(config.language)
     return News(service.participant, service.notices, service.spoken)
 
 
-# How a daemon gets neighbours: its network, whom it dials, and what it does for others.
+# Networking: the libp2p host, services for other nodes, and peer discovery.
 
 BOOTSTRAP_RETRY_MAX_S: Final = 30
-"""The longest pause between two tries of an address that has not answered yet."""
+"""Maximum backoff in seconds between attempts to connect to a bootstrap address."""
 
 log = logging.getLogger(__name__)
 
 
 def make_network(home: Home, listen: Sequence[str], relays: Sequence[str]) -> Libp2pNetwork:
-    """Return the home's door to others, not yet open; who was kept out still is."""
+    """Build the libp2p network without starting it, and restore saved bans and blocks."""
     gate = Gate(home.standing_path, Blocklist(home.blocked_path))
     gate.restore()
     return Libp2pNetwork(home.transport_seed, list(listen), gate=gate, relays=relays)
 
 
 def serve_others(node: Participant, network: RelayingNetwork, config: Config) -> None:
-    """Do for others what the person has chosen: cosign, pass addresses on, relay."""
+    """Apply the settings for witnessing, address sharing and relaying.
+
+    Also limits the choice of this node's mailboxes to peers in the user's web of trust.
+    """
     node.own_witness.is_on = config.witness
     node.is_told_of = config.tell
 
@@ -257,13 +268,13 @@ def serve_others(node: Participant, network: RelayingNetwork, config: Config) ->
 def searches(
     node: Participant, network: Libp2pNetwork, config: Config, listen: Sequence[str]
 ) -> list[tuple[str, Callable[[], Awaitable[None]]]]:
-    """Return (name for the log, task) of each way to find neighbours and to know them."""
+    """Return (name for the log, task) for each task that discovers or identifies peers."""
 
-    def tell_known(peer: PeerId) -> None:
+    def emit_peer_known(peer: PeerId) -> None:
         node.events.tell({"kind": "peer-known", "peer": peer})
 
-    node.peer_identities.on_known = tell_known
-    found: list[tuple[str, Callable[[], Awaitable[None]]]] = [
+    node.peer_identities.on_known = emit_peer_known
+    tasks: list[tuple[str, Callable[[], Awaitable[None]]]] = [
         ("the question who the neighbours are", node.peer_identities.run),
         ("the search for lost neighbours", node.reconnector.run),
     ]
@@ -271,26 +282,29 @@ def searches(
         finder = PeerFinder(
             network, node.known, node.peer_exchange, node.reachability, machine_clock
         )
-        found.append(("the search for more neighbours", finder.run))
+        tasks.append(("the search for more neighbours", finder.run))
     relays = RelayFinder(network, node.reachability, network.ask_relay)
-    found.append(("the search for relays", relays.run))
+    tasks.append(("the search for relays", relays.run))
     for feature in features():
-        found += feature.searches(node, config, listen)
-    return found
+        tasks += feature.searches(node, config, listen)
+    return tasks
 
 
 async def join(node: Participant, address: str) -> None:
-    """Dial until it has answered once; from then on the network keeps the connection."""
-    wait_s = REDIAL_FIRST_S
+    """Connect to a bootstrap address or invite, retrying with backoff until it responds.
+
+    After the first success, the network itself keeps the connection alive.
+    """
+    backoff_s = REDIAL_FIRST_S
     while True:
         try:
-            _peer, answer = await node.joining.join(address)
+            _peer, response = await node.joining.join(address)
         except LocalError as error:
             log.info("cannot connect to %s: %s", address, error)
         else:
-            # An invite that was given at an earlier start has expired by now: the peer is
-            # connected all the same.
-            if answer is not InviteAnswer.NOT_NOW:
+            # An invite from an earlier run may have expired. The peer is connected anyway, so stop
+            # retrying.
+            if response is not InviteAnswer.NOT_NOW:
                 return
-        await trio.sleep(wait_s)
-        wait_s = min(2 * wait_s, BOOTSTRAP_RETRY_MAX_S)
+        await trio.sleep(backoff_s)
+        backoff_s = min(2 * backoff_s, BOOTSTRAP_RETRY_MAX_S)

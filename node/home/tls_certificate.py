@@ -1,7 +1,8 @@
-"""The certificate of the pages, in files that a tool such as certbot renews.
+"""The web UI's TLS certificate, loaded from files that a tool such as certbot renews.
 
-They are looked at with every connection, so a renewed one counts at once. While a new one does not
-fit, as when only one of the two files is written yet, the one before goes on.
+The files are checked for changes on every connection, so a renewed certificate takes effect
+immediately. While the new files are invalid, for example because only one of the two has been
+written, the previous certificate stays in use.
 """
 
 from __future__ import annotations
@@ -20,17 +21,20 @@ if TYPE_CHECKING:
     from passby.node.home.config import Config
 
 log = logging.getLogger(__name__)
-_RENEWED_BEFORE: Final = timedelta(days=10)
-"""Tools renew a certificate of 90 days a month before its end, and one of 45 days two weeks."""
+_RENEWAL_MARGIN: Final = timedelta(days=10)
+"""Remaining validity below which `passby doctor` reports that renewal has failed.
+
+Tools renew a 90-day certificate a month before it expires, and a 45-day one two weeks before.
+"""
 
 
 class FittingCertificate(NamedTuple):
-    """A certificate with its key.
+    """A TLS certificate that was loaded successfully together with its private key.
 
     Attributes:
-        names: what it is for: host names, also such as "*.example.org", and IP addresses.
-        ends: until when it is good.
-        tls: serves it.
+        names: the host names, including wildcards such as "*.example.org", and IP addresses.
+        ends: the expiry time.
+        tls: a server context that presents the certificate.
     """
 
     names: tuple[str, ...]
@@ -39,22 +43,22 @@ class FittingCertificate(NamedTuple):
 
 
 class PageCertificate:
-    """The certificate that the settings name.
+    """The web UI's TLS certificate, reloaded whenever its files change.
 
     Args:
-        chain: the certificate and those that lead from it to a known authority, PEM.
-        key: its private key, PEM, without a passphrase.
+        chain: the PEM file with the certificate and its intermediate certificates.
+        key: the PEM file with the private key, which must have no passphrase.
     """
 
     def __init__(self, chain: Path, key: Path) -> None:
         self._files = (chain, key)
-        self._looked: Sequence[object] = ()
-        self._found: FittingCertificate | None = None
-        self._wrong: ConfigError | None = None
+        self._file_stamps: Sequence[object] = ()
+        self._loaded: FittingCertificate | None = None
+        self._error: ConfigError | None = None
 
     @classmethod
     def of(cls, config: Config) -> PageCertificate | None:
-        """Return the certificate of a node; None if its settings name none."""
+        """Return the certificate that the settings specify, or None if none is configured."""
         if config.certificate is None:
             return None
         chain = Path(config.certificate).expanduser()
@@ -62,34 +66,37 @@ class PageCertificate:
         return cls(chain, key)
 
     def now(self) -> FittingCertificate:
-        """Return the newest certificate that fits its key.
+        """Return the newest certificate that loaded successfully, reloading changed files first.
 
         Raises:
-            ConfigError: there was none yet; with the reason.
+            ConfigError: no valid certificate has been loaded yet. The message gives the reason.
         """
-        looked = [_changed(file) for file in self._files]
-        if looked != self._looked:
-            self._looked = looked
+        file_stamps = [_file_stamp(file) for file in self._files]
+        if file_stamps != self._file_stamps:
+            self._file_stamps = file_stamps
             try:
-                self._found, self._wrong = _read(*self._files), None
+                self._loaded, self._error = _load(*self._files), None
             except ConfigError as error:
                 log.warning("%s %s", error.message, error.hint)
-                self._wrong = error
-        if self._found is None:
-            assert self._wrong is not None
-            raise self._wrong
-        return self._found
+                self._error = error
+        if self._loaded is None:
+            assert self._error is not None
+            raise self._error
+        return self._loaded
 
     def wrong(self) -> ConfigError | None:
-        """Return what is wrong with the files as they are now, also while an older one serves."""
+        """Return any error in the current files, even if an older certificate is still in use."""
         try:
             self.now()
         except ConfigError as error:
             return error
-        return self._wrong
+        return self._error
 
     def hosts(self, port: int) -> frozenset[str]:
-        """Return how a browser may name this machine at a port; a "*" stands for one word."""
+        """Return the `Host` header values that the certificate covers on `port`.
+
+        A "*" stands for one DNS label. The result is empty if no certificate could be loaded.
+        """
         try:
             names = self.now().names
         except ConfigError:
@@ -97,7 +104,7 @@ class PageCertificate:
         return frozenset(at_port(name, port) for name in names)
 
     def address(self, port: int) -> str | None:
-        """Return the host by which phones call a port; None if the certificate names none."""
+        """Return the certificate's first non-wildcard name, joined with `port`, or None."""
         try:
             names = self.now().names
         except ConfigError:
@@ -105,22 +112,24 @@ class PageCertificate:
         return next((at_port(name, port) for name in names if "*" not in name), None)
 
     def tls(self) -> ssl.SSLContext:
-        """Return what serves the pages: each connection gets the certificate of that moment."""
-        served = _empty_context()
+        """Return a server TLS context that selects the current certificate for each connection."""
+        context = _new_server_context()
 
-        def choose(connection: ssl.SSLObject, _name: str | None, _: ssl.SSLContext) -> int | None:
+        def select_certificate(
+            connection: ssl.SSLObject, _name: str | None, _: ssl.SSLContext
+        ) -> int | None:
             try:
                 connection.context = self.now().tls
             except ConfigError:
                 return ssl.ALERT_DESCRIPTION_INTERNAL_ERROR
             return None
 
-        served.sni_callback = choose
-        return served
+        context.sni_callback = select_certificate
+        return context
 
 
 def guests_origin(config: Config) -> str | None:
-    """Return how the addresses of guests' pages begin; None if there is no way by HTTPS."""
+    """Return the HTTPS base URL of the guests' web UI, or None if there is none."""
     certificate = PageCertificate.of(config)
     if config.guests_link is not None or certificate is None or config.guests == "off":
         return config.guests_link
@@ -129,47 +138,47 @@ def guests_origin(config: Config) -> str | None:
 
 
 def check_certificate(certificate: PageCertificate, now: datetime) -> tuple[bool, str, str]:
-    """Return whether a certificate is in order, what it is, and what would mend it."""
-    wrong = certificate.wrong()
-    if wrong is not None:
-        return False, wrong.message, wrong.hint
-    found = certificate.now()
-    named, day = ", ".join(found.names), f"{found.ends:%Y-%m-%d}"
-    if all("*" in name for name in found.names):
-        why = _("{names}: phones need one name to call", names=named)
-        return False, why, _("Get a certificate that names your machine.")
-    if found.ends <= now:
-        why = _("for {names}, and ended on {day}: browsers refuse it", names=named, day=day)
-    elif found.ends - now < _RENEWED_BEFORE:
-        why = _("for {names}, and ends on {day}", names=named, day=day)
+    """Check a certificate for `passby doctor`, and return `(ok, detail, repair hint)`."""
+    error = certificate.wrong()
+    if error is not None:
+        return False, error.message, error.hint
+    loaded = certificate.now()
+    name_list, day = ", ".join(loaded.names), f"{loaded.ends:%Y-%m-%d}"
+    if all("*" in name for name in loaded.names):
+        detail = _("{names}: phones need one name to call", names=name_list)
+        return False, detail, _("Get a certificate that names your machine.")
+    if loaded.ends <= now:
+        detail = _("for {names}, and ended on {day}: browsers refuse it", names=name_list, day=day)
+    elif loaded.ends - now < _RENEWAL_MARGIN:
+        detail = _("for {names}, and ends on {day}", names=name_list, day=day)
     else:
-        return True, _("for {names}, until {day}", names=named, day=day), ""
-    return False, why, _("Renew it; see why the tool that does so has not: `certbot renew`")
+        return True, _("for {names}, until {day}", names=name_list, day=day), ""
+    return False, detail, _("Renew it; see why the tool that does so has not: `certbot renew`")
 
 
 def at_port(name: str, port: int) -> str:
-    """Return a host as a browser names it: it leaves the port of HTTPS out."""
+    """Format a host and port as in an HTTPS URL, omitting the default port 443."""
     host = f"[{name}]" if ":" in name else name
     return host if port == 443 else f"{host}:{port}"
 
 
-def _changed(file: Path) -> object:
+def _file_stamp(file: Path) -> object:
     try:
-        found = file.stat()
+        status = file.stat()
     except OSError:
         return None
-    return found.st_ino, found.st_mtime_ns, found.st_size
+    return status.st_ino, status.st_mtime_ns, status.st_size
 
 
-def _empty_context() -> ssl.SSLContext:
+def _new_server_context() -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.set_alpn_protocols(["http/1.1"])
     return context
 
 
-def _read(chain: Path, key: Path) -> FittingCertificate:
-    # Most nodes have no certificate.
+def _load(chain: Path, key: Path) -> FittingCertificate:
+    # Imported lazily because most nodes have no certificate.
     from cryptography import x509
 
     for file in (chain, key):
@@ -180,19 +189,19 @@ def _read(chain: Path, key: Path) -> FittingCertificate:
                 _("{path} cannot be read: {error}.", path=file, error=error.strerror),
                 _("The node needs the right to read it, also after it is renewed."),
             ) from None
-    context = _empty_context()
+    context = _new_server_context()
     try:
         leaf = x509.load_pem_x509_certificates(chain.read_bytes())[0]
-        # Without a password it would ask for one at the terminal.
+        # Without a password argument, OpenSSL would prompt for one on the terminal.
         context.load_cert_chain(chain, key, password="")
-        named = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        alt_names = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except (ValueError, OSError, x509.ExtensionNotFound) as error:
         raise ConfigError(
             _("{path} and its key do not fit: {error}.", path=chain, error=error),
             _("Name the whole chain in `certificate`, and its key in `certificate_key`."),
         ) from None
     names = (
-        *named.get_values_for_type(x509.DNSName),
-        *map(str, named.get_values_for_type(x509.IPAddress)),
+        *alt_names.get_values_for_type(x509.DNSName),
+        *map(str, alt_names.get_values_for_type(x509.IPAddress)),
     )
     return FittingCertificate(names, leaf.not_valid_after_utc.astimezone(UTC), context)

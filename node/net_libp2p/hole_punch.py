@@ -1,16 +1,20 @@
-"""A direct connection between two homes that nobody can call: both dial at once, as the relay saw.
+"""Hole punching: turn a relayed connection between two nodes behind NAT into a direct one.
 
-    called  --CONNECT, own address-->  caller     libp2p's DCUtR, on a stream of the circuit
-    called  <--CONNECT, own address--  caller
-    called  --SYNC-->                  caller     dials at once, the called one half a round trip on
+The nodes coordinate with libp2p's DCUtR protocol, on a stream over the relay circuit. The source is
+the node that opened the circuit, and the target is the node that accepted it:
 
-Each router takes the other's first packet for an answer to its own side's. Where TCP makes one
-connection of both dials, the caller of the circuit begins the handshake.
+    target  --CONNECT, own address-->  source
+    target  <--CONNECT, own address--  source
+    target  --SYNC------------------>  source
 
-A peer chooses no address that we dial. What it names counts only with the IP address from which the
-relay says that it is connected, and a home address only for who is seen in the same home: or
-anybody could have many nodes knock at somebody else's door. A port there it may choose, since the
-router is its own.
+The source dials as soon as it receives SYNC, and the target dials half a round trip after sending
+it. Each router then treats the other side's first packet as a reply to its own side's. If TCP
+merges both dials into one connection (simultaneous open), the source initiates the handshake.
+
+A peer cannot choose which host this node dials, or it could direct many nodes at a third party. An
+address that the peer gives is used only if the relay observes the peer at the same IP address, and
+a private address only if this node is observed in the same subnet. The peer may choose the port,
+because the router at that address is its own.
 """
 
 from __future__ import annotations
@@ -42,40 +46,49 @@ from passby.protocol.discovery_messages import SEEN_ADDRESS_MAX, SeenAddress, pa
 from passby.protocol.errors import Code, LocalError, RemoteError
 
 PUNCH_TRIES: Final = 3
-"""As libp2p's specification has it."""
+"""Number of hole punching attempts per connection, as in the DCUtR specification."""
 PUNCH_S: Final = 3
-"""One try: a router that is silent has TCP say its first word again after one second."""
-PUNCH_PAUSE_S: Final = 0.1
-"""Between two dials of one try: a router that refuses at once may let the next one in."""
-PUNCH_ADDRESSES_MAX: Final = 8
-"""Addresses read of those that a peer gives; an honest one has one or two."""
-PUNCHES_PER_HOUR: Final = 30
-"""Tries for one peer that asks for them, each a few dials to where it is itself."""
-PUNCHES_BURST: Final = 6
-"""At once: two connections with PUNCH_TRIES each."""
-SEEN_PEERS_MAX: Final = 1024
-"""Peers that may be told where others are seen; the oldest goes first."""
+"""Duration in seconds of one hole punching attempt.
 
-# Where a relay sees this node, and where it sees the peer behind it.
+If a router drops the first SYN, TCP retransmits it after one second.
+"""
+PUNCH_PAUSE_S: Final = 0.1
+"""Seconds between dials within one attempt. A router that refuses one dial may accept the next."""
+PUNCH_ADDRESSES_MAX: Final = 8
+"""Maximum number of addresses read from a CONNECT message. An honest peer sends one or two."""
+PUNCHES_PER_HOUR: Final = 30
+"""Maximum number of hole punching attempts per hour that one peer may request.
+
+Each attempt causes a few dials to the peer's own IP address.
+"""
+PUNCHES_BURST: Final = 6
+"""Burst size of the hole punching rate limit: two connections with PUNCH_TRIES attempts each."""
+SEEN_PEERS_MAX: Final = 1024
+"""Maximum number of peers whose observed address a relay stores. The oldest is evicted first.
+
+Also bounds the number of peers in the hole punching rate limiter.
+"""
+
+# Observed addresses: the IP address and port from which a peer is connected to a relay.
 #
-#     asker     peer id text, its own or another's
-#     answerer  the IP address and port from which that peer is connected; nothing if it may not say
+#     request   a peer id as text, either the client's own or another peer's
+#     response  that peer's observed address, or nothing if it is unknown or withheld
 #
-# Whoever asks about itself may from then on be told of, to peers with whom it has a circuit there:
-# they dial each other, and nobody else's word for an address is taken. Who does not want that, such
-# as a node that listens nowhere, does not ask, and stays hidden behind its relay.
+# By querying its own address, a node allows the relay to disclose that address to peers that have a
+# circuit with it. Hole punching trusts no other source for a peer's address. A node that wants to
+# stay hidden behind its relay, such as one that does not listen, never queries its own address.
 
 SEEN_PROTOCOL: Final = "/passby/seen/1"
 
 
 class WhereSeen:
-    """Tells others where it sees them, and asks relays the same.
+    """Client and server of the protocol in which a relay reports the addresses that it observes.
 
     Args:
-        host: libp2p's.
-        port: dials from where this node listens.
-        relay: knows the relays, and whose circuits run through here.
-        open_stream: as `Network.open_stream`.
+        host: the libp2p host.
+        port: dials from this node's listening port.
+        relay: knows this node's relays, and the circuits that this node carries.
+        open_stream: opens a stream to a peer, like `Network.open_stream`.
     """
 
     def __init__(
@@ -90,73 +103,82 @@ class WhereSeen:
         self._port = port
         self._relay = relay
         self._open_stream = open_stream
-        self._willing: dict[PeerId, SeenAddress] = {}
-        """Who has asked about itself, and from where."""
-        self._from_port: dict[PeerId, Any] = {}
-        """Relay -> the connection with it that goes out from the port that listens."""
+        self._disclosable: dict[PeerId, SeenAddress] = {}
+        """Observed address of each peer that has queried its own, and so agreed to its disclosure.
+        """
+        self._port_connections: dict[PeerId, Any] = {}
+        """Maps each relay to the connection that was dialled to it from the listening port."""
 
-    # --- answering ---------------------------------------------------------------------
+    # --- server ------------------------------------------------------------------------
 
     async def serve(self, stream: Stream) -> None:
-        """Tell a peer where it is seen, or a peer with which it has a circuit here."""
-        with trio.move_on_after(ASK_WITHIN_S):
-            asked = await read_framed(stream, limits.PEER_ID_MAX)
-            seen: SeenAddress | None = None
-            if asked == stream.peer.encode():
-                seen = _end_of(stream)
-                self._willing.pop(stream.peer, None)
-                if seen is not None:
-                    self._willing[stream.peer] = seen
-                while len(self._willing) > SEEN_PEERS_MAX:
-                    del self._willing[next(iter(self._willing))]
-            else:
-                peer = asked.decode("ascii", "replace")
-                if self._relay.joins(stream.peer, peer):
-                    seen = self._willing.get(peer)
-            answer = b"" if seen is None else seen.packed
-            await stream.send_all(encode_uvarint(len(answer)) + answer)
+        """Respond to a query with the observed address of the client or of its circuit partner.
 
-    # --- asking ------------------------------------------------------------------------
+        The response is empty for any other peer, and for a partner that has not agreed to
+        disclosure.
+        """
+        with trio.move_on_after(ASK_WITHIN_S):
+            request = await read_framed(stream, limits.PEER_ID_MAX)
+            observed: SeenAddress | None = None
+            if request == stream.peer.encode():
+                observed = _remote_address_of(stream)
+                self._disclosable.pop(stream.peer, None)
+                if observed is not None:
+                    self._disclosable[stream.peer] = observed
+                while len(self._disclosable) > SEEN_PEERS_MAX:
+                    del self._disclosable[next(iter(self._disclosable))]
+            else:
+                peer = request.decode("ascii", "replace")
+                if self._relay.joins(stream.peer, peer):
+                    observed = self._disclosable.get(peer)
+            response = b"" if observed is None else observed.packed
+            await stream.send_all(encode_uvarint(len(response)) + response)
+
+    # --- client ------------------------------------------------------------------------
 
     def has_called(self, relay: PeerId) -> bool:
-        """Tell whether a connection with a relay goes out from the port that listens."""
-        found = self._from_port.get(relay)
-        return found is not None and not found.is_closed
+        """Return whether a connection from the listening port to `relay` is open."""
+        connection = self._port_connections.get(relay)
+        return connection is not None and not connection.is_closed
 
     async def of(self, peer: PeerId, relay: PeerId) -> SeenAddress | None:
-        """Return where a relay sees a peer behind it; None where it does not say."""
-        return await _ask(await self._open_stream(relay, SEEN_PROTOCOL), peer)
+        """Ask `relay` for the observed address of `peer`. Returns None if it is not disclosed."""
+        return await _query_address(await self._open_stream(relay, SEEN_PROTOCOL), peer)
 
     async def own(self, relay: PeerId) -> SeenAddress | None:
-        """Return where the port that this node listens on is seen; None where it has none.
+        """Ask `relay` for the external address of this node's listening port.
 
-        The connection that it takes stays: while it stands, the router keeps the port open for it.
+        Returns None if the node does not listen or the relay reports no address. The connection
+        used for the query stays open, which keeps the router's port mapping alive.
         """
         if not self._port.is_open:
             return None
         own_id = str(self._host.get_id())
-        connection = self._from_port.get(relay)
+        connection = self._port_connections.get(relay)
         if connection is None or connection.is_closed:
             connection = await self._dial(relay)
         if connection is not None:
-            while len(self._from_port) >= limits.CONNECTIONS_MAX:
-                del self._from_port[next(iter(self._from_port))]
-            self._from_port[relay] = connection
-            return await _ask(await self._open_on(connection), own_id)
-        seen = await _ask(await self._open_stream(relay, SEEN_PROTOCOL), own_id)
-        port = None if seen is None else self._port.number(seen.ip.version)
-        # Of another port's connection. Most routers keep a port's number where they can.
-        return None if seen is None or port is None else SeenAddress(seen.ip, port)
+            while len(self._port_connections) >= limits.CONNECTIONS_MAX:
+                del self._port_connections[next(iter(self._port_connections))]
+            self._port_connections[relay] = connection
+            return await _query_address(await self._open_on(connection), own_id)
+        observed = await _query_address(await self._open_stream(relay, SEEN_PROTOCOL), own_id)
+        port = None if observed is None else self._port.number(observed.ip.version)
+        # That was another port's connection. Assume that the router preserves port numbers, as most
+        # do.
+        return None if observed is None or port is None else SeenAddress(observed.ip, port)
 
     async def _dial(self, relay: PeerId) -> Any:
-        """Return a new connection with a relay, from the port that listens; None without one."""
+        """Connect to a relay from the listening port. Returns None on failure."""
         address, peer = self._relay.address_of(relay), ID.from_base58(relay)
-        ends = [
+        remote_addresses = [
             str(end)
-            for one in self._swarm.connections.get(peer, [])
-            for end in one.get_transport_addresses()
+            for connection in self._swarm.connections.get(peer, [])
+            for end in connection.get_transport_addresses()
         ]
-        ip = next((found for end in ends if (found := ip_in(end)) is not None), None)
+        ip = next(
+            (remote_ip for end in remote_addresses if (remote_ip := ip_in(end)) is not None), None
+        )
         if address is None or ip is None:
             return None
         target = SeenAddress(ip, int(str(peer_address(address)[1].value_for_protocol("tcp"))))
@@ -164,27 +186,28 @@ class WhereSeen:
             with trio.fail_after(limits.DIAL_S):
                 raw = await self._port.dial(target, speaks_first=True)
                 return await self._swarm.upgrade_outbound_raw_conn(raw, peer)
-        except Exception as error:  # noqa: BLE001  # libp2p's, of many kinds
-            # As for a minute after a connection between the same two ports has ended.
+        except Exception as error:  # noqa: BLE001 - libp2p raises many types
+            # This happens, for example, for a minute after a connection between the same ports has
+            # closed.
             log.debug("cannot dial %s from the port that listens: %r", target, error)
             return None
 
     async def _open_on(self, connection: Any) -> Libp2pStream:
-        """Open a stream on this connection, and not on whichever libp2p thinks best."""
+        """Open an address query stream on this connection, instead of the one that libp2p prefers."""
         protocol = TProtocol(SEEN_PROTOCOL)
         try:
-            opened = await connection.new_stream()
+            net_stream = await connection.new_stream()
             await self._host.multiselect_client.select_one_of(
-                [protocol], MultiselectCommunicator(opened), limits.STREAM_NEGOTIATE_S
+                [protocol], MultiselectCommunicator(net_stream), limits.STREAM_NEGOTIATE_S
             )
-            opened.set_protocol(protocol)
+            net_stream.set_protocol(protocol)
         except Exception as error:
             raise RemoteError(Code.GONE, f"{SEEN_PROTOCOL}: {error!r}", penalty=0) from error
-        return Libp2pStream(opened, SEEN_PROTOCOL)
+        return Libp2pStream(net_stream, SEEN_PROTOCOL)
 
 
-def _end_of(stream: Stream) -> SeenAddress | None:
-    """Return from where the connection of a stream comes; None where only a relay knows."""
+def _remote_address_of(stream: Stream) -> SeenAddress | None:
+    """Return the remote address of a stream's connection, or None if it is relayed."""
     ends = stream.remote_ends() if isinstance(stream, Libp2pStream) else []
     for end in ends:
         try:
@@ -194,16 +217,16 @@ def _end_of(stream: Stream) -> SeenAddress | None:
     return None
 
 
-async def _ask(stream: Stream, peer: PeerId) -> SeenAddress | None:
-    answer = b""
+async def _query_address(stream: Stream, peer: PeerId) -> SeenAddress | None:
+    response = b""
     try:
         with trio.move_on_after(ASK_WITHIN_S):
             await stream.send_all(encode_uvarint(len(peer)) + peer.encode())
-            answer = await read_framed(stream, SEEN_ADDRESS_MAX)
+            response = await read_framed(stream, SEEN_ADDRESS_MAX)
     finally:
         with trio.CancelScope(shield=True):
             await stream.reset()
-    return parse_seen_address(answer) if answer else None
+    return parse_seen_address(response) if response else None
 
 
 DCUTR: Final = "/libp2p/dcutr"
@@ -211,14 +234,14 @@ log = logging.getLogger("passby.net")
 
 
 class Puncher:
-    """Makes direct connections with peers that are connected through a relay.
+    """Upgrades relayed connections to direct ones by hole punching (DCUtR).
 
     Args:
-        host: libp2p's.
-        relay: knows the relays, and whose circuits run through here.
-        open_stream: as `Network.open_stream`.
-        is_direct: whether there is a connection with a peer that needs no relay.
-        ask_gate: raises LocalError where a peer, or whoever is at an address, is kept out.
+        host: the libp2p host.
+        relay: knows this node's relays, and the circuits that this node carries.
+        open_stream: opens a stream to a peer, like `Network.open_stream`.
+        is_direct: returns whether there is a direct connection to a peer.
+        ask_gate: raises `LocalError` if a peer or IP address is banned or blocked.
     """
 
     def __init__(
@@ -231,34 +254,41 @@ class Puncher:
     ) -> None:
         self._swarm: GuardedSwarm = host.get_network()
         self.port = ListenPort()
-        """From where this node dials for it."""
+        """The listening ports, from which hole punching dials are made."""
         self.seen = WhereSeen(host, self.port, relay, open_stream)
-        """Asks relays where both ends are, and answers others."""
+        """Queries relays for the observed addresses of both ends, and answers such queries."""
         self.handlers: dict[str, StreamHandler] = {
             DCUTR: self.serve,
             SEEN_PROTOCOL: self.seen.serve,
         }
         self._open_stream = open_stream
         self._is_direct = is_direct
-        self._ask_gate = ask_gate
-        self._asked = Buckets[PeerId](PUNCHES_PER_HOUR / 3600, PUNCHES_BURST, SEEN_PEERS_MAX)
+        self._check_gate = ask_gate
+        self._attempt_buckets = Buckets[PeerId](
+            PUNCHES_PER_HOUR / 3600, PUNCHES_BURST, SEEN_PEERS_MAX
+        )
         self.punched: set[PeerId] = set()
-        """Connected peers that are let in by their router because they dialled us: others, and we
-        another time, find no door at their address."""
+        """Peers that are connected, or being dialled, by hole punching.
 
-    # --- the one who was called ----------------------------------------------------------
+        Their router admits only this connection, so their address cannot be shared or dialled
+        later.
+        """
+
+    # --- the target of the circuit -------------------------------------------------------
 
     async def begin(self, peer: PeerId) -> None:
-        """Try to get a direct connection with a peer that came through a relay; never raises."""
+        """Try to connect directly to a peer that has connected through a relay. Never raises."""
         if not self.port.is_open:
             return
         try:
             stream = await self._open_stream(peer, DCUTR)
             try:
-                relay, line = _relay_of(stream), RelayStream(stream)
-                own = await self.seen.own(relay)
+                relay, relay_stream = _relay_of(stream), RelayStream(stream)
+                own_address = await self.seen.own(relay)
                 for _ in range(PUNCH_TRIES):
-                    if own is not None and await self._begin_once(line, own, relay):
+                    if own_address is not None and await self._attempt(
+                        relay_stream, own_address, relay
+                    ):
                         log.info("connected directly with %s", peer)
                         return
             finally:
@@ -266,65 +296,77 @@ class Puncher:
                     await stream.reset()
         except (RemoteError, LocalError) as error:
             log.debug("no direct connection with %s: %s", peer, error)
-        except Exception:  # ours, or a library's; the relay carries on
+        except Exception:  # a bug here or in a library; the relayed connection still works
             log.exception("a bug in punching a hole to %s", peer)
         log.info("%s stays connected through a relay", peer)
 
-    async def _begin_once(self, line: RelayStream, own: SeenAddress, relay: PeerId) -> bool:
-        peer, asked_s = line.stream.peer, trio.current_time()
-        await line.send(HolePunch(type=HolePunch.CONNECT, ObsAddrs=[own.packed]))
-        answer = await _next(line, HolePunch.CONNECT)
-        half_way_s = (trio.current_time() - asked_s) / 2
-        target = await self._target(answer, own, peer, relay)
-        await line.send(HolePunch(type=HolePunch.SYNC))
-        await trio.sleep(half_way_s)
+    async def _attempt(
+        self, relay_stream: RelayStream, own_address: SeenAddress, relay: PeerId
+    ) -> bool:
+        peer, sent_s = relay_stream.stream.peer, trio.current_time()
+        await relay_stream.send(HolePunch(type=HolePunch.CONNECT, ObsAddrs=[own_address.packed]))
+        response = await _expect_message(relay_stream, HolePunch.CONNECT)
+        half_rtt_s = (trio.current_time() - sent_s) / 2
+        target = await self._choose_address(response, own_address, peer, relay)
+        await relay_stream.send(HolePunch(type=HolePunch.SYNC))
+        await trio.sleep(half_rtt_s)
         await self._dial(target, peer, speaks_first=False)
         return self._is_direct(peer)
 
-    # --- the one who called ----------------------------------------------------------------
+    # --- the source of the circuit ---------------------------------------------------------
 
     async def serve(self, stream: Stream) -> None:
-        """Dial a peer that this node has called through a relay, when it says so."""
+        """Handle a DCUtR stream from a peer that this node dialled through a relay.
+
+        Takes part in the peer's attempts until there is a direct connection or the rate limit is
+        hit.
+        """
         peer, relay = stream.peer, _relay_of(stream)
-        own = await self.seen.own(relay)
-        line = RelayStream(stream)
-        while own is not None and not self._is_direct(peer):
-            asked = await _next(line, HolePunch.CONNECT)
-            if not self._asked.take(peer, trio.current_time()):
+        own_address = await self.seen.own(relay)
+        relay_stream = RelayStream(stream)
+        while own_address is not None and not self._is_direct(peer):
+            request = await _expect_message(relay_stream, HolePunch.CONNECT)
+            if not self._attempt_buckets.take(peer, trio.current_time()):
                 return
-            await line.send(HolePunch(type=HolePunch.CONNECT, ObsAddrs=[own.packed]))
-            target = await self._target(asked, own, peer, relay)
-            await _next(line, HolePunch.SYNC)
+            await relay_stream.send(
+                HolePunch(type=HolePunch.CONNECT, ObsAddrs=[own_address.packed])
+            )
+            target = await self._choose_address(request, own_address, peer, relay)
+            await _expect_message(relay_stream, HolePunch.SYNC)
             await self._dial(target, peer, speaks_first=True)
 
-    # --- both ------------------------------------------------------------------------------
+    # --- both sides ------------------------------------------------------------------------
 
-    async def _target(
-        self, said: HolePunch, own: SeenAddress, peer: PeerId, relay: PeerId
+    async def _choose_address(
+        self, message: HolePunch, own_address: SeenAddress, peer: PeerId, relay: PeerId
     ) -> SeenAddress:
-        """Return where a peer is to be dialled."""
-        seen = await self.seen.of(peer, relay)
-        for packed in said.ObsAddrs[:PUNCH_ADDRESSES_MAX]:
+        """Return the first address in a peer's CONNECT message that is safe to dial."""
+        observed = await self.seen.of(peer, relay)
+        for packed in message.ObsAddrs[:PUNCH_ADDRESSES_MAX]:
             try:
-                named = parse_seen_address(packed)
+                claimed = parse_seen_address(packed)
             except RemoteError:
-                continue  # of another transport, as others have them
-            if seen is not None and named.ip == seen.ip and may_hear(own.ip, str(named)):
-                self._ask_gate(peer, named.ip)
-                return named
+                continue  # another transport, from a different libp2p implementation
+            if (
+                observed is not None
+                and claimed.ip == observed.ip
+                and may_hear(own_address.ip, str(claimed))
+            ):
+                self._check_gate(peer, claimed.ip)
+                return claimed
         raise RemoteError(Code.GONE, "it names no address where the relay sees it", penalty=0)
 
     async def _dial(self, target: SeenAddress, peer: PeerId, *, speaks_first: bool) -> None:
-        """Dial again and again for PUNCH_S, until there is a direct connection."""
+        """Dial `target` repeatedly for up to PUNCH_S, until there is a direct connection."""
         self.punched.add(peer)
-        expected = (str(target.ip), target.port)
+        endpoint = (str(target.ip), target.port)
         if speaks_first:
-            self._swarm.called_back[expected] = ID.from_base58(peer)
+            self._swarm.called_back[endpoint] = ID.from_base58(peer)
         try:
-            give_up_s = trio.current_time() + PUNCH_S
-            while not self._is_direct(peer) and trio.current_time() < give_up_s:
+            deadline_s = trio.current_time() + PUNCH_S
+            while not self._is_direct(peer) and trio.current_time() < deadline_s:
                 try:
-                    with trio.fail_after(give_up_s - trio.current_time()):
+                    with trio.fail_after(deadline_s - trio.current_time()):
                         raw = await self.port.dial(target, speaks_first=speaks_first)
                 except (OSError, trio.TooSlowError) as error:
                     log.debug("punching a hole to %s: %r", target, error)
@@ -334,16 +376,16 @@ class Puncher:
                     await self._swarm.upgrade_outbound_raw_conn(raw, ID.from_base58(peer))
                 else:
                     await self._swarm.upgrade_inbound_raw_conn(raw, Multiaddr(str(target)))
-        except Exception as error:  # noqa: BLE001  # libp2p's, of many kinds: another try follows
+        except Exception as error:  # noqa: BLE001 - libp2p raises many types; a retry follows
             log.debug("no handshake through a hole to %s: %r", target, error)
         finally:
-            self._swarm.called_back.pop(expected, None)
+            self._swarm.called_back.pop(endpoint, None)
             if not self._is_direct(peer):
                 self.punched.discard(peer)
 
 
 def _relay_of(stream: Stream) -> PeerId:
-    """Return by which relay a stream goes."""
+    """Return the relay that carries a stream. Raises `RemoteError` if the stream is direct."""
     for end in stream.remote_ends() if isinstance(stream, Libp2pStream) else ():
         relay = relay_in(str(end))
         if relay is not None:
@@ -351,10 +393,10 @@ def _relay_of(stream: Stream) -> PeerId:
     raise RemoteError(Code.GONE, "it is connected without a relay", penalty=0)
 
 
-async def _next(line: RelayStream, kind: HolePunch.Type.ValueType) -> HolePunch:
-    """Return the next message, which must be of a kind."""
+async def _expect_message(relay_stream: RelayStream, kind: HolePunch.Type.ValueType) -> HolePunch:
+    """Read the next DCUtR message. Raises `RemoteError` on timeout or if its type is not `kind`."""
     with trio.move_on_after(ASK_WITHIN_S):
-        message = await line.message(HolePunch)
+        message = await relay_stream.message(HolePunch)
         if message.type != kind:
             raise RemoteError(Code.BAD_FIELD, "a step out of turn while punching a hole")
         return message

@@ -1,8 +1,8 @@
-"""Reads the bar codes in a photo: the program that `codes.py` starts for each one.
+"""Decode the barcodes in a photo, as a subprocess that is started once per photo.
 
-photo on the standard input -> a JSON list of what its codes say, the one in the middle first
-
-`confined.py` says why it is a program of its own.
+The program reads the photo from stdin and writes a JSON list of the decoded texts to stdout, with
+the most central barcode first. `features/items/qr_links.py` starts it, and `sandbox.py` explains
+why it runs in a separate process.
 """
 
 from __future__ import annotations
@@ -19,45 +19,55 @@ from PIL import Image, ImageOps
 from passby.node.pictures.sandbox import FORMATS, PHOTO_PIXELS_MAX, read_confined
 
 CODES_MAX: Final = 16
-"""Bar codes taken from one photo: those of a shelf."""
+"""Maximum number of barcodes returned for one photo. Enough for a photo of a shelf."""
 
-_SIDES: Final = (1600, 4000)
-"""Most codes are read in a smaller picture, ten times as fast; small print needs a larger one."""
+_SCAN_SIZES_PX: Final = (1600, 4000)
+"""Image sizes to try in turn, in pixels along the longer side.
+
+Most barcodes can be read at the smaller size, which is ten times faster. Small print needs the
+larger size.
+"""
 
 
 def read_codes(data: bytes) -> list[str]:
-    """Return what the bar codes in a photo say.
+    """Return the distinct texts of the barcodes in a photo, most central first.
 
     Raises:
-        ValueError, OSError: it is no picture that is read here, or too large a one.
+        ValueError, OSError: the data is not a supported image, or the image has too many pixels.
     """
-    for side in _SIDES:
-        with Image.open(io.BytesIO(data), formats=FORMATS) as opened:
-            if opened.width * opened.height > PHOTO_PIXELS_MAX:
+    for side in _SCAN_SIZES_PX:
+        with Image.open(io.BytesIO(data), formats=FORMATS) as image:
+            if image.width * image.height > PHOTO_PIXELS_MAX:
                 raise ValueError("too many pixels")
-            opened.draft("L", (side, side))
-            grey = ImageOps.exif_transpose(opened).convert("L")
+            image.draft("L", (side, side))
+            grey = ImageOps.exif_transpose(image).convert("L")
         grey.thumbnail((side, side), Image.Resampling.BOX)
-        found = [code for code in zxingcpp.read_barcodes(grey) if not _is_half(code)]
-        if found:
-            middle = grey.width / 2, grey.height / 2
-            found = sorted(found, key=lambda code: _distance(code, middle))
-            return list(dict.fromkeys(code.text for code in found))[:CODES_MAX]
+        barcodes = [code for code in zxingcpp.read_barcodes(grey) if not _is_half_ean13(code)]
+        if barcodes:
+            centre = grey.width / 2, grey.height / 2
+            barcodes = sorted(barcodes, key=lambda code: _squared_distance(code, centre))
+            return list(dict.fromkeys(code.text for code in barcodes))[:CODES_MAX]
     return []
 
 
-def _is_half(code: zxingcpp.Barcode) -> bool:
-    """Tell whether a line has left a slanted EAN-13 at its middle, which reads as a UPC-E."""
-    at = code.position
-    corner, right, below = ((one.x, one.y) for one in (at.top_left, at.top_right, at.bottom_left))
+def _is_half_ean13(code: zxingcpp.Barcode) -> bool:
+    """Return whether a result is probably half of a slanted EAN-13, misread as a UPC-E.
+
+    This happens when a scan line leaves the barcode at its centre.
+    """
+    position = code.position
+    corner, right, below = (
+        (point.x, point.y)
+        for point in (position.top_left, position.top_right, position.bottom_left)
+    )
     is_thin = 16 * math.dist(corner, below) < math.dist(corner, right)
     return is_thin and code.format == zxingcpp.BarcodeFormat.UPCE
 
 
-def _distance(code: zxingcpp.Barcode, middle: tuple[float, float]) -> float:
+def _squared_distance(code: zxingcpp.Barcode, centre: tuple[float, float]) -> float:
     corners = code.position.top_left, code.position.bottom_right
     x, y = (sum(getattr(corner, axis) for corner in corners) / 2 for axis in "xy")
-    return float((x - middle[0]) ** 2 + (y - middle[1]) ** 2)
+    return float((x - centre[0]) ** 2 + (y - centre[1]) ** 2)
 
 
 if __name__ == "__main__":

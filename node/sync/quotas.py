@@ -1,12 +1,14 @@
-"""Quotas: what is taken of authors nobody vouches for, and who makes room.
+"""Storage quotas for authors whom nobody vouches for ("strangers"), and their eviction.
 
-Whatever way an entry comes, by gossip or by sync, it is held against the same bounds: so many
-entries and bytes of each stranger, more for each day that this node has held its chain, and so many
-bytes of all strangers of a topic cell together (`sync.crowd`). The dates in a chain do not count,
-since anybody can write any. Sync asks for no more than surely fits, a few entries at a time, so
-that nothing has to be thrown away that was paid for. Where the crowd of a cell grows too large,
-chains are forgotten whole, and not fetched again for a while. A vouched author is never forgotten,
-even if it is proven false: a liar could come back clean after a flood.
+The same limits apply whether an entry arrives by gossip or by sync. Each stranger has an allowance
+of entries and bytes, which grows with every day for which this node has stored the chain. The dates
+in the chain do not count, because its author chooses them. All strangers of one topic cell also
+share a pool of limited size (see `Crowd`).
+
+Sync requests only as many entries as are certain to fit, a few at a time, so that nothing is
+downloaded and then discarded. When a pool overflows, whole chains are evicted and are not fetched
+again for a while. A vouched author is never evicted, even if frozen. Otherwise a cheat could flood
+the node and then return with a clean record.
 """
 
 from __future__ import annotations
@@ -33,46 +35,61 @@ from passby.protocol.limits import SEQ_MAX
 from passby.protocol.sync_messages import RECORD_MAX
 
 UNVOUCHED_BYTES: Final = 64 * 1024
-"""Bytes kept at first of an author nobody here vouches for: UNVOUCHED_ENTRIES entries of 1 KiB."""
+"""Initial storage allowance in bytes for an unvouched author: `UNVOUCHED_ENTRIES` times 1 KiB."""
 UNVOUCHED_ENTRIES_A_DAY: Final = 32
-"""So many more for each day that its chain has been held here, each with 1 KiB: a dozen offers
-changed or paused, and a trade or two. More would let keys that waited bring gigabytes at once."""
-UNVOUCHED_ENTRIES_MAX: Final = 2048
-"""And no more than so many: a year of a household that says five things a day. By then somebody
-has traded with it, and may vouch for it."""
-ALLOWANCE_LOOK_S: Final = 600
-"""How often it is looked whose next day has begun, to fetch what was left for it."""
-CROWD_BYTES: Final = 16 * 1024 * 1024
-"""What all unvouched authors of a topic cell hold together. Half of it belongs to those known for
-NEWCOMER_MS, so that no flood of new keys drives them out, and half to newcomers."""
-NEWCOMER_MS: Final = 24 * 3600 * 1000
-"""How long an author is a newcomer: a flood that lasts longer is noticed."""
-CHAIN_WEIGHT_MIN: Final = 2 * 1024
-"""What a chain of the crowd counts at least: its head is in memory too."""
-FORGET_SLICE: Final = 64
-"""Chains let go of in one transaction: some 20 ms in which nothing else is written."""
-FORGOTTEN_FOR_S: Final = 3600
-"""A chain that made room is not fetched again for so long, or two would push each other out."""
-FORGOTTEN_MAX: Final = 16_384
-"""Chains remembered as let go of, so that they are not fetched again at once."""
-STRANGERS_PER_S: Final = 0.2
-"""Further strangers taken by sync while the crowd has no room: one pushes out another."""
-STRANGERS_BURST: Final = 256
-"""At once, and so many are remembered that were promised a place: the authors of a whole street."""
+"""Entries added to an unvouched author's allowance for each day that its chain is stored here.
 
-# The crowd: authors whose chains are held though nobody vouches for them, and who makes room.
+Each entry also adds 1 KiB. This is enough to change or pause a dozen offers and make a trade or
+two. A higher rate would let keys that have waited deliver gigabytes at once.
+"""
+UNVOUCHED_ENTRIES_MAX: Final = 2048
+"""Maximum number of entries stored for an unvouched author.
+
+This is about a year for a household that writes five entries a day. By then someone has traded with
+it and can vouch for it.
+"""
+ALLOWANCE_LOOK_S: Final = 600
+"""Seconds between checks for authors whose daily allowance has grown, to fetch more entries."""
+CROWD_BYTES: Final = 16 * 1024 * 1024
+"""Size in bytes of the pool shared by all unvouched authors of one topic cell.
+
+Half is for authors known for at least `NEWCOMER_MS`, so that a flood of new keys cannot evict them.
+The other half is for newcomers.
+"""
+NEWCOMER_MS: Final = 24 * 3600 * 1000
+"""Milliseconds for which an author counts as a newcomer. A longer flood would be noticed."""
+CHAIN_WEIGHT_MIN: Final = 2 * 1024
+"""Minimum bytes that a chain counts for in its pool, because its head also uses memory."""
+FORGET_SLICE: Final = 64
+"""Maximum number of chains evicted per transaction. This blocks other writes for about 20 ms."""
+FORGOTTEN_FOR_S: Final = 3600
+"""Seconds for which an evicted chain is not fetched again.
+
+Otherwise two chains could evict each other in turn.
+"""
+FORGOTTEN_MAX: Final = 16_384
+"""Maximum number of evicted chains remembered so that they are not fetched again at once."""
+STRANGERS_PER_S: Final = 0.2
+"""New strangers admitted per second after a pool has overflowed. Each one evicts another."""
+STRANGERS_BURST: Final = 256
+"""Burst size for admitting new strangers after a pool has overflowed: a street's authors.
+
+Also the maximum number of admitted strangers remembered until their chains arrive.
+"""
+
+# The "crowd": the stored chains of unvouched authors, and the order in which they are evicted.
 #
-# They share a room for each topic cell. Half of it is for newcomers, half for those known for a day
-# or longer. Where a room is too full, whichever of the two takes more than its half makes room: of
-# the newcomers who came first, of the others who takes up most. So a flood of new keys drives out
-# new keys, and a chain that grows without end drives out itself.
+# Each topic cell has one pool, called a room in the code. Half of it is for newcomers, and half for
+# authors known for a day or longer. When a pool overflows, the group that exceeds its half loses
+# chains. Newcomers are evicted in order of arrival, and established authors largest first. A flood
+# of new keys therefore evicts only new keys, and a chain that grows without bound evicts itself.
 
 ELSEWHERE: Final = 0
-"""The room of chains that place nothing in a cell of ours."""
+"""The id of the pool for chains that have no listing in any of our topic cells."""
 
 
 class Member(msgspec.Struct, frozen=True, gc=False):
-    """What is held of one author, and since when, Unix milliseconds."""
+    """An unvouched author's stored bytes, pool, and time first stored in Unix milliseconds."""
 
     size: int
     room: int
@@ -80,19 +97,19 @@ class Member(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def weight(self) -> int:
-        """What it counts in its room, bytes."""
+        """The number of bytes that the chain counts for in its pool."""
         return max(self.size, CHAIN_WEIGHT_MIN)
 
 
 class Crowd:
-    """Members by room, and what each room holds."""
+    """Tracks the storage that unvouched authors use in each topic cell's pool ("room")."""
 
     def __init__(self, cells: Iterable[int]) -> None:
         self._cells = frozenset(cells)
         self._room_of: dict[bytes, int] = {}
         self._rooms: dict[int, dict[bytes, Member]] = {}
-        """Room -> its members, in the order in which they came."""
-        self._held: dict[int, int] = {}
+        """The members of each pool, in order of arrival."""
+        self._pool_weights: dict[int, int] = {}
 
     def __len__(self) -> int:
         return len(self._room_of)
@@ -101,120 +118,130 @@ class Crowd:
         return author in self._room_of
 
     def get(self, author: bytes) -> Member | None:
-        """Return what is held of an author; None of one who is no member."""
+        """Return the usage record of an author, or None if the author is in no pool."""
         room = self._room_of.get(author)
         return None if room is None else self._rooms[room][author]
 
     def size(self) -> int:
-        """Return how many bytes are held of all members."""
-        return sum(one.size for members in self._rooms.values() for one in members.values())
+        """Return the total stored bytes of the authors in all pools."""
+        return sum(member.size for members in self._rooms.values() for member in members.values())
 
     def held(self, cell: int | None) -> int:
-        """Return what the members of a cell weigh together, bytes."""
-        return self._held.get(self._room(cell), 0)
+        """Return the total weight in bytes of the pool that `cell` belongs to."""
+        return self._pool_weights.get(self._room(cell), 0)
 
     def _room(self, cell: int | None) -> int:
         return cell if cell is not None and cell in self._cells else ELSEWHERE
 
     def weigh(self, author: bytes, found: Footprint, since_ms: int) -> int:
-        """Count what is held of an author now; return what its room holds."""
+        """Add or update an author's usage, and return the new total weight of its pool."""
         member = Member(found.size, self._room(found.cell), since_ms)
-        before = self.get(author)
-        if before is not None and before.room != member.room:
+        previous = self.get(author)
+        if previous is not None and previous.room != member.room:
             self.leave(author)
-        elif before is not None:
-            self._held[before.room] -= before.weight
+        elif previous is not None:
+            self._pool_weights[previous.room] -= previous.weight
         self._room_of[author] = member.room
         self._rooms.setdefault(member.room, {})[author] = member
-        self._held[member.room] = self._held.get(member.room, 0) + member.weight
-        return self._held[member.room]
+        self._pool_weights[member.room] = self._pool_weights.get(member.room, 0) + member.weight
+        return self._pool_weights[member.room]
 
     def leave(self, author: bytes) -> None:
-        """Count an author no longer, if it was."""
+        """Remove an author from its pool. Does nothing if it is in none."""
         room = self._room_of.pop(author, None)
         if room is not None:
-            self._held[room] -= self._rooms[room].pop(author).weight
+            self._pool_weights[room] -= self._rooms[room].pop(author).weight
 
     def leaving(self, most: int, now_ms: int) -> list[bytes]:
-        """Return who makes room next where a room holds more than `most` bytes, a few at a time."""
-        for room, held in self._held.items():
-            if held > most:
-                return _make_room(self._rooms[room], held - most, most // 2, now_ms)
+        """Return the next authors to evict from a pool that exceeds `most` bytes.
+
+        Returns at most `FORGET_SLICE` authors, or [] if no pool is over the limit.
+        """
+        for room, weight in self._pool_weights.items():
+            if weight > most:
+                return _choose_evictions(self._rooms[room], weight - most, most // 2, now_ms)
         return []
 
 
-def _make_room(members: Mapping[bytes, Member], over: int, half: int, now_ms: int) -> list[bytes]:
-    new: dict[bytes, Member] = {}
-    known: dict[bytes, Member] = {}
+def _choose_evictions(
+    members: Mapping[bytes, Member], excess: int, half: int, now_ms: int
+) -> list[bytes]:
+    newcomers: dict[bytes, Member] = {}
+    established: dict[bytes, Member] = {}
     for author, member in members.items():
-        (new if now_ms - member.since_ms < NEWCOMER_MS else known)[author] = member
-    above_half = sum(member.weight for member in new.values()) - half
+        (newcomers if now_ms - member.since_ms < NEWCOMER_MS else established)[author] = member
+    above_half = sum(member.weight for member in newcomers.values()) - half
     if above_half > 0:
-        over = min(over, above_half)
-        turn = nsmallest(FORGET_SLICE, new, key=lambda author: new[author].since_ms)
+        excess = min(excess, above_half)
+        candidates = nsmallest(
+            FORGET_SLICE, newcomers, key=lambda author: newcomers[author].since_ms
+        )
     else:
-        turn = nsmallest(FORGET_SLICE, known, key=lambda author: -known[author].weight)
-    leaving: list[bytes] = []
-    for author in turn:
-        if over <= 0:
+        candidates = nsmallest(
+            FORGET_SLICE, established, key=lambda author: -established[author].weight
+        )
+    evicted: list[bytes] = []
+    for author in candidates:
+        if excess <= 0:
             break
-        over -= members[author].weight
-        leaving.append(author)
-    return leaving
+        excess -= members[author].weight
+        evicted.append(author)
+    return evicted
 
 
 DAY_MS: Final = 24 * 3600 * 1000
 ENTRY_BYTES: Final = UNVOUCHED_BYTES // UNVOUCHED_ENTRIES
-"""What each entry of a stranger adds to the bytes that are kept of it."""
+"""Bytes of allowance that an unvouched author gets for each entry of its allowance."""
 log = logging.getLogger(__name__)
 
 
 class Quotas:
-    """The crowd of unvouched authors, by topic cell."""
+    """Enforces the storage quota of each author, and evicts strangers when a pool overflows."""
 
     def __init__(self, chains: Chains, circle: WebOfTrust, cells: Iterable[int]) -> None:
         self._chains = chains
-        self._circle = circle
+        self._web_of_trust = circle
         self._crowd = Crowd(cells)
-        self._undated: dict[bytes, int] = {}
-        """Authors that are new here, and since when, as long as that is not on disk."""
+        self._unsaved_first_seen: dict[bytes, int] = {}
+        """The first-seen times of new authors that are not saved to disk yet."""
         self._used_up: set[bytes] = set()
-        """Authors of whom as much is held as is taken today."""
+        """Authors who have used up their current allowance."""
         self._forgotten: OrderedDict[bytes, float] = OrderedDict()
-        """Author -> until when it is not fetched again."""
-        self._let_in: OrderedDict[bytes, None] = OrderedDict()
-        """Strangers that were promised a place while there was no room."""
-        self._strangers = Bucket(STRANGERS_PER_S, STRANGERS_BURST, trio.current_time())
+        """Maps each evicted author to the trio time until which it is not fetched again."""
+        self._admitted: OrderedDict[bytes, None] = OrderedDict()
+        """Strangers admitted while the pools were full, whose chains have not arrived yet."""
+        self._admission_limit = Bucket(STRANGERS_PER_S, STRANGERS_BURST, trio.current_time())
         self._full_until_s = 0.0
-        self._due = trio.Event()
-        """Set when there is somebody to note, or to let go of."""
+        self._wakeup = trio.Event()
+        """Set when there are first-seen times to save or chains to evict."""
         self.on_wants = Callbacks[Callable[[Sequence[bytes]], None]]()
-        """Called with authors of whom `wanted_to` says something else than before."""
-        chains.on_heads(self._moved)
-        circle.on_changed(self._changed)
+        """Called with the authors for which the result of `wanted_to` may have changed."""
+        chains.on_heads(self._on_heads)
+        circle.on_changed(self._on_trust_changed)
 
-    # --- what is taken -----------------------------------------------------------------
+    # --- allowances --------------------------------------------------------------------
 
     def wanted_to(self, author: bytes) -> int:
-        """Return the highest seq of the author's chain to ask for; 0 for none at all.
+        """Return the highest seq of the author's chain to request, or 0 for none.
 
-        It rises as entries come that are smaller than the largest, and so left room.
+        For a stranger, this assumes that every new record has the maximum size. The result
+        therefore rises as smaller records arrive.
         """
-        share, held = self.share(author), self._chains.head_seq(author)
+        share, head_seq = self.share(author), self._chains.head_seq(author)
         if not self._is_stranger(author):
-            # Followed as it grows, until the share is used up.
-            return SEQ_MAX if held < share else share
-        if not self._is_welcome(author):
-            return held
-        left = share * ENTRY_BYTES - self._size(author)
-        return min(share, held + max(left, 0) // RECORD_MAX)
+            # Subscribe without a bound until the author's share is used up.
+            return SEQ_MAX if head_seq < share else share
+        if not self._accepts_stranger(author):
+            return head_seq
+        remaining_bytes = share * ENTRY_BYTES - self._size(author)
+        return min(share, head_seq + max(remaining_bytes, 0) // RECORD_MAX)
 
     def share(self, author: bytes) -> int:
-        """Return how many entries of an author's chain are taken by today; SEQ_MAX for all.
+        """Return how many entries of an author's chain may be stored today. `SEQ_MAX` means all.
 
-        Whoever has a small share of somebody's vouch gets no less than a stranger.
+        An author with a small share from a vouch gets at least as much as a stranger.
         """
-        share = self._circle.share(author)
+        share = self._web_of_trust.share(author)
         if not UNVOUCHED_ENTRIES <= share < UNVOUCHED_ENTRIES_MAX:
             return share
         since_ms, now_ms = self._since_ms(author), self._chains.now_ms()
@@ -223,44 +250,45 @@ class Quotas:
         return max(share, min(grown, UNVOUCHED_ENTRIES_MAX))
 
     def _is_stranger(self, author: bytes) -> bool:
-        return self._circle.share(author) == UNVOUCHED_ENTRIES
+        return self._web_of_trust.share(author) == UNVOUCHED_ENTRIES
 
     def taken(self, records: Iterable[Record]) -> list[Record]:
-        """Return those of the records, which came unasked, that are within the quotas."""
-        fit: list[Record] = []
+        """Return those of the unsolicited `records` that are within their authors' quotas."""
+        accepted: list[Record] = []
         sizes: dict[bytes, int] = {}
         for record in records:
             author, seq = record.entry.author, record.entry.seq
             share = self.share(author)
             if seq > share:
                 continue
-            # What is no longer than the chain is a copy, or the proof of a fork.
+            # A record at or below the head is a duplicate or proves a fork, so it has no size
+            # limit.
             if self._is_stranger(author) and seq > self._chains.head_seq(author):
                 size = sizes.get(author, self._size(author)) + record.size
-                if size > share * ENTRY_BYTES or not self._is_welcome(author):
+                if size > share * ENTRY_BYTES or not self._accepts_stranger(author):
                     continue
                 sizes[author] = size
-            fit.append(record)
-        return fit
+            accepted.append(record)
+        return accepted
 
-    def _is_welcome(self, author: bytes) -> bool:
-        """Tell whether a stranger's chain may begin here, or go on."""
+    def _accepts_stranger(self, author: bytes) -> bool:
+        """Return whether to accept new entries from a stranger. May use up an admission token."""
         now_s = trio.current_time()
         until_s = self._forgotten.get(author)
         if until_s is not None:
-            # Its chain may still be there, on its way out.
+            # The chain may still be stored while its eviction is in progress.
             if now_s < until_s:
                 return False
             del self._forgotten[author]
         if self._chains.head_seq(author):
             return True
-        if now_s >= self._full_until_s or author in self._let_in:
+        if now_s >= self._full_until_s or author in self._admitted:
             return True
-        if not self._strangers.take(now_s):
+        if not self._admission_limit.take(now_s):
             return False
-        self._let_in[author] = None
-        while len(self._let_in) > STRANGERS_BURST:
-            self._let_in.popitem(last=False)
+        self._admitted[author] = None
+        while len(self._admitted) > STRANGERS_BURST:
+            self._admitted.popitem(last=False)
         return True
 
     def _size(self, author: bytes) -> int:
@@ -270,115 +298,117 @@ class Quotas:
         return member.size
 
     def _since_ms(self, author: bytes) -> int:
-        """Return since when this node has held the author's chain; have it noted if that is new."""
+        """Return when the author's chain was first stored. A new time is queued for saving."""
         member = self._crowd.get(author)
         if member is not None:
             return member.since_ms
         if self._chains.head_seq(author) == 0:
             return self._chains.now_ms()
-        since_ms = self._undated.get(author) or self._chains.reader.known_since(author)
+        since_ms = self._unsaved_first_seen.get(author) or self._chains.reader.known_since(author)
         if since_ms is None:
-            since_ms = self._undated[author] = self._chains.now_ms()
-            self._due.set()
+            since_ms = self._unsaved_first_seen[author] = self._chains.now_ms()
+            self._wakeup.set()
         return since_ms
 
-    # --- the crowd ---------------------------------------------------------------------
+    # --- pools and eviction ------------------------------------------------------------
 
     def held(self, cell: int) -> int:
-        """Return what the unvouched authors of a cell weigh together, bytes."""
+        """Return the total weight in bytes of the unvouched authors in a topic cell's pool."""
         return self._crowd.held(cell)
 
     @property
     def crowd(self) -> tuple[int, int]:
-        """How many unvouched authors are held, and how many bytes of them."""
+        """The number of unvouched authors whose chains are stored, and their total bytes."""
         return len(self._crowd), self._crowd.size()
 
-    def _moved(self, authors: Iterable[bytes]) -> None:
+    def _on_heads(self, authors: Iterable[bytes]) -> None:
         used_up: list[bytes] = []
         for author in authors:
             head = self._chains.head_seq(author)
             if author not in self._crowd and head:
-                self._circle.meet(author)
+                self._web_of_trust.meet(author)
             if self._is_stranger(author):
-                self._weigh(author)
+                self._update_usage(author)
             elif head >= self.share(author):
                 used_up.append(author)
                 self._used_up.add(author)
-        self._tell(used_up)
+        self._notify_wants(used_up)
 
-    def _changed(self, authors: Sequence[bytes]) -> None:
+    def _on_trust_changed(self, authors: Sequence[bytes]) -> None:
         for author in authors:
             if self._is_stranger(author):
-                self._weigh(author)
+                self._update_usage(author)
             else:
-                self._leave(author)
+                self._untrack(author)
                 self._forgotten.pop(author, None)
-        self._tell(authors)
+        self._notify_wants(authors)
 
-    def _tell(self, authors: Sequence[bytes]) -> None:
+    def _notify_wants(self, authors: Sequence[bytes]) -> None:
         if authors:
-            for tell in self.on_wants:
-                tell(authors)
+            for callback in self.on_wants:
+                callback(authors)
 
-    def _weigh(self, author: bytes) -> None:
-        """Count what is held of a stranger."""
+    def _update_usage(self, author: bytes) -> None:
+        """Update a stranger's usage in its pool, and trigger eviction if the pool overflows."""
         head = self._chains.head_seq(author)
         if head == 0:
-            self._leave(author)
+            self._untrack(author)
             return
-        self._let_in.pop(author, None)
-        found, since_ms = self._chains.reader.footprint(author), self._since_ms(author)
-        if self._crowd.weigh(author, found, since_ms) > CROWD_BYTES:
-            self._due.set()
+        self._admitted.pop(author, None)
+        footprint, since_ms = self._chains.reader.footprint(author), self._since_ms(author)
+        if self._crowd.weigh(author, footprint, since_ms) > CROWD_BYTES:
+            self._wakeup.set()
         if self.wanted_to(author) <= head:
             self._used_up.add(author)
 
-    def _leave(self, author: bytes) -> None:
+    def _untrack(self, author: bytes) -> None:
         self._crowd.leave(author)
-        self._undated.pop(author, None)
+        self._unsaved_first_seen.pop(author, None)
         self._used_up.discard(author)
 
     async def run(self) -> None:
-        """Count the crowd that is held, then keep it within its room, until cancelled."""
+        """Measure the stored chains, then evict strangers whenever needed, until cancelled."""
         for count, author in enumerate(list(self._chains.heads)):
             if author not in self._crowd:
-                self._moved([author])
+                self._on_heads([author])
             if count % LOAD_SLICE == 0:
                 await trio.lowlevel.checkpoint()
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._fetch_more)
+            nursery.start_soon(self._watch_allowances)
             while True:
-                await self._due.wait()
-                self._due = trio.Event()
-                await self._write_dates()
-                while leaving := self._crowd.leaving(CROWD_BYTES, self._chains.now_ms()):
-                    await self._forget(leaving)
+                await self._wakeup.wait()
+                self._wakeup = trio.Event()
+                await self._save_first_seen()
+                while evicted := self._crowd.leaving(CROWD_BYTES, self._chains.now_ms()):
+                    await self._forget(evicted)
 
-    async def _fetch_more(self) -> None:
-        """Fetch what was left for another day once that has come."""
+    async def _watch_allowances(self) -> None:
+        """Periodically report the authors whose used-up allowance has grown, to resume sync."""
         while True:
             await trio.sleep(ALLOWANCE_LOOK_S)
             head_seq = self._chains.head_seq
-            more = [one for one in self._used_up if self.wanted_to(one) > head_seq(one)]
-            self._used_up.difference_update(more)
-            self._tell(more)
+            resumable = [
+                author for author in self._used_up if self.wanted_to(author) > head_seq(author)
+            ]
+            self._used_up.difference_update(resumable)
+            self._notify_wants(resumable)
 
-    async def _write_dates(self) -> None:
-        """Have the days of new authors go on after a restart."""
-        undated = dict(self._undated)
+    async def _save_first_seen(self) -> None:
+        """Save the first-seen times of new authors, so that their allowances survive a restart."""
+        undated = dict(self._unsaved_first_seen)
         try:
             await self._chains.call(lambda store: store.note_known(undated))
         except LocalError as error:
-            # They count from the next start.
+            # These authors' days will be counted from the next start.
             log.warning("cannot note since when strangers are known: %s", error)
         for author in undated:
-            self._undated.pop(author, None)
+            self._unsaved_first_seen.pop(author, None)
 
     async def _forget(self, authors: Sequence[bytes]) -> None:
         now_s = trio.current_time()
         self._full_until_s = now_s + FORGOTTEN_FOR_S
         for author in authors:
-            self._leave(author)
+            self._untrack(author)
             self._forgotten[author] = now_s + FORGOTTEN_FOR_S
         while len(self._forgotten) > FORGOTTEN_MAX:
             self._forgotten.popitem(last=False)
@@ -386,5 +416,5 @@ class Quotas:
         try:
             await self._chains.forget(authors)
         except LocalError as error:
-            # They stay on disk, and count again after the next start.
+            # The chains stay on disk, and are counted again after the next start.
             log.warning("old chains of strangers cannot be deleted: %s", error)

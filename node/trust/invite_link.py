@@ -1,4 +1,7 @@
-"""Invite links: what a neighbour needs to join, in one line or one QR code."""
+"""Invite links: the data that a neighbour needs to join, as one line of text or a QR code.
+
+The module also encodes device revocations as links.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from passby.protocol.keys import KEY_BYTES
 from passby.protocol.root_statements import Revocation, parse_statement
 
 INVITE_MAX: Final = 2048
-"""Bytes of one invite before base64: those addresses, a name and the token."""
+"""Maximum size in bytes of an invite before base64: enough for addresses, name and token."""
 
 SCHEME: Final = "passby://join/"
 TOKEN_BYTES: Final = 16
@@ -25,11 +28,11 @@ _IN_TEXT: Final = re.compile(rf"{SCHEME}[\w-]+", re.ASCII)
 
 @dataclass(frozen=True, slots=True)
 class Invite:
-    """Where a node can be reached, its cell, name and author, and a token to join with.
+    """An invite: the inviter's addresses, topic cell and name, and optionally its key and a token.
 
-    The link is `passby://join/` and unpadded base64url of the canonical msgpack array
-    [[multiaddr, ...], cell, name, author, token]. Without the last two, a node can connect with it,
-    but nobody vouches for anybody.
+    The link is `passby://join/` followed by the unpadded base64url encoding of the canonical
+    msgpack array `[[multiaddr, ...], cell, name, author, token]`. Without `author` and `token`, the
+    invite lets a node connect but leads to no vouches.
     """
 
     addresses: tuple[str, ...]
@@ -44,14 +47,14 @@ class Invite:
 
     @staticmethod
     def link_in(text: str) -> str:
-        """Return the link in a whole message that somebody has pasted; without one, the text."""
-        found = _IN_TEXT.search(text)
-        return found[0] if found else text.strip()
+        """Extract the first invite link from a pasted message, or return the stripped text."""
+        link_match = _IN_TEXT.search(text)
+        return link_match[0] if link_match else text.strip()
 
     def link(self) -> str:
         addresses: list[Value] = list(self.addresses[:INVITE_ADDRESSES_MAX])
-        lets_in = [] if self.author is None or self.token is None else [self.author, self.token]
-        packed = encode([addresses, self.cell, self.name, *lets_in])
+        credentials = [] if self.author is None or self.token is None else [self.author, self.token]
+        packed = encode([addresses, self.cell, self.name, *credentials])
         return SCHEME + base64.urlsafe_b64encode(packed).rstrip(b"=").decode()
 
     @classmethod
@@ -63,19 +66,19 @@ class Invite:
         except (binascii.Error, ValueError, RemoteError):
             raise _unreadable() from None
         match value:
-            case [list(addresses), str(cell), str(name), *lets_in] if len(
+            case [list(addresses), str(cell), str(name), *credentials] if len(
                 addresses
             ) <= INVITE_ADDRESSES_MAX and all(isinstance(address, str) for address in addresses):
-                dialled = tuple(str(address) for address in addresses)
+                multiaddrs = tuple(str(address) for address in addresses)
             case _:
                 raise _unreadable()
-        match lets_in:
+        match credentials:
             case []:
-                return cls(dialled, cell, name)
+                return cls(multiaddrs, cell, name)
             case [bytes(author), bytes(token)] if (
                 len(author) == KEY_BYTES and len(token) == TOKEN_BYTES
             ):
-                return cls(dialled, cell, name, author, token)
+                return cls(multiaddrs, cell, name, author, token)
             case _:
                 raise _unreadable()
 
@@ -86,22 +89,27 @@ def _unreadable() -> UsageError:
     )
 
 
-# A seal as text or QR code: any neighbour's node takes it, whoever else holds it back.
+# A revocation as a link or QR code. It can be given directly to any node, even if peers withhold
+# it.
 
 SEAL_SCHEME: Final = "passby://seal/"
 _LINK: Final = re.compile(re.escape(SEAL_SCHEME) + r"([\w-]{1,1000})", re.ASCII)
 
 
 def seal_link(seal: Revocation) -> str:
-    """Return a seal as a link."""
+    """Encode a device revocation as a `passby://seal/` link."""
     return SEAL_SCHEME + base64.urlsafe_b64encode(seal.raw).decode().rstrip("=")
 
 
 def shown_seal(text: str) -> Revocation:
-    """Return the seal whose link stands in a text."""
-    if (found := _LINK.search(text)) is not None:
+    """Parse the first `passby://seal/` link in `text` and return its revocation.
+
+    Raises:
+        UsageError: the text contains no valid revocation link.
+    """
+    if (link_match := _LINK.search(text)) is not None:
         try:
-            raw = base64.urlsafe_b64decode(found[1] + "=" * (-len(found[1]) % 4))
+            raw = base64.urlsafe_b64decode(link_match[1] + "=" * (-len(link_match[1]) % 4))
             statement = parse_statement(raw)
         except (binascii.Error, ValueError, RemoteError):
             statement = None

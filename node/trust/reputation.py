@@ -1,9 +1,8 @@
-"""Ratings of trades, and the reputations that come from trading.
+"""Ratings of trades, and the reputations that people earn by trading.
 
-A party may rate a trade once it is fulfilled; its first rating counts. A reputation rests on the
-fulfilled trades that are held here, each counted once, and on who vouches for whom. How that
-becomes a number is in `ledger.reputation`; here trades are looked at as they arrive, a few at a
-time.
+A party may rate a trade once it is fulfilled, and only its first rating counts. A reputation is
+based on the fulfilled trades in the local ledger, each counted once, and on who vouches for whom.
+`ledger.reputation` computes the score. This module indexes trades as they arrive, a few at a time.
 """
 
 from __future__ import annotations
@@ -46,21 +45,27 @@ from passby.protocol.trade_marks import Mark, MarkKind
 from passby.protocol.trade_parties import CallOff
 
 REPUTATION_AGAIN_MS: Final = 1000
-"""The least time between two computations of reputations, however often they are asked for."""
+"""Minimum milliseconds between recomputations of trust, however often it is queried."""
 REPUTATION_SLICE: Final = 8
-"""Trades looked at in a row for reputations, some 5 ms: whoever asks meanwhile need not wait."""
+"""Number of trades indexed between pauses. This takes about 5 ms, so requests are not delayed."""
 GIVEN_TRADES_MAX: Final = 100
-"""Trades read to tell what somebody has given, half a millisecond each."""
+"""Maximum number of trades read to summarise what a person has supplied.
+
+Each takes about half a millisecond.
+"""
 DEALINGS_MAX: Final = 200_000
-"""Fulfilled trades held in memory for reputations, some 60 MiB."""
+"""Maximum number of fulfilled trades indexed in memory for reputations: about 60 MiB."""
 CALLED_OFF_MAX: Final = 10_000
-"""The same of trades that were called off after the yes, some 4 MiB."""
+"""Maximum number of trades indexed in memory that were called off after acceptance: about 4 MiB."""
 MARKED_MAX: Final = 10_000
-"""The same of trades that went otherwise than agreed, or may yet: 500 bytes each."""
+"""Maximum number of trades indexed in memory that deviated from the agreement, or still may.
+
+Each takes about 500 bytes.
+"""
 
 
 class Rating(NamedTuple):
-    """What a party says of a trade: 1 to STARS_MAX stars, and a text for all to read."""
+    """A party's public rating of a trade: 1 to `STARS_MAX` stars and an optional text."""
 
     author: bytes
     at_ms: int
@@ -69,7 +74,7 @@ class Rating(NamedTuple):
 
 
 class _Marked(NamedTuple):
-    """When a trade was proposed, if it is an own one, and its marks, those too still to come."""
+    """A trade's proposal time, whether this device is a party, and its present and future marks."""
 
     at_ms: int
     is_own: bool
@@ -77,35 +82,36 @@ class _Marked(NamedTuple):
 
 
 class CalledOff(NamedTuple):
-    """A trade that somebody called off after the yes, and how long before it was due."""
+    """A trade that was called off after acceptance, and how many milliseconds before it was due."""
 
     trade: bytes
     before_ms: int
 
 
 def is_fulfilled(trade: Trade) -> bool:
-    """Tell whether a trade is settled, or was settled before a lent thing came back."""
+    """Return whether a trade is settled, or is a loan that was settled before its return."""
     return trade.state is TradeState.SETTLED or any(True for _ in dealings_in(trade))
 
 
 def ratings_of(chains: Chains, trade: Trade) -> list[Rating]:
-    """Return the ratings that count: the first of each party, once the trade is fulfilled."""
+    """Return each party's first rating of a trade, or [] if the trade is not fulfilled."""
     if not is_fulfilled(trade):
         return []
-    found = []
+    ratings = []
     for party in sorted(trade.parties()):
-        said = chains.reader.noted(EntryType.RATING, trade.id, party)
-        stars = said[0].entry.body.facts[0] if said else None
+        records = chains.reader.noted(EntryType.RATING, trade.id, party)
+        stars = records[0].entry.body.facts[0] if records else None
         if isinstance(stars, int):
-            found.append(Rating(party, said[0].entry.at_ms, stars, _text(said[0])))
-    return found
+            ratings.append(Rating(party, records[0].entry.at_ms, stars, _text(records[0])))
+    return ratings
 
 
 async def rate(chains: Chains, trade: Trade, stars: int, text: str | None) -> None:
-    """Rate a fulfilled trade of this device, once.
+    """Append this device's rating of a fulfilled trade. A trade can be rated only once.
 
     Raises:
-        RefusedError: not its trade, not fulfilled, or rated already.
+        RefusedError: this device is not a party, or the trade is unfulfilled or already rated.
+        UsageError: `stars` is out of range.
     """
     draft = rating_draft(chains, trade, stars, text)
     if not is_fulfilled(trade):
@@ -117,7 +123,10 @@ async def rate(chains: Chains, trade: Trade, stars: int, text: str | None) -> No
 
 
 def rating_draft(chains: Chains, trade: Trade, stars: int, text: str | None) -> Draft:
-    """Return the entry of a rating; refuses as `rate` does, however far the trade has come."""
+    """Return the draft of a rating entry.
+
+    Raises the same errors as `rate`, except that the trade need not be fulfilled yet.
+    """
     if chains.author not in trade.parties():
         raise RefusedError("You are no party to this trade.")
     if chains.reader.noted(EntryType.RATING, trade.id, chains.author):
@@ -138,69 +147,74 @@ def _text(record: Record) -> str | None:
 
 
 class Reputations:
-    """Who has traded with whom, and how far this node trusts each of them.
+    """Indexes who has traded with whom, and computes this node's trust in each author.
 
     Args:
-        circle: whose devices are the own ones.
+        chains: the ledger.
+        circle: the web of trust, which lists the user's own devices.
+        clock: returns the time in Unix milliseconds.
     """
 
     def __init__(self, chains: Chains, circle: WebOfTrust, clock: Clock) -> None:
         self._chains = chains
-        self._circle = circle
+        self._web_of_trust = circle
         self._clock = clock
         self._dealings = Dealings()
         self._called_off: dict[bytes, list[CallOff]] = {}
-        """Trade -> who called it off."""
+        """The call-offs of each trade that was called off after acceptance, by trade id."""
         self._marked: dict[bytes, _Marked] = {}
-        """The trades that have marks."""
-        self._put_off: Callable[[Trade], int | None] = lambda _trade: None
+        """The trades that have marks (late returns, no-shows, short deliveries), by id."""
+        self._postponed_until: Callable[[Trade], int | None] = lambda _trade: None
         self._pending: dict[bytes, None] = {}
         self._wakeup = trio.Event()
         self._view = TrustView()
         self._is_stale = True
         self._computed_ms = 0
         self._trust: Mapping[bytes, float] = {}
-        chains.on_records(self._hear)
-        chains.on_bulk(self._hear_bulk)
+        chains.on_records(self._on_records)
+        chains.on_bulk(self._on_bulk)
         chains.on_frozen(self._set_stale)
         chains.on_freed(self._set_stale)
-        chains.on_forgotten(self._forgotten)
+        chains.on_forgotten(self._on_evicted)
         circle.on_changed(lambda _: self._set_stale())
 
     async def run(self) -> None:
-        """Look at all trades held here, then at those that change, until cancelled."""
-        self._look_later(self._chains.reader.trades(0))
+        """Index all stored trades, and then each trade that changes, until cancelled."""
+        self._enqueue(self._chains.reader.trades(0))
         while True:
             while self._pending:
                 for __ in range(min(REPUTATION_SLICE, len(self._pending))):
-                    self._look_at(self._pending.popitem()[0])
+                    self._index_trade(self._pending.popitem()[0])
                 await trio.sleep(BULK_PAUSE_S)
             await self._wakeup.wait()
             self._wakeup = trio.Event()
 
     @property
     def trust(self) -> Mapping[bytes, float]:
-        """Author -> trust from 0 to 1, as matching takes it."""
+        """Maps each author to a trust score from 0 to 1, for ranking matches."""
         self._current_view()
         return self._trust
 
     def of(self, author: bytes) -> Reputation:
-        """Return the reputation of whoever `author` is a device of, and what it rests on."""
-        seen, own = self._current_view(), self._circle.own
+        """Return the reputation of the person who owns the device `author`, with its evidence."""
+        trust_view, own = self._current_view(), self._web_of_trust.own
         return of_person(
-            [reputation(one, self._dealings, seen, own) for one in self._devices_of(author)],
+            [
+                reputation(device, self._dealings, trust_view, own)
+                for device in self._devices_of(author)
+            ],
             self._chains.reader.person_of,
         )
 
     def given_by(self, author: bytes, kind_of: Callable[[Offer], str]) -> list[GivenKind]:
-        """Return what `author`'s person has given by its kind, in the newest fulfilled trades.
+        """Summarise by product type what a person supplied in their latest fulfilled trades.
 
         Args:
-            author: one of its devices.
-            kind_of: tells the kind of an offer.
+            author: any device of that person.
+            kind_of: returns the product type of an offer.
         """
         devices = self._devices_of(author)
-        dated = {
+        time_by_trade = {
             trade_id: at_ms
             for device in devices
             for trades in self._dealings.partners(device).values()
@@ -208,29 +222,32 @@ class Reputations:
         }
 
         def kinds_in(trade_id: bytes) -> set[str]:
-            with suppress(RefusedError):  # what is held no longer says nothing
+            with suppress(RefusedError):  # ignore a trade that is no longer stored
                 legs = fold_of(self._chains, trade_id, self._clock()).legs
                 lots = (leg.lot for leg in legs if leg.lister in devices)
-                said = (said_in(self._chains.reader.record(lot)) for lot in lots)
-                return {kind_of(offer) for offer in said if isinstance(offer, Offer)}
+                payloads = (said_in(self._chains.reader.record(lot)) for lot in lots)
+                return {kind_of(offer) for offer in payloads if isinstance(offer, Offer)}
             return set()
 
-        newest = sorted(dated, key=lambda trade_id: (-dated[trade_id], trade_id))
+        newest = sorted(time_by_trade, key=lambda trade_id: (-time_by_trade[trade_id], trade_id))
         return by_kind(newest[:GIVEN_TRADES_MAX], self.of(author).ratings, kinds_in)
 
     def _devices_of(self, author: bytes) -> list[bytes]:
-        """Return an author, then the other devices of its person."""
+        """Return `author`, followed by its owner's other devices."""
         reader = self._chains.reader
         person = reader.person_of(author)
         devices = reader.devices(person) if person != author else ()
-        return [author, *(one.key for one in devices if one.begun and one.key != author)]
+        return [
+            author,
+            *(device.key for device in devices if device.begun and device.key != author),
+        ]
 
-    def _in_use(self, author: bytes) -> list[bytes]:
-        """Return the devices of an author's person that are neither sealed nor frozen."""
-        return [one for one in self._devices_of(author) if not self._chains.is_closed(one)]
+    def _active_devices(self, author: bytes) -> list[bytes]:
+        """Return the devices of `author`'s owner that are neither revoked nor frozen."""
+        return [device for device in self._devices_of(author) if not self._chains.is_closed(device)]
 
     def called_off_by(self, author: bytes) -> list[CalledOff]:
-        """Return the agreed trades that `author`'s person called off, as far as they are held."""
+        """Return the stored trades that `author`'s owner called off after acceptance."""
         devices = self._devices_of(author)
         return [
             CalledOff(trade_id, mark.before_ms)
@@ -240,33 +257,38 @@ class Reputations:
         ]
 
     def on_time_over(self, put_off: Callable[[Trade], int | None]) -> None:
-        """Have a time of own trades be over only at the later one that `put_off` gives."""
-        self._put_off = put_off
+        """Set the function that returns the postponed deadline of one of this device's trades.
+
+        A trade then counts as overdue only after that time. `put_off` returns Unix milliseconds, or
+        None if the deadline was not postponed.
+        """
+        self._postponed_until = put_off
 
     def marks_in(self, trade: Trade) -> list[Mark]:
-        """Return what has not gone as agreed in a trade so far, and whether it was put right."""
-        found = marks_in(self._chains, trade, self._put_off(trade))
-        return self._so_far(trade.propose.at_ms, found)
+        """Return a trade's deviations from the agreement so far, and whether each was resolved."""
+        marks = marks_in(self._chains, trade, self._postponed_until(trade))
+        return self._effective_marks(trade.propose.at_ms, marks)
 
     def marks_beside(self, author: bytes) -> list[Mark]:
-        """Return the marks beside `author`'s person, as far as the trades are held here.
+        """Return the marks (late returns, no-shows, short deliveries) of `author`'s owner.
 
-        Another day on which others have agreed is known to them alone.
+        Only stored trades count. A postponement agreed between other people is private to them, and
+        so cannot be taken into account.
         """
-        found: list[Mark] = []
+        collected: list[Mark] = []
         devices = set(self._devices_of(author))
         for trade_id, (at_ms, is_own, marks) in self._marked.items():
             if not any(devices.intersection(mark.parties) for mark in marks):
                 continue
             if is_own:
-                # What is held no longer says nothing.
+                # Ignore a trade that is no longer stored.
                 with suppress(RefusedError):
-                    found += self.marks_in(fold_of(self._chains, trade_id, self._clock()))
+                    collected += self.marks_in(fold_of(self._chains, trade_id, self._clock()))
             else:
-                found += self._so_far(at_ms, marks)
-        return [mark for mark in found if devices.intersection(mark.parties)]
+                collected += self._effective_marks(at_ms, marks)
+        return [mark for mark in collected if devices.intersection(mark.parties)]
 
-    def _so_far(self, proposed_ms: int, marks: Iterable[Mark]) -> list[Mark]:
+    def _effective_marks(self, proposed_ms: int, marks: Iterable[Mark]) -> list[Mark]:
         now_ms = self._clock()
         return [
             mark._replace(is_put_right=mark.is_put_right or self._have_met(mark, proposed_ms))
@@ -275,7 +297,7 @@ class Reputations:
         ]
 
     def _have_met(self, mark: Mark, proposed_ms: int) -> bool:
-        """Tell whether those who did not meet have finished a trade that was proposed later."""
+        """Return whether the parties to a no-show have since fulfilled a later trade together."""
         return mark.kind is MarkKind.NOBODY_CAME and all(
             any(
                 at_ms > proposed_ms
@@ -287,19 +309,20 @@ class Reputations:
 
     def _current_view(self) -> TrustView:
         now_ms = self._clock()
-        # Lots arrive by the hundred and each asks, but a view of a city takes a tenth of a second.
+        # Rate-limited: listings arrive by the hundred and each one queries trust, but recomputing
+        # it for a city takes 0.1 s.
         if self._is_stale and not 0 <= now_ms - self._computed_ms < REPUTATION_AGAIN_MS:
             self._is_stale, self._computed_ms = False, now_ms
-            own = self._circle.own
+            own = self._web_of_trust.own
             reached = view(
                 own, self._dealings, self._chains.reader.vouched_by, self._chains.is_frozen
             )
-            self._view = with_devices(reached, self._in_use, own)
-            self._trust = {who: trust / WHOLE for who, trust in self._view.trust.items()}
+            self._view = with_devices(reached, self._active_devices, own)
+            self._trust = {author: trust / WHOLE for author, trust in self._view.trust.items()}
         return self._view
 
-    def _look_at(self, trade_id: bytes) -> None:
-        said: dict[bytes, int] = {}
+    def _index_trade(self, trade_id: bytes) -> None:
+        stars_by_author: dict[bytes, int] = {}
         self._called_off.pop(trade_id, None)
         self._marked.pop(trade_id, None)
         try:
@@ -311,18 +334,20 @@ class Reputations:
             if marks and len(self._marked) < MARKED_MAX:
                 is_own = self._chains.author in trade.parties()
                 self._marked[trade_id] = _Marked(trade.propose.at_ms, is_own, marks)
-            found = tuple(dealings_in(trade))
-            said = {rating.author: rating.stars for rating in ratings_of(self._chains, trade)}
+            dealings = tuple(dealings_in(trade))
+            stars_by_author = {
+                rating.author: rating.stars for rating in ratings_of(self._chains, trade)
+            }
         except RefusedError:
-            found = ()  # its proposal is not held here, or no longer
-        if found and len(self._dealings) >= DEALINGS_MAX:
+            dealings = ()  # the proposal is not stored, or was deleted
+        if dealings and len(self._dealings) >= DEALINGS_MAX:
             return
-        is_new = self._dealings.note(trade_id, found)
-        if self._dealings.rate(trade_id, said if found else {}) or is_new:
+        is_new = self._dealings.note(trade_id, dealings)
+        if self._dealings.rate(trade_id, stars_by_author if dealings else {}) or is_new:
             self._set_stale()
 
-    def _hear(self, records: Sequence[Record]) -> None:
-        self._look_later(
+    def _on_records(self, records: Sequence[Record]) -> None:
+        self._enqueue(
             trade_of(record.entry)
             for record in records
             if record.entry.body.type in TRADE_TYPES | {EntryType.RATING}
@@ -330,16 +355,16 @@ class Reputations:
         if any(record.entry.body.type == EntryType.VOUCH for record in records):
             self._set_stale()
 
-    async def _hear_bulk(self, places: Places) -> None:
-        self._look_later(places.trades)
+    async def _on_bulk(self, places: Places) -> None:
+        self._enqueue(places.trades)
         self._set_stale()
 
-    def _forgotten(self, _gone: Forgotten) -> None:
+    def _on_evicted(self, _gone: Forgotten) -> None:
         self._set_stale()
 
     def _set_stale(self, _author: bytes = b"") -> None:
         self._is_stale = True
 
-    def _look_later(self, trades: Iterable[bytes]) -> None:
+    def _enqueue(self, trades: Iterable[bytes]) -> None:
         self._pending.update(dict.fromkeys(trades))
         self._wakeup.set()

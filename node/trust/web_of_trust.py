@@ -1,11 +1,11 @@
-"""Trusted people: who is vouched for, as seen from this device; and whom the person has blocked.
+"""The web of trust as seen from this device, and the authors whom the user has blocked.
 
-`ledger.reputation` computes it from four sources: the person's own devices, the people they follow,
-those with whom a trade was settled, and the vouches of everybody reached so. How many entries of an
-author's chain are stored here (its share) depends on it.
+`ledger.reputation` computes the web from four sources: the user's own devices, the people the user
+follows, the parties of settled trades, and the vouches of everyone reached that way. An author's
+place in the web determines its *share*, the number of entries of its chain that this node stores.
 
-The parties of an open trade that binds this device have a full share until its end, whoever they
-are; nobody is trusted because of them.
+The parties of an open trade that binds this device have an unlimited share until the trade ends,
+whoever they are. That does not make them, or anyone they vouch for, trusted.
 """
 
 from __future__ import annotations
@@ -33,20 +33,23 @@ from passby.protocol.payloads import Vouched, encode_payload
 from passby.protocol.trade import OPEN_STATES, Trade, TradeState
 
 TRUST_AGAIN_S: Final = 1.0
-"""The least time between two computations of who is vouched for: a few milliseconds each."""
+"""Minimum seconds between background recomputations of the web of trust.
+
+Each takes a few milliseconds.
+"""
 
 log = logging.getLogger(__name__)
 
 
 class WebOfTrust:
-    """The people this device trusts, and how much of each author's chain it stores.
+    """The authors whom this device trusts, and how much of each author's chain it stores.
 
     Args:
-        chains: reads vouches, tells of new ones, appends own ones.
-        person: the root of this device's person. None on a trip: whoever asks neighbours for the
-            person's other devices, or for those they vouch for, shows whose device this is.
-        is_blocked: whether the person has blocked an author. Whoever changes what it returns calls
-            `blocked`.
+        chains: the ledger, from which vouches are read and to which ours are appended.
+        person: the user's root public key. None on a trip device, because asking peers for the
+            user's other devices, or for the people they vouch for, would reveal its owner.
+        is_blocked: returns whether the user has blocked an author. Call `blocked` when its result
+            changes.
     """
 
     def __init__(
@@ -57,32 +60,32 @@ class WebOfTrust:
     ) -> None:
         self._is_blocked = is_blocked
         self._chains = chains
-        self._person = person
+        self._own_root = person
         self._own = {chains.author}
         self._others: set[bytes] = set()
-        """Authors known here to be devices of other people."""
+        """The authors that are known to be other people's devices."""
         self._followed: frozenset[bytes] = frozenset()
         self._settled: dict[bytes, None] = {}
-        self._engaged: dict[bytes, frozenset[bytes]] = {}
-        """Open trade that binds this device -> its other parties."""
-        self._binding: frozenset[bytes] = frozenset()
-        """All those parties."""
+        self._open_trade_parties: dict[bytes, frozenset[bytes]] = {}
+        """The other parties of each open trade that binds this device, by trade id."""
+        self._bound_parties: frozenset[bytes] = frozenset()
+        """The other parties of all open trades that bind this device."""
         self._shares: Mapping[bytes, int] = {}
         self._wakeup = trio.Event()
         self.on_changed = Callbacks[Callable[[Sequence[bytes]], None]]()
         """Called with the authors whose share has changed."""
-        chains.on_records(self._heard)
-        chains.on_bulk(self._heard_bulk)
-        chains.on_frozen(self._stale)
-        chains.on_freed(self._stale)
+        chains.on_records(self._on_records)
+        chains.on_bulk(self._on_bulk)
+        chains.on_frozen(self._schedule_recompute)
+        chains.on_freed(self._schedule_recompute)
         chains.on_forgotten(lambda gone: self._others.difference_update(gone.authors))
         self._compute()
 
-    # --- asking ----------------------------------------------------------------------
+    # --- queries ---------------------------------------------------------------------
 
     def share(self, author: bytes) -> int:
-        """Return how many entries of the author's chain are stored here, SEQ_MAX for all."""
-        if author in self._own or author in self._binding:
+        """Return how many entries of the author's chain may be stored. `SEQ_MAX` means all."""
+        if author in self._own or author in self._bound_parties:
             return SEQ_MAX
         if self._is_blocked(author):
             return 0
@@ -91,14 +94,18 @@ class WebOfTrust:
         return self._shares.get(author, UNVOUCHED_ENTRIES)
 
     def has(self, author: bytes) -> bool:
-        """Tell whether an author is trusted: own, followed or vouched for, and not frozen."""
-        known = author in self._own or author in self._followed or author in self._shares
-        return known and not self._is_excluded(author)
+        """Return whether an author is trusted.
+
+        That means one of the user's devices, followed or vouched for, and neither frozen nor
+        blocked.
+        """
+        is_member = author in self._own or author in self._followed or author in self._shares
+        return is_member and not self._is_excluded(author)
 
     def is_near(self, author: bytes) -> bool:
-        """Tell whether this person vouches for or follows an author, or has traded with it.
+        """Return whether the user directly vouches for, follows or has traded with an author.
 
-        Authors that only others vouch for may all be keys of one and the same neighbour.
+        Authors that only other people vouch for could all be keys of a single person.
         """
         return self._shares.get(author) == VOUCHED_ENTRIES and not self._is_excluded(author)
 
@@ -106,38 +113,39 @@ class WebOfTrust:
         return self._chains.is_frozen(author) or self._is_blocked(author)
 
     def is_bound_to(self, author: bytes) -> bool:
-        """Tell whether an author is a party of an open trade that binds this device."""
-        return author in self._binding
+        """Return whether an author is a party to an open trade that binds this device."""
+        return author in self._bound_parties
 
     def blocked(self, authors: Iterable[bytes]) -> None:
-        """Note that these authors are blocked now, or no longer."""
+        """Recompute the web of trust after these authors were blocked or unblocked."""
         self._compute()
-        self._tell(authors)
+        self._notify(authors)
 
     def members(self) -> list[bytes]:
-        """Return the person's known devices, then all who are vouched for."""
+        """Return the user's known devices, followed by all vouched authors."""
         return [*self._own, *self._shares]
 
     def vouched_for(self) -> list[bytes]:
-        """Return for whom this device vouches, in the order of the vouches."""
+        """Return the authors that this device vouches for, in the order of its vouches."""
         return self._chains.reader.vouched_by(self._chains.author)
 
     @property
     def own(self) -> frozenset[bytes]:
-        """The person's devices that are known here."""
+        """The keys of the user's known devices, including this one."""
         return frozenset(self._own)
 
     @property
     def shares(self) -> Mapping[bytes, int]:
-        """Author -> share, of all who are vouched for."""
+        """Maps each vouched author to its share, the number of its entries that may be stored."""
         return self._shares
 
-    # --- what trust is made of -------------------------------------------------------
+    # --- updates ---------------------------------------------------------------------
 
     async def vouch(self, author: bytes, *, stands: bool, token: bytes | None = None) -> None:
-        """Vouch for an author in the own chain, or take that back, unless it is so already.
+        """Append a vouch for `author`, or withdraw one if `stands` is false.
 
-        With an invite's token the entry is written in any case: that marks the token as used.
+        Does nothing if that would change nothing. With an invite's `token`, the entry is always
+        appended, because it marks the token as redeemed.
         """
         if token is None and (author in self.vouched_for()) == stands:
             return
@@ -146,113 +154,118 @@ class WebOfTrust:
         await self._chains.say(lambda _at_ms: [draft])
 
     def follow(self, authors: Iterable[bytes]) -> None:
-        """Note that these authors, and no others, are followed."""
-        before, self._followed = self._followed, frozenset(authors)
+        """Replace the set of authors that the user follows."""
+        previous, self._followed = self._followed, frozenset(authors)
         self._compute()
-        self._tell(before ^ self._followed)
+        self._notify(previous ^ self._followed)
 
     def meet(self, author: bytes) -> None:
-        """Find out whether an author that is new here is one of the person's own devices."""
-        if self._person is None or author in self._own or author in self._others:
+        """Check whether a newly seen author is one of the user's devices, and add it if so."""
+        if self._own_root is None or author in self._own or author in self._others:
             return
         person = self._chains.reader.person_of(author)
-        if person not in (author, self._person):
-            # Whose device it is never changes, so this need not be asked again.
+        if person not in (author, self._own_root):
+            # A device's owner never changes, so this result can be cached.
             self._others.add(author)
-        elif person == self._person:
+        elif person == self._own_root:
             self._own.add(author)
             self._compute()
-            self._tell([author])
+            self._notify([author])
 
     def see_trade(self, trade: Trade) -> None:
-        me = self._chains.author
-        others = frozenset(trade.parties()) - {me}
-        written = trade.taker == me or any(leg.reserves for leg in trade.legs if leg.lister == me)
+        own_author = self._chains.author
+        others = frozenset(trade.parties()) - {own_author}
+        is_bound = trade.taker == own_author or any(
+            leg.reserves for leg in trade.legs if leg.lister == own_author
+        )
         if trade.state is TradeState.SETTLED and not others <= self._settled.keys():
             self._settled.update(dict.fromkeys(sorted(others)))
             self._compute()
-        if written and trade.state in OPEN_STATES:
-            self._engaged[trade.id] = others
-        elif self._engaged.pop(trade.id, None) is None:
+        if is_bound and trade.state in OPEN_STATES:
+            self._open_trade_parties[trade.id] = others
+        elif self._open_trade_parties.pop(trade.id, None) is None:
             return
-        before = self._binding
-        self._binding = frozenset().union(*self._engaged.values())
-        self._tell(before ^ self._binding)
+        previous = self._bound_parties
+        self._bound_parties = frozenset().union(*self._open_trade_parties.values())
+        self._notify(previous ^ self._bound_parties)
 
-    def _heard(self, records: Sequence[Record]) -> None:
-        vouches = [r.entry.author for r in records if r.entry.body.type == EntryType.VOUCH]
-        if self._own.intersection(vouches):
+    def _on_records(self, records: Sequence[Record]) -> None:
+        vouchers = [
+            record.entry.author for record in records if record.entry.body.type == EntryType.VOUCH
+        ]
+        if self._own.intersection(vouchers):
             self._compute()
-        elif any(author in self._shares or author in self._followed for author in vouches):
+        elif any(author in self._shares or author in self._followed for author in vouchers):
             self._wakeup.set()
 
-    async def _heard_bulk(self, _places: Places) -> None:
+    async def _on_bulk(self, _places: Places) -> None:
         self._wakeup.set()
 
-    def _stale(self, _author: bytes) -> None:
+    def _schedule_recompute(self, _author: bytes) -> None:
         self._wakeup.set()
 
     async def run(self) -> None:
-        """Compute trust again after changes, at most every TRUST_AGAIN_S, until cancelled."""
+        """Recompute the web after changes, at most every `TRUST_AGAIN_S`, until cancelled."""
         while True:
             await self._wakeup.wait()
             self._wakeup = trio.Event()
             try:
                 self._compute()
             except DamagedError as error:
-                # The result of before counts until the chain is repaired.
+                # The previous result stays in use until the chain is repaired.
                 log.warning("cannot find out who is vouched for: %s", error)
             await trio.sleep(TRUST_AGAIN_S)
 
     def _compute(self) -> None:
-        before = self._shares
+        previous = self._shares
         self._shares = shares(
             self._own,
             [*self._followed, *self._settled],
             self._chains.reader.vouched_by,
             self._is_excluded,
         )
-        self._tell(
+        self._notify(
             author
-            for author in before.keys() | self._shares.keys()
-            if before.get(author) != self._shares.get(author)
+            for author in previous.keys() | self._shares.keys()
+            if previous.get(author) != self._shares.get(author)
         )
 
-    def _tell(self, authors: Iterable[bytes]) -> None:
+    def _notify(self, authors: Iterable[bytes]) -> None:
         changed = sorted(authors)
         if changed:
-            for tell in self.on_changed:
-                tell(changed)
+            for callback in self.on_changed:
+                callback(changed)
 
 
-# Blocking: the person no longer sees somebody.
+# Blocking: hiding another person from the user.
 #
-# No new entries of a blocked author are stored, its lots disappear from the books, its messages are
-# refused, and its nodes may not connect. Nobody is told. Neighbours that pass its entries on are
-# not punished: they may think otherwise. One exception: while a trade is open that binds this
-# device, the other parties are heard until its end, so that the person can keep a promise.
+# A blocked author's new entries are not stored, its listings leave the order books, its messages
+# are refused and its nodes may not connect. No one is notified. Peers that forward its entries are
+# not penalised, because their users may judge differently. There is one exception: the other
+# parties of an open trade that binds this device are heard until it ends, so that the user can keep
+# their promise.
 
 
 class BlockedAuthors:
-    """The authors that are blocked: named devices, and all devices of named persons.
+    """The set of blocked authors: individually blocked devices, and all devices of blocked people.
 
-    It must subscribe to `chains` before the market does, so that a new device of a blocked person
-    is blocked before its lots reach a book.
+    It must subscribe to `chains` before the market does, so that a blocked person's new device is
+    blocked before its listings reach an order book.
     """
 
     def __init__(self, chains: Chains, blocked: Blocklist) -> None:
         self._chains = chains
         self.blocked = blocked
         self._roots: dict[bytes, Block] = {}
-        self._named: dict[bytes, Block] = {}
+        self._blocked_devices: dict[bytes, Block] = {}
         self._authors: dict[bytes, Block] = {}
-        self._neighbours: dict[PeerId, bytes] = {}
+        self._peer_authors: dict[PeerId, bytes] = {}
         self.on_changed = Callbacks[Callable[[frozenset[bytes]], None]]()
-        """Called with authors that are blocked now and were not, or the other way round."""
+        """Called with the authors that have just been blocked or unblocked."""
         self.is_needed: Callable[[bytes], bool] = lambda _author: False
-        """Whether a blocked author's node may stay connected, because of an open trade."""
+        """Returns whether a blocked author's node may stay connected for an open trade."""
         self._compute()
-        blocked.on_changed(self._compute_and_tell)
+        blocked.on_changed(self._recompute_and_notify)
         chains.on_heads(self._block_new_devices)
 
     def has(self, author: bytes) -> bool:
@@ -263,59 +276,64 @@ class BlockedAuthors:
         return frozenset(self._authors)
 
     def introduced(self, peer: PeerId, author: bytes | None) -> None:
-        """Note whose node a neighbour says it is; None once it has gone."""
-        self._neighbours.pop(peer, None)
+        """Record the device key that a peer claims, and block the peer if that key is blocked.
+
+        Pass None as `author` when the peer has disconnected.
+        """
+        self._peer_authors.pop(peer, None)
         if author is not None:
-            self._neighbours[peer] = author
+            self._peer_authors[peer] = author
             self._block_peers((author,))
 
     def author_at(self, peer: PeerId) -> bytes | None:
-        """Return which chain a connected peer says is its own."""
-        return self._neighbours.get(peer)
+        """Return the device key that a connected peer claims, or None if it has claimed none."""
+        return self._peer_authors.get(peer)
 
     def _block_peers(self, authors: Iterable[bytes]) -> None:
-        """Block the connected nodes of those of `authors` that are blocked."""
-        asked = set(authors)
-        for peer, author in list(self._neighbours.items()):
+        """Block the connected peers of any of `authors` that are blocked."""
+        candidates = set(authors)
+        for peer, author in list(self._peer_authors.items()):
             block = self._authors.get(author)
-            if author in asked and block is not None and not self.is_needed(author):
+            if author in candidates and block is not None and not self.is_needed(author):
                 try:
                     self.blocked.note_peer(block, peer)
                 except LocalError as error:
                     log.warning("the node of somebody you blocked stays connected: %s", error)
 
     def _compute(self) -> frozenset[bytes]:
-        """Find out who is blocked; return the authors for whom that has changed."""
-        before = self._authors.keys()
+        """Recompute the blocked authors, and return those whose status has changed."""
+        previous = self._authors.keys()
         keys = {block: _key(block.value) for block in self.blocked.all()}
         self._roots = {key: block for block, key in keys.items() if key and block.kind == "person"}
-        self._named = {key: block for block, key in keys.items() if key and block.kind == "author"}
-        self._authors = dict(self._named)
+        self._blocked_devices = {
+            key: block for block, key in keys.items() if key and block.kind == "author"
+        }
+        self._authors = dict(self._blocked_devices)
         for root, block in self._roots.items():
             for device in self._chains.reader.devices(root):
                 self._authors[device.key] = block
         self._authors.pop(self._chains.author, None)
-        return frozenset(before ^ self._authors.keys())
+        return frozenset(previous ^ self._authors.keys())
 
-    def _compute_and_tell(self) -> None:
-        self._tell(self._compute())
+    def _recompute_and_notify(self) -> None:
+        self._notify(self._compute())
 
     def _block_new_devices(self, authors: Iterable[bytes]) -> None:
-        """Block those of `authors` that turn out to be devices of a blocked person."""
+        """Block any of `authors` that turn out to be devices of a blocked person."""
         if not self._roots:
             return
-        fresh: set[bytes] = set()
+        newly_blocked: set[bytes] = set()
         for author in authors:
             if author not in self._authors and author != self._chains.author:
                 block = self._roots.get(self._chains.reader.person_of(author))
                 if block is not None:
                     self._authors[author] = block
-                    fresh.add(author)
-        self._tell(frozenset(fresh))
+                    newly_blocked.add(author)
+        self._notify(frozenset(newly_blocked))
 
-    def _tell(self, changed: frozenset[bytes]) -> None:
-        for tell in self.on_changed if changed else ():
-            tell(changed)
+    def _notify(self, changed: frozenset[bytes]) -> None:
+        for callback in self.on_changed if changed else ():
+            callback(changed)
         if changed:
             self._block_peers(changed)
 

@@ -1,4 +1,4 @@
-"""A backup and 24 words, as somebody gives them to a page."""
+"""Open a backup from the restore form, and parse the recovery phrase entered with it."""
 
 from __future__ import annotations
 
@@ -25,11 +25,12 @@ from passby.protocol.keys import SigningKey, root_from_words
 
 
 class UploadedBackup(NamedTuple):
-    """A backup that is open.
+    """A decrypted backup from the restore form, with the root key that decrypted it.
 
     Attributes:
-        words: the 24 that have opened it.
-        unwritten: the same if the file or this home had them, as on no paper yet; else "".
+        words: the recovery phrase that decrypted the backup.
+        unwritten: the same phrase if it came from the backup file or this data directory, which
+            means that the user has not written it down yet. Otherwise "".
     """
 
     backup: Backup
@@ -38,7 +39,7 @@ class UploadedBackup(NamedTuple):
     unwritten: str
 
     def told(self, now_ms: int) -> dict[str, str]:
-        """Return what the page says of it once it is back."""
+        """Return the template values that describe this backup on the "restored" page."""
         return {
             "name": self.backup.config.name,
             "when": formatting.ago(self.backup.made_at_ms, now_ms, local_zone()),
@@ -48,41 +49,43 @@ class UploadedBackup(NamedTuple):
 
 
 def typed_words(text: str) -> str:
-    """Return 24 words as they are copied from paper: with numbers, commas or capitals, too.
+    """Normalise a typed recovery phrase, ignoring numbering, punctuation and capitals.
 
     Raises:
-        UsageError: how many there are instead, or which one is misspelt.
+        UsageError: the phrase does not have 24 words, or a word is not in the BIP-39 list.
     """
-    found = re.findall(r"[^\W\d_]+", text.lower())
-    if len(found) != WORDS:
+    words = re.findall(r"[^\W\d_]+", text.lower())
+    if len(words) != WORDS:
         raise UsageError(
-            gettext_plural(len(found), "That is {number} word.", "These are {number} words."),
+            gettext_plural(len(words), "That is {number} word.", "These are {number} words."),
             _("Type all 24 from your paper, in their order."),
         )
-    known = Mnemonic("english").wordlist
-    for number, word in enumerate(found, 1):
-        if word not in known:
+    wordlist = Mnemonic("english").wordlist
+    for number, word in enumerate(words, 1):
+        if word not in wordlist:
             raise UsageError(
                 _("Word {number} cannot be “{word}”.", number=number, word=word[:40]),
                 _("Look at the words again, and compare."),
             )
-    return " ".join(found)
+    return " ".join(words)
 
 
 async def opened(file: bytes, form: Mapping[str, str], kept: str = "") -> UploadedBackup:
-    """Open the backup that the form of `restore_fields.html` brings, or says who keeps.
+    """Decrypt the backup uploaded with the form in `restore_fields.html`.
+
+    If no file was uploaded, the backup is fetched from the neighbour whose link is in the form.
 
     Args:
-        file: as it was sent; empty for none.
-        form: the other fields.
-        kept: the words that this home still has, for whoever types none.
+        file: the uploaded file, or empty bytes if there is none.
+        form: the other form fields.
+        kept: the recovery phrase still stored in this data directory, used if none was typed.
 
     Raises:
-        LocalError: what is wrong with the file, the words or the neighbour.
+        LocalError: the file or the phrase is invalid, or the neighbour cannot supply the backup.
     """
-    within, raw = parted(file)
-    keeper = "" if file else Invite.link_in(form.get("keeper", ""))
-    if not file and not Invite.is_link(keeper):
+    embedded_phrase, raw = parted(file)
+    host_link = "" if file else Invite.link_in(form.get("keeper", ""))
+    if not file and not Invite.is_link(host_link):
         raise UsageError(
             _("Which copy shall come back?"),
             _("Choose its file, or paste the link of a neighbour who keeps one."),
@@ -92,15 +95,15 @@ async def opened(file: bytes, form: Mapping[str, str], kept: str = "") -> Upload
             _("This file is no copy of a home."),
             _("Look for one whose name ends in “.backup”."),
         )
-    said = typed_words(within or form.get("words", "").strip() or kept)
-    root, peers = root_from_words(said), list[str]()
-    if keeper:
-        fetched = await trio.to_thread.run_sync(fetch_backup_from, keeper, root)
+    phrase = typed_words(embedded_phrase or form.get("words", "").strip() or kept)
+    root, peers = root_from_words(phrase), list[str]()
+    if host_link:
+        fetched = await trio.to_thread.run_sync(fetch_backup_from, host_link, root)
         raw, peers = fetched.data, [fetched.address]
     backup = await trio.to_thread.run_sync(Backup.open, raw, root)
     backup = replace(backup, peers=(*peers, *backup.peers))
     backup = apply_restore_hooks(backup)
-    if within:  # it needs no words, so anybody may have sent it
+    if embedded_phrase:  # the file opens without the user's phrase, so anyone could have made it
         config = msgspec.structs.replace(backup.config, notify_command=None, stock_folder=None)
         backup = replace(backup, config=config)
-    return UploadedBackup(backup, root, said, said if within or said == kept else "")
+    return UploadedBackup(backup, root, phrase, phrase if embedded_phrase or phrase == kept else "")

@@ -1,6 +1,7 @@
-"""What the fields of a form say about a thing, before neighbours hear of it.
+"""Parse the listing form into a draft listing and a preview, before anything is published.
 
-Browsers send the form while somebody types, and again with its button. Both read it here.
+The browser submits the form while the user types, and again when the user presses its button. Both
+kinds of request are parsed here.
 """
 
 from __future__ import annotations
@@ -20,22 +21,23 @@ from passby.node.web.request_context import RequestContext, shown_error
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
-_READ: Final = ("amount", "price", "until", "window", "place", "measure")
-"""Fields that the local API reads beside the words."""
+_PARSED_FIELDS: Final = ("amount", "price", "until", "window", "place", "measure")
+"""The form fields that are passed to the parsing API in addition to the free-text description."""
 
 
 class Understood(NamedTuple):
-    """What a form says.
+    """The result of parsing the listing form: a draft listing, its preview and any errors.
 
     Attributes:
-        lot: for the local API, None where the words cannot be read or mean two things.
-        view: as a neighbour sees it.
-        said: the same in a few words.
-        much, price, until, meeting: what is taken where the field of that name is empty.
-        every_s: after how many seconds it comes again.
-        notes: what was guessed.
-        readings: what the words may mean, to choose from.
-        faults: what is wrong, by the name of the field.
+        lot: the draft listing as API JSON, or None if the text is empty, unreadable or ambiguous.
+        view: the listing as a neighbour would see it.
+        said: a short text summary of the listing.
+        much, price, until, meeting: the amount, price, end and pickup window, as display text.
+        These apply when the corresponding field is left empty.
+        every_s: the interval in seconds at which the listing repeats, or None.
+        notes: the assumptions that the parser made.
+        readings: the possible interpretations of ambiguous text, for the user to choose from.
+        faults: the validation errors, keyed by field name.
     """
 
     lot: dict[str, Any] | None = None
@@ -54,88 +56,99 @@ class Understood(NamedTuple):
 async def understood(
     visit: RequestContext, typed: Mapping[str, str], side: str, *, lend: bool | None = None
 ) -> Understood:
-    """Return what the fields of a form say."""
-    body = {key: typed[key] for key in _READ if typed.get(key, "").strip()}
-    usual = formatting.until(visit.now_ms + LISTED_FOR_S * 1000, visit.now_ms, visit.zone)
-    if not (said := typed.get("what", "").strip()):
-        return Understood(until=usual)
+    """Parse the listing form's fields into a draft listing, a preview and validation errors."""
+    body = {key: typed[key] for key in _PARSED_FIELDS if typed.get(key, "").strip()}
+    default_until = formatting.until(visit.now_ms + LISTED_FOR_S * 1000, visit.now_ms, visit.zone)
+    if not (description := typed.get("what", "").strip()):
+        return Understood(until=default_until)
     try:
-        found = await visit.ask(visit.node.understood.lot, words=said, side=side, lend=lend, **body)
+        parsed = await visit.ask(
+            visit.node.understood.lot, words=description, side=side, lend=lend, **body
+        )
     except LocalError as error:
-        return Understood(until=usual, faults={"what": shown_error(error)})
-    lot, faults = found["lot"], found.get("faults", {})
+        return Understood(until=default_until, faults={"what": shown_error(error)})
+    lot, errors = parsed["lot"], parsed.get("faults", {})
     if lot is None:
-        return Understood(until=usual, readings=tuple(found["readings"]))
+        return Understood(until=default_until, readings=tuple(parsed["readings"]))
     if text := typed.get("text", "").strip():
         lot["text"] = text
     if pictures := typed.get("pictures", "").split():
         lot["pictures"] = pictures
     if side == "offer":
-        faults = {**faults, **_bounded(lot, typed)}
-    if lot["name"].partition(" ")[0].islower():  # and no "iPhone"
+        errors = {**errors, **_apply_limits(lot, typed)}
+    if lot["name"].partition(" ")[0].islower():  # capitalise the name, but leave "iPhone" alone
         lot["name"] = lot["name"][:1].upper() + lot["name"][1:]
-    return _shown(visit, typed, lot, found, faults, usual)
+    return _build_preview(visit, typed, lot, parsed, errors, default_until)
 
 
-def _bounded(lot: dict[str, Any], typed: Mapping[str, str]) -> dict[str, dict[str, Any]]:
-    """Put into an offer how much one person gets, and for how long; return what is wrong."""
-    faults = {}
-    if share := typed.get("share", "").strip():
+def _apply_limits(lot: dict[str, Any], fields: Mapping[str, str]) -> dict[str, dict[str, Any]]:
+    """Set an offer's per-person limit and loan period from the form. Return errors by field."""
+    errors = {}
+    if share := fields.get("share", "").strip():
         lot["per_person"] = None
         with suppress(UsageError):
-            found = parse_amount(share)
-            lot["per_person"] = found.value if found.unit.value == lot["unit"] else None
+            parsed = parse_amount(share)
+            lot["per_person"] = parsed.value if parsed.unit.value == lot["unit"] else None
         if not lot["per_person"]:
-            whole = formatting.amount(lot["amount"], lot["unit"])
-            faults["share"] = {"message": _("Say which part of {whole}.", whole=whole)}
-    if lot.get("lent_s") and (days := typed.get("days", "").strip()):
+            total = formatting.amount(lot["amount"], lot["unit"])
+            errors["share"] = {"message": _("Say which part of {whole}.", whole=total)}
+    if lot.get("lent_s") and (days := fields.get("days", "").strip()):
         if re.fullmatch("[1-9][0-9]{0,2}", days):
             lot["lent_s"] = int(days) * 24 * 3600
         else:
-            faults["days"] = {"message": _("Give a number of days, from 1 to 999.")}
-    return faults
+            errors["days"] = {"message": _("Give a number of days, from 1 to 999.")}
+    return errors
 
 
-def _shown(
+def _build_preview(
     visit: RequestContext,
-    typed: Mapping[str, str],
+    fields: Mapping[str, str],
     lot: dict[str, Any],
-    found: dict[str, Any],
-    faults: Mapping[str, dict[str, Any]],
-    usual: str,
+    parsed: dict[str, Any],
+    errors: Mapping[str, dict[str, Any]],
+    default_until: str,
 ) -> Understood:
     now_ms, zone = visit.now_ms, visit.zone
-    seen = seen_by_others(lot, now_ms) | {"category": found["category"]}
-    if "price" not in lot and typed.get("way") == "sell":
-        seen["price"] = {**seen["price"], "minor": ANY_PRICE_MINOR}  # not said yet
-    view = thing_view(seen, now_ms, zone)
-    much = "" if lot["amount"] == 1 else formatting.amount(lot["amount"], lot["unit"])
-    said = found["understood"][1]
-    if much and not typed.get("amount", "").strip() and said.startswith(f"{much} "):
-        much = said.removesuffix(" pc")  # "3 jars" says more than "3"
-    is_any = lot.get("price", {}).get("minor") == ANY_PRICE_MINOR
-    price = formatting.price_tag(seen, now_ms) if "price" in lot and not is_any else ""
-    until = formatting.until(lot["until_ms"], now_ms, zone) if "until_ms" in lot else usual
-    facts = [fact.text for fact in facts_of(seen, now_ms, zone)]
+    preview_lot = seen_by_others(lot, now_ms) | {"category": parsed["category"]}
+    if "price" not in lot and fields.get("way") == "sell":
+        preview_lot["price"] = {
+            **preview_lot["price"],
+            "minor": ANY_PRICE_MINOR,
+        }  # no price has been entered yet
+    view = thing_view(preview_lot, now_ms, zone)
+    amount_text = "" if lot["amount"] == 1 else formatting.amount(lot["amount"], lot["unit"])
+    parsed_amount = parsed["understood"][1]
+    if (
+        amount_text
+        and not fields.get("amount", "").strip()
+        and parsed_amount.startswith(f"{amount_text} ")
+    ):
+        amount_text = parsed_amount.removesuffix(" pc")  # "3 jars" is more informative than "3"
+    is_any_price = lot.get("price", {}).get("minor") == ANY_PRICE_MINOR
+    price = formatting.price_tag(preview_lot, now_ms) if "price" in lot and not is_any_price else ""
+    until = formatting.until(lot["until_ms"], now_ms, zone) if "until_ms" in lot else default_until
+    facts = [fact.text for fact in facts_of(preview_lot, now_ms, zone)]
     window = lot.get("window")
     return Understood(
         lot=lot,
         view=view,
-        said=". ".join([", ".join(part for part in (view.name, much, price) if part), *facts]),
-        much=much or "1",
+        said=". ".join(
+            [", ".join(part for part in (view.name, amount_text, price) if part), *facts]
+        ),
+        much=amount_text or "1",
         price=price,
         until=until,
         meeting=formatting.span(window["from_ms"], window["until_ms"], now_ms, zone)
         if window
         else "",
-        every_s=found["every_s"],
-        notes=tuple(found["notes"]),
-        faults={name: fault | {"hint": _hint(name)} for name, fault in faults.items()},
+        every_s=parsed["every_s"],
+        notes=tuple(parsed["notes"]),
+        faults={name: error | {"hint": _hint(name)} for name, error in errors.items()},
     )
 
 
 def _hint(field: str) -> str:
-    """Return how to fill in a field that cannot be read."""
+    """Return a hint on how to fill in a field that could not be parsed, or ""."""
     hints = {
         "amount": _("Write it like this: 3, a dozen, 200 ml"),
         "price": _("Write it like this: 4 euro, 2 euro each, 5 euro for all"),
@@ -148,8 +161,8 @@ def _hint(field: str) -> str:
 
 
 def seen_by_others(lot: dict[str, Any], now_ms: int) -> dict[str, Any]:
-    """Return a lot that is not listed yet as the local API shows one of a neighbour."""
-    free = {"minor": 0, "per_amount": lot["amount"] or 1, "currency": "EUR"}
+    """Add defaults to a draft listing so that it looks like a neighbour's listing in the API."""
+    zero_price = {"minor": 0, "per_amount": lot["amount"] or 1, "currency": "EUR"}
     return {
         **UNSAID,
         "way": None,
@@ -161,7 +174,7 @@ def seen_by_others(lot: dict[str, Any], now_ms: int) -> dict[str, Any]:
         "fits_yours": [],
         "category": "",
         "remaining": lot["amount"],
-        "price": free,
+        "price": zero_price,
         "until_ms": now_ms + LISTED_FOR_S * 1000,
         **lot,
     }

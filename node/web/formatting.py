@@ -1,4 +1,8 @@
-"""Money, times and ways as a page says them: "€ 3", "tomorrow at 17:30", "3 minutes' walk"."""
+"""Localised formatting of money, amounts, times and distances for the web app.
+
+Examples: "€ 3", "tomorrow at 17:30", "3 minutes' walk". Parameters that end in `_ms` are Unix times
+in milliseconds, and are displayed in the time zone `zone`.
+"""
 
 from __future__ import annotations
 
@@ -19,74 +23,87 @@ from passby.protocol.units import Unit
 
 _TABLES: Final = tables(__file__)
 
-_SIGNS: Final = {"EUR": "€", "USD": "$", "GBP": "£", "JPY": "¥"}
-_COMMA: Final = frozenset({"de", "nl", "fr", "es"})
-"""Languages that write 3,50."""
+_CURRENCY_SYMBOLS: Final = {"EUR": "€", "USD": "$", "GBP": "£", "JPY": "¥"}
+_DECIMAL_COMMA_LANGUAGES: Final = frozenset({"de", "nl", "fr", "es"})
+"""The languages that use a decimal comma, as in 3,50."""
 _WEEKDAYS: Final = tuple(lines_of(_TABLES["weekdays"]).values())
 _MONTHS: Final = tuple(lines_of(_TABLES["months"]).values())
-_WALKED_M_PER_MIN: Final = 80
-_WALKED_MIN: Final = 30
-"""Whoever needs longer does not walk; kilometres say more then."""
+_WALKING_M_PER_MIN: Final = 80
+_WALK_MAX_MINUTES: Final = 30
+"""Longest walk, in minutes, that is shown as a walking time. Longer distances are shown in km."""
 _WEEK_DAYS: Final = 7
-_YEAR_UNSAID_DAYS: Final = 90
-"""In December nobody asks which 4 January is meant."""
-_SHORT_DAY: Final = 2
-"""Letters by which a day of the week is known."""
+_OMIT_YEAR_WITHIN_DAYS: Final = 90
+"""Dates within this many days of today are shown without a year.
+
+In December, "4 January" is unambiguous.
+"""
+_WEEKDAY_LETTERS: Final = 2
+"""Number of letters in an abbreviated weekday name."""
 _CONDITIONS: Final = lines_of(_TABLES["conditions"])
 
 
 def money(minor: int, currency: str) -> str:
-    """Return money with its sign: "€ 3", "€ 3.50"; in German "3,50 €"."""
+    """Format minor units with a currency symbol: "€ 3", "€ 3.50", or in German "3,50 €"."""
     decimals = _decimals(currency)
-    whole, part = divmod(minor, 10**decimals)
-    number = f"{whole:,}".replace(",", "\N{NARROW NO-BREAK SPACE}")
+    whole, fraction = divmod(minor, 10**decimals)
+    digits = f"{whole:,}".replace(",", "\N{NARROW NO-BREAK SPACE}")
     language = current_language().split("-")[0]
-    if part:
-        number += ("," if language in _COMMA else ".") + f"{part:0{decimals}}"
-    sign = _SIGNS.get(currency, currency)
+    if fraction:
+        digits += ("," if language in _DECIMAL_COMMA_LANGUAGES else ".") + f"{fraction:0{decimals}}"
+    symbol = _CURRENCY_SYMBOLS.get(currency, currency)
     space = "\N{NO-BREAK SPACE}"
-    return f"{number}{space}{sign}" if language in _COMMA - {"nl"} else f"{sign}{space}{number}"
+    return (
+        f"{digits}{space}{symbol}"
+        if language in _DECIMAL_COMMA_LANGUAGES - {"nl"}
+        else f"{symbol}{space}{digits}"
+    )
 
 
 def plain_money(minor: int, currency: str, point: str = "") -> str:
-    """Return money as a bank's form takes it: "1800.50"; `point` is the reader's unless given."""
+    """Format minor units as a plain number for a bank transfer form: "1800.50".
+
+    `point` is the decimal separator, and defaults to that of the current language.
+    """
     decimals = _decimals(currency)
-    whole, part = divmod(minor, 10**decimals)
-    point = point or ("," if current_language().split("-")[0] in _COMMA else ".")
-    return f"{whole}{point}{part:0{decimals}}" if decimals else f"{whole}"
+    whole, fraction = divmod(minor, 10**decimals)
+    point = point or ("," if current_language().split("-")[0] in _DECIMAL_COMMA_LANGUAGES else ".")
+    return f"{whole}{point}{fraction:0{decimals}}" if decimals else f"{whole}"
 
 
 def _decimals(currency: str) -> int:
     try:
         return decimals_of(currency)
-    except UsageError:  # a neighbour's currency may be any three letters
+    except UsageError:  # a peer may use any three letters as a currency
         return 2
 
 
 def sum_of(debts: Iterable[Mapping[str, Any]]) -> str:
-    """Return what debts of the local API come to, each currency apart; "" for none."""
+    """Format the total of some API debt records, with one sum per currency, or "" if none."""
     sums = Counter[str]()
-    for one in debts:
-        sums[one["currency"]] += one["minor"]
+    for debt in debts:
+        sums[debt["currency"]] += debt["minor"]
     return _(" and ").join(money(minor, currency) for currency, minor in sums.items())
 
 
 def owing(debts: Sequence[Mapping[str, Any]]) -> str:
-    """Return who owes whom how much, of one or more debts that go the same way."""
-    names = dict.fromkeys(one["author_name"] or _("a neighbour") for one in debts)
-    who, owed = _(" and ").join(names), sum_of(debts)
-    is_paid = all(one["said_paid_ms"] for one in debts)
+    """Return a sentence that states who owes whom how much, or who has reported paying.
+
+    `debts` must not be empty, and must all be owed in the same direction.
+    """
+    names = dict.fromkeys(debt["author_name"] or _("a neighbour") for debt in debts)
+    people, owed = _(" and ").join(names), sum_of(debts)
+    is_paid = all(debt["said_paid_ms"] for debt in debts)
     if debts[0]["to_you"]:
         if is_paid:
-            return _("{who} says that {money} is paid", who=who, money=owed)
-        return _("{who} owes you {money}", who=who, money=owed)
+            return _("{who} says that {money} is paid", who=people, money=owed)
+        return _("{who} owes you {money}", who=people, money=owed)
     if is_paid:
-        return _("You have paid {who} {money}", who=who, money=owed)
-    return _("You owe {who} {money}", who=who, money=owed)
+        return _("You have paid {who} {money}", who=people, money=owed)
+    return _("You owe {who} {money}", who=people, money=owed)
 
 
 def amount(value: int, unit: str) -> str:
-    """Return an amount: "200 ml"; "4" for pieces."""
+    """Format a quantity with its unit, such as "200 ml". Pieces have no unit: "4"."""
     if unit == Unit.PIECE.value:
         return f"{value:,}"
     try:
@@ -96,71 +113,78 @@ def amount(value: int, unit: str) -> str:
 
 
 def number(value: float, digits: int = 1) -> str:
-    """Return a number with so many digits after the point at most: "21.5", in German "21,5"."""
+    """Format a number with at most `digits` decimal places: "21.5", or in German "21,5"."""
     text = f"{value:,.{digits}f}"
     text = text.rstrip("0").rstrip(".") if "." in text else text
-    if current_language().split("-")[0] in _COMMA:
+    if current_language().split("-")[0] in _DECIMAL_COMMA_LANGUAGES:
         text = text.translate(str.maketrans(",.", ".,"))
     return text
 
 
 def price_tag(lot: dict[str, Any], now_ms: int) -> str:
-    """Return what stands on the price tag of an offer: "free", "€ 4", "€ 2 a piece", "€ 4 ↓"."""
+    """Return the current price label of an offer: "free", "€ 4", "€ 2 each" or "€ 4 ↓".
+
+    The arrow means that the price will fall. Returns "" if the listing accepts any price.
+    """
     terms, unit = lot["price"], lot["unit"]
     curve = price_from(terms)
     minor = curve.minor_at(now_ms)
-    falls = any(at_ms > now_ms and then < minor for at_ms, then in curve.knots)
+    will_fall = any(at_ms > now_ms and later_minor < minor for at_ms, later_minor in curve.knots)
     if minor >= ANY_PRICE_MINOR:
         return ""
     if not minor:
         return _("swap") if lot.get("swap") else _("free")
-    paid = money(minor, terms["currency"])
+    label = money(minor, terms["currency"])
     if lot["remaining"] != terms["per_amount"]:
-        per = terms["per_amount"]
-        if unit in {Unit.PIECE.value, Unit.SEAT.value} and per == 1:
-            paid = _("{price} each", price=paid)
-        elif unit != Unit.PIECE.value or per != 1:
-            paid = _("{price} for {amount}", price=paid, amount=amount(per, unit))
-    return paid + (" ↓" if falls else "")
+        per_amount = terms["per_amount"]
+        if unit in {Unit.PIECE.value, Unit.SEAT.value} and per_amount == 1:
+            label = _("{price} each", price=label)
+        elif unit != Unit.PIECE.value or per_amount != 1:
+            label = _("{price} for {amount}", price=label, amount=amount(per_amount, unit))
+    return label + (" ↓" if will_fall else "")
 
 
 def clock(at: datetime) -> str:
-    """Return a time of day: "17:30"."""
+    """Format the time of day: "17:30"."""
     return f"{at:%H:%M}"
 
 
 def day(at: datetime, now: datetime) -> str:
-    """Return a day as people name it: "today", "Saturday", "22 October"."""
+    """Format a date relative to `now`: "today", "Saturday" or "22 October"."""
     days = (at.date() - now.date()).days
     if -1 <= days <= 1:
         return (_("yesterday"), _("today"), _("tomorrow"))[days + 1]
     if 1 < days < _WEEK_DAYS or -_WEEK_DAYS < days < 0:
         return _(_WEEKDAYS[at.weekday()])
-    named = _("{day} {month}", day=at.day, month=month(at.month))
-    return named if at.year == now.year or abs(days) < _YEAR_UNSAID_DAYS else f"{named} {at.year}"
+    day_and_month = _("{day} {month}", day=at.day, month=month(at.month))
+    return (
+        day_and_month
+        if at.year == now.year or abs(days) < _OMIT_YEAR_WITHIN_DAYS
+        else f"{day_and_month} {at.year}"
+    )
 
 
 def month(number: int) -> str:
-    """Return the name of a month, 1 to 12."""
+    """Return the localised name of a month, numbered from 1 to 12."""
     return _(_MONTHS[number - 1])
 
 
 def weekday(at: datetime) -> str:
-    """Return the day of the week: "Saturday"."""
+    """Return the localised name of the day of the week: "Saturday"."""
     return _(_WEEKDAYS[at.weekday()])
 
 
 def moment(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return a day and a time: "today at 17:30"; "later" for what no calendar has."""
-    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    """Format a day and time, such as "today at 17:30", or "later" if it is out of range."""
+    at, now = _to_local(at_ms, zone), _to_local(now_ms, zone)
     if at is None or now is None:
         return _("later")
     return _("{day} at {time}", day=day(at, now), time=clock(at))
 
 
 def until(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return an end: "until 20:00" today, else "until Saturday"."""
-    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    """Format a deadline: "until 20:00" if it is today, otherwise like "until Saturday"."""
+    at, now = _to_local(at_ms, zone), _to_local(now_ms, zone)
     if at is None or now is None:
         return ""
     if at.date() == now.date():
@@ -169,59 +193,62 @@ def until(at_ms: int, now_ms: int, zone: tzinfo) -> str:
 
 
 def last_day(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return the last day before an end: "yesterday", "3 May"."""
-    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    """Format the last day before a deadline: "yesterday" or "3 May"."""
+    at, now = _to_local(at_ms, zone), _to_local(now_ms, zone)
     return "" if at is None or now is None else day(at - timedelta(minutes=1), now)
 
 
 def back(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return when something lent is to be back: as `until`, or since when it is late."""
+    """Format the return deadline of a loan: "until Saturday", or "late since ..." if past."""
     if at_ms >= now_ms:
         return until(at_ms, now_ms, zone)
     return _("late since {time}", time=ago(at_ms, now_ms, zone))
 
 
 def names_hour(at_ms: int, zone: tzinfo) -> bool:
-    """Tell whether somebody named the hour of an end: any other ends at no full minute."""
-    at = _local(at_ms, zone)
+    """Return whether a deadline appears to have an explicitly chosen time of day.
+
+    That is the case if it falls on a whole minute other than 00:00 or 23:59.
+    """
+    at = _to_local(at_ms, zone)
     return at is not None and not at_ms % 60_000 and clock(at) not in {"00:00", "23:59"}
 
 
 def due(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return when people meet: "Sunday at 11:00" if somebody named the hour, else as `until`."""
+    """Format a handover deadline: "Sunday at 11:00" if a time was chosen, else like `until`."""
     return (moment if names_hour(at_ms, zone) else until)(at_ms, now_ms, zone)
 
 
 def ago(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return when something was said: "12:04" today, else the day."""
-    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    """Format a past time: as a clock time ("12:04") if it is today, otherwise as a day."""
+    at, now = _to_local(at_ms, zone), _to_local(now_ms, zone)
     if at is None or now is None:
         return ""
     return clock(at) if at.date() == now.date() else day(at, now)
 
 
 def short_moment(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return a time to come in as few letters as can be: "17:30" today, else "Sat 17:30"."""
-    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    """Format a future time compactly: "17:30" today, "Sa 17:30" this week, else "22.10."."""
+    at, now = _to_local(at_ms, zone), _to_local(now_ms, zone)
     if at is None or now is None:
         return _("later")
     if at.date() == now.date():
         return clock(at)
     if at - now < timedelta(days=_WEEK_DAYS):
-        named = _(_WEEKDAYS[at.weekday()])[:_SHORT_DAY]
-        return named if at.hour == 0 else f"{named} {clock(at)}"
+        weekday_abbreviation = _(_WEEKDAYS[at.weekday()])[:_WEEKDAY_LETTERS]
+        return weekday_abbreviation if at.hour == 0 else f"{weekday_abbreviation} {clock(at)}"
     return f"{at.day}.{at.month}."
 
 
 def offset_ms(at_ms: int, zone: tzinfo) -> int:
-    """Return how far the clock on the wall is ahead of UTC."""
-    at = _local(at_ms, zone)
+    """Return the UTC offset of `zone` at the time `at_ms`, in milliseconds."""
+    at = _to_local(at_ms, zone)
     offset = at.utcoffset() if at is not None else None
     return 0 if offset is None else round(offset.total_seconds() * 1000)
 
 
 def length(seconds: int) -> str:
-    """Return a length of time: "2 days", "3 weeks"."""
+    """Format a duration in rounded minutes, hours, days or weeks: "2 days", "3 weeks"."""
     hours = round(seconds / 3600)
     days = round(hours / 24)
     if days >= 2 * _WEEK_DAYS and not days % _WEEK_DAYS:
@@ -234,13 +261,13 @@ def length(seconds: int) -> str:
 
 
 def condition(name: str | None) -> str:
-    """Return how good a thing still is; "" where that was not said."""
+    """Return the localised label for an item's condition, or "" if it is missing or unknown."""
     return _(_CONDITIONS[name]) if name in _CONDITIONS else ""
 
 
 def span(from_ms: int, until_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return a span of time: "today, 18:00 to 20:00"."""
-    start, end, now = (_local(each, zone) for each in (from_ms, until_ms, now_ms))
+    """Format a time range: "today, 18:00 to 20:00"."""
+    start, end, now = (_to_local(time_ms, zone) for time_ms in (from_ms, until_ms, now_ms))
     if start is None or end is None or now is None:
         return ""
     if start.date() == end.date():
@@ -251,19 +278,19 @@ def span(from_ms: int, until_ms: int, now_ms: int, zone: tzinfo) -> str:
 
 
 def walk(metres: int | None) -> str:
-    """Return how far away something is: "next door", "5 minutes' walk", "4 km"."""
+    """Format a distance: "around the corner", "5 minutes' walk" or "4 km". None gives ""."""
     if metres is None:
         return ""
-    minutes = round(metres / _WALKED_M_PER_MIN)
+    minutes = round(metres / _WALKING_M_PER_MIN)
     if minutes <= 1:
         return _("around the corner")
-    if minutes <= _WALKED_MIN:
+    if minutes <= _WALK_MAX_MINUTES:
         return gettext_plural(minutes, "{number} minute’s walk", "{number} minutes’ walk")
     return _("{kilometres} km", kilometres=f"{round(metres / 1000):,}")
 
 
-def _local(at_ms: int, zone: tzinfo) -> datetime | None:
-    """Return a moment on the clock on the wall; None beyond the year 9999."""
+def _to_local(at_ms: int, zone: tzinfo) -> datetime | None:
+    """Convert Unix milliseconds to local time, or return None if out of range (after 9999)."""
     try:
         return datetime.fromtimestamp(at_ms / 1000, zone)
     except (OverflowError, OSError, ValueError):

@@ -1,8 +1,9 @@
-"""What holds for the forms of every page.
+"""Post-processing of the forms in rendered pages, and detection of stale pages.
 
-Who may not send a form does not see it. What was refused stands in the form, with all that was
-typed there. Both are done to the finished page, so that no template can forget them. Its markup is
-ours alone: attributes stand in double quotes, and whatever people wrote is escaped.
+Forms that a session may not submit are removed. A rejected form is shown again with its error
+message and the submitted values. Both changes are applied to the finished HTML, so that no template
+can forget them. Regular expressions are sufficient because all the markup is our own: attributes
+use double quotes, and all user content is escaped.
 """
 
 from __future__ import annotations
@@ -24,11 +25,11 @@ from passby.protocol.i18n import gettext as _
 _FORM: Final = re.compile(r"<form\b.*?</form>", re.DOTALL)
 _BUTTON: Final = re.compile(r"<button\b.*?</button>", re.DOTALL)
 _LINK: Final = re.compile(r'<a\b[^>]*? href="(/[^"]*)".*?</a>', re.DOTALL)
-_EMPTY: Final = re.compile(
+_EMPTY_ELEMENT: Final = re.compile(
     r"<(li|p|ul)\b[^>]*>\s*(?:<svg\b(?:(?!</svg>).)*</svg>\s*<span>\s*</span>\s*)?</\1>"
 )
-"""Also a line of which only the icon is left."""
-_FOLDED_NOTHING: Final = re.compile(
+"""Matches an empty list, list item or paragraph, including one that contains only an icon."""
+_EMPTY_DETAILS: Final = re.compile(
     r"<details\b[^>]*>\s*<summary\b(?:(?!</summary>).)*</summary>(?:\s|</?div\b[^>]*>)*</details>",
     re.DOTALL,
 )
@@ -38,149 +39,163 @@ _SELECT: Final = re.compile(r"<select\b.*?</select>", re.DOTALL)
 _OPTION: Final = re.compile(r"<option\b[^>]*>")
 _DETAILS: Final = re.compile(r"<details\b.*?</details>", re.DOTALL)
 _MAIN: Final = '<main id="content">'
-_TICKED: Final = frozenset({"checkbox", "radio"})
-_NOT_TYPED: Final = frozenset({"hidden", "file"})
+_CHECKABLE_TYPES: Final = frozenset({"checkbox", "radio"})
+_UNRESTORED_TYPES: Final = frozenset({"hidden", "file"})
 
 
 def without_forbidden(page: str, may: Callable[[str, str], bool]) -> str:
-    """Return a page without the forms, buttons and links that its visitor may not use.
+    """Remove the forms, buttons and links that the session may not use from a page.
 
     Args:
-        page: HTML.
-        may: tells whether the visitor may send a method of HTTP to a path.
+        page: the rendered HTML.
+        may: returns whether the session may use an HTTP method on a path.
     """
 
-    def form(found: re.Match[str]) -> str:
-        text = found[0]
-        method, own = (_of(text, "method") or "get").upper(), _of(text, "action") or ""
+    def filter_form(form_match: re.Match[str]) -> str:
+        text = form_match[0]
+        method, action = (_of(text, "method") or "get").upper(), _of(text, "action") or ""
         buttons = _BUTTON.findall(text)
-        refused = [
-            one for one in buttons if not may(method, _path(_of(one, "formaction") or own or "/"))
+        forbidden = [
+            button
+            for button in buttons
+            if not may(method, _path(_of(button, "formaction") or action or "/"))
         ]
-        if len(refused) == len(buttons):
+        if len(forbidden) == len(buttons):
             return ""
-        for button in refused:
+        for button in forbidden:
             text = text.replace(button, "")
         return text
 
-    def link(found: re.Match[str]) -> str:
-        return found[0] if may("GET", _path(unescape(found[1]))) else ""
+    def filter_link(link_match: re.Match[str]) -> str:
+        return link_match[0] if may("GET", _path(unescape(link_match[1]))) else ""
 
-    return _FOLDED_NOTHING.sub("", _EMPTY.sub("", _LINK.sub(link, _FORM.sub(form, page))))
+    return _EMPTY_DETAILS.sub(
+        "", _EMPTY_ELEMENT.sub("", _LINK.sub(filter_link, _FORM.sub(filter_form, page)))
+    )
 
 
 def typed_again(page: str, path: str, typed: Mapping[str, str], refusal: str) -> str:
-    """Return a page with a refusal in the form that was refused, and there all that was typed.
+    """Insert an error message into a rejected form, and restore the submitted values.
 
     Args:
-        page: HTML.
-        path: to which the form was sent. If none on the page goes there, the refusal stands first.
-        typed: the form's fields.
-        refusal: HTML.
+        page: the rendered HTML.
+        path: the path to which the form was submitted. If no form on the page targets it, the
+            message goes at the top of the page's content.
+        typed: the submitted form fields.
+        refusal: the error message, as HTML.
     """
-    forms = [one for one in _FORM.finditer(page) if path in _goes_to(one[0])]
+    forms = [candidate for candidate in _FORM.finditer(page) if path in _form_targets(candidate[0])]
     if not forms:
         return page.replace(_MAIN, _MAIN + refusal, 1)
-    # Several may go to one path: the one that could have sent most of this. What it has itself, in
-    # a button or a hidden field, tells more than a field into which anything can be typed.
-    named = {name: f' name="{name}"' for name in typed}
-    sent = max(
+    # Several forms may target the same path, so pick the one that best matches the submission. A
+    # matching fixed value, in a button or hidden field, counts for more than a free-text field.
+    name_attributes = {name: f' name="{name}"' for name in typed}
+    submitted = max(
         forms,
         key=lambda form: sum(
-            2 * (f'{mark} value="{escape(typed[name])}"' in form[0])
-            + (mark in _BUTTON.sub("", form[0]))
-            for name, mark in named.items()
+            2 * (f'{attribute} value="{escape(typed[name])}"' in form[0])
+            + (attribute in _BUTTON.sub("", form[0]))
+            for name, attribute in name_attributes.items()
         ),
     )
-    begin, _, fields = sent[0].partition(">")
-    fields = _DETAILS.sub(lambda one: _opened_if_typed(one[0], typed), _filled(fields, typed))
-    return f"{_opened(page[: sent.start()])}{begin}>{refusal}{fields}{page[sent.end() :]}"
+    start_tag, _, fields = submitted[0].partition(">")
+    fields = _DETAILS.sub(
+        lambda details: _open_if_filled(details[0], typed), _fill_fields(fields, typed)
+    )
+    prefix = _open_enclosing_details(page[: submitted.start()])
+    return f"{prefix}{start_tag}>{refusal}{fields}{page[submitted.end() :]}"
 
 
 def _of(tag: str, name: str) -> str | None:
-    """Return an attribute of the tag with which a text begins; None if it has none of this name."""
-    found = re.match(rf'<[^>]*? {name}(?:="([^"]*)"|(?=[ >]))', tag)
-    return None if found is None else unescape(found[1] or "")
+    """Return an attribute of the HTML tag at the start of `tag`, or None if it is absent."""
+    attribute = re.match(rf'<[^>]*? {name}(?:="([^"]*)"|(?=[ >]))', tag)
+    return None if attribute is None else unescape(attribute[1] or "")
 
 
 def _path(address: str) -> str:
     return re.split("[?#]", address, maxsplit=1)[0]
 
 
-def _goes_to(form: str) -> set[str]:
-    """Return the paths to which the buttons of a form send it."""
-    own = _of(form, "action") or ""
-    return {_path(_of(button, "formaction") or own) for button in _BUTTON.findall(form)}
+def _form_targets(form: str) -> set[str]:
+    """Return the paths to which the buttons of a form submit it."""
+    action = _of(form, "action") or ""
+    return {_path(_of(button, "formaction") or action) for button in _BUTTON.findall(form)}
 
 
-def _filled(fields: str, typed: Mapping[str, str]) -> str:
-    """Return the fields of a form as somebody had filled them."""
+def _fill_fields(fields: str, typed: Mapping[str, str]) -> str:
+    """Return a form's HTML with its inputs, text areas and selects set to the `typed` values."""
 
-    def field(found: re.Match[str]) -> str:
-        tag = found[0]
-        name, kind = _of(tag, "name") or "", _of(tag, "type") or "text"
-        if kind in _TICKED:
+    def fill_input(element: re.Match[str]) -> str:
+        tag = element[0]
+        name, input_type = _of(tag, "name") or "", _of(tag, "type") or "text"
+        if input_type in _CHECKABLE_TYPES:
             is_on = (_of(tag, "value") or "on") in typed.get(name, "").split()
-            return _with(tag, "checked", is_on=is_on)
-        if kind in _NOT_TYPED or name not in typed:
+            return _set_boolean_attribute(tag, "checked", is_on=is_on)
+        if input_type in _UNRESTORED_TYPES or name not in typed:
             return tag
         return re.sub(r' value="[^"]*"|>$', "", tag) + f' value="{escape(typed[name])}">'
 
-    def text(found: re.Match[str]) -> str:
-        name = _of(found[1], "name") or ""
-        return f"{found[1]}\n{escape(typed[name])}" if name in typed else found[0]
+    def fill_textarea(element: re.Match[str]) -> str:
+        name = _of(element[1], "name") or ""
+        return f"{element[1]}\n{escape(typed[name])}" if name in typed else element[0]
 
-    def choice(found: re.Match[str]) -> str:
-        chosen = typed.get(_of(found[0], "name") or "")
+    def fill_select(element: re.Match[str]) -> str:
+        chosen = typed.get(_of(element[0], "name") or "")
         if chosen is None:
-            return found[0]
+            return element[0]
         return _OPTION.sub(
-            lambda one: _with(one[0], "selected", is_on=_of(one[0], "value") == chosen), found[0]
+            lambda option: _set_boolean_attribute(
+                option[0], "selected", is_on=_of(option[0], "value") == chosen
+            ),
+            element[0],
         )
 
-    return _SELECT.sub(choice, _TEXTAREA.sub(text, _INPUT.sub(field, fields)))
+    return _SELECT.sub(fill_select, _TEXTAREA.sub(fill_textarea, _INPUT.sub(fill_input, fields)))
 
 
-def _with(tag: str, mark: str, *, is_on: bool) -> str:
-    """Return a tag with or without an attribute that has no value."""
-    plain = re.sub(rf" {mark}(?=[ >])", "", tag)
-    return f"{plain[:-1]} {mark}>" if is_on else plain
+def _set_boolean_attribute(tag: str, attribute: str, *, is_on: bool) -> str:
+    """Add or remove a boolean attribute, such as `checked`, on an HTML tag."""
+    stripped = re.sub(rf" {attribute}(?=[ >])", "", tag)
+    return f"{stripped[:-1]} {attribute}>" if is_on else stripped
 
 
-def _opened(before: str) -> str:
-    """Return what stands before a form, with all open that the form stands in."""
-    around: list[int] = []
-    for one in re.finditer(r"<(/?)details\b", before):
-        if one[1]:
-            around.pop()
+def _open_enclosing_details(prefix: str) -> str:
+    """Expand every `<details>` element that encloses a form, given the HTML before the form."""
+    enclosing: list[int] = []
+    for tag in re.finditer(r"<(/?)details\b", prefix):
+        if tag[1]:
+            enclosing.pop()
         else:
-            around.append(one.end())
-    for end in reversed(around):
-        if _of(before[end - len("<details") :], "open") is None:
-            before = f"{before[:end]} open{before[end:]}"
-    return before
+            enclosing.append(tag.end())
+    for end in reversed(enclosing):
+        if _of(prefix[end - len("<details") :], "open") is None:
+            prefix = f"{prefix[:end]} open{prefix[end:]}"
+    return prefix
 
 
-def _opened_if_typed(details: str, typed: Mapping[str, str]) -> str:
-    """Return a part of a form that can be folded; open, if somebody has written in it."""
-    names = {_of(one, "name") for one in re.findall(r"<(?:input|textarea)\b[^>]*>", details)}
-    is_written = any(typed.get(name or "") for name in names) and _of(details, "open") is None
-    return details.replace("<details", "<details open", 1) if is_written else details
+def _open_if_filled(details: str, typed: Mapping[str, str]) -> str:
+    """Expand a `<details>` element if the user filled in any of the fields inside it."""
+    names = {_of(tag, "name") for tag in re.findall(r"<(?:input|textarea)\b[^>]*>", details)}
+    needs_opening = any(typed.get(name or "") for name in names) and _of(details, "open") is None
+    return details.replace("<details", "<details open", 1) if needs_opening else details
 
 
-# What a page has shown, as a hidden field of its forms: it comes back with the yes.
+# Stale page detection. A form carries the terms that its page displayed in a hidden field, `seen`.
 #
-# It is compared with what is true then, and used for nothing else: whoever changes it fools
-# himself.
+# The node compares the field with the current terms when the user agrees, and uses it for nothing
+# else. A user who tampers with it therefore only misleads themselves.
 
 COMPARED: Final = ("accept", "cancel", "later", "receive", "paid")
-"""The steps of a trade that are taken only if it is as it was seen."""
+"""The trade steps that are performed only if the terms still match those shown to the user."""
 _DIGITS_MAX: Final = 15
-"""No amount has more."""
+"""Maximum number of digits in a valid amount."""
 
 
 class ShownLot(msgspec.Struct, frozen=True):
-    """What the page of an offer has shown, by the names of the API; `at_ms`: when."""
+    """A snapshot of the terms that an offer's page displayed at the time `at_ms`.
+
+    The other fields have the same names as in the API's listing JSON.
+    """
 
     id: str
     name: str | None
@@ -195,38 +210,41 @@ class ShownLot(msgspec.Struct, frozen=True):
     at_ms: int
 
     def lot(self) -> Json:
-        found: Json = msgspec.to_builtins(self)
-        return found
+        lot_json: Json = msgspec.to_builtins(self)
+        return lot_json
 
     def seen(self, typed: str) -> list[Json]:
-        """Return what was seen of the amount that was `typed`; of all of it, if that is none."""
+        """Return the API's `seen` terms for the quantity that the user `typed`.
+
+        If `typed` is not a number, the whole remaining quantity is used.
+        """
         is_number = typed.isascii() and typed.isdigit() and len(typed) <= _DIGITS_MAX
         return seen_in_lot(self.lot(), int(typed) if is_number else self.remaining, self.at_ms)
 
 
 def shown_lot(lot: Json, now_ms: int) -> str:
-    """Return the field for a form that asks for an offer of the API."""
+    """Serialise an offer's displayed terms for the hidden `seen` field of its proposal form."""
     return msgspec.json.encode(msgspec.convert({**lot, "at_ms": now_ms}, ShownLot)).decode()
 
 
 def lot_in(form: Mapping[str, str]) -> ShownLot | None:
-    """Return what was shown to whoever has sent a form; None where its page kept nothing."""
-    return _field(form, ShownLot) if form.get("seen") else None
+    """Parse the offer snapshot in a submitted form's `seen` field, or return None if absent."""
+    return _decode_seen(form, ShownLot) if form.get("seen") else None
 
 
 def shown_trade(trade: Json) -> dict[str, str]:
-    """Return the field for each form of a trade, by the step of the API that it takes."""
+    """Return the hidden `seen` value for each form on a trade's page, keyed by API step name."""
     if trade["other_device"]:
-        return {}  # it takes the step, and may be of a version that does not compare
+        return {}  # the other device performs the step, and may be too old to compare terms
     return {step: msgspec.json.encode(seen_in_trade(trade, step)).decode() for step in COMPARED}
 
 
 def trade_in(form: Mapping[str, str]) -> dict[str, Any]:
-    """Return what a step of the API takes along, of what was shown."""
-    return {"seen": _field(form, list[dict[str, Any]])} if form.get("seen") else {}
+    """Return the `seen` argument for a trade step from a submitted form, or {} if absent."""
+    return {"seen": _decode_seen(form, list[dict[str, Any]])} if form.get("seen") else {}
 
 
-def _field(form: Mapping[str, str], kind: Any) -> Any:
+def _decode_seen(form: Mapping[str, str], kind: Any) -> Any:
     try:
         return msgspec.json.decode(form["seen"], type=kind)
     except (msgspec.DecodeError, RecursionError):

@@ -1,4 +1,4 @@
-"""What every page that this node serves has in common: its headers, files, forms and bounds."""
+"""Shared HTTP plumbing of the web app: templates, form parsing, static files and limits."""
 
 from __future__ import annotations
 
@@ -26,34 +26,36 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import PICTURES_MAX
 
 PHOTO_FORM_MAX: Final = 64 * 2**20
-"""A form with photos as a browser without script sends them: four of a good phone."""
-FORM_FIELDS_MAX: Final = 100
-"""Fields of a form; the longest of ours has 20."""
-RESTORE: Final = "/node/restore"
-"""Where a form brings a backup, which is larger than any other."""
+"""Maximum size in bytes of a form with photos.
 
-# Templates: what every one of them can say, and how it becomes a page.
-# All values are escaped, whoever wrote them. Sentences stand in the templates as in the code,
-# with `_()`; a value that is itself HTML, as a link, comes from a macro.
+Fits four full-size photos from a good phone, as sent by a browser without JavaScript.
+"""
+FORM_FIELDS_MAX: Final = 100
+"""Maximum number of fields in a submitted form. The app's longest form has 20."""
+RESTORE: Final = "/node/restore"
+"""The URL path of the backup upload form, which has a larger size limit than other forms."""
+
+# Templates. All values are escaped, whatever their source. Templates mark translatable text with
+# `_()`, as the code does. A value that is itself HTML, such as a link, comes from a macro.
 
 FOLDER: Final = Path(__file__).parent
 _RIGHT_TO_LEFT: Final = frozenset({"ar", "fa", "he", "qps", "ur"})
 
 
-class _Templates(BaseLoader):
+class _TemplateLoader(BaseLoader):
     """Loads the templates of the web app and the features, unless an upgrade replaced them."""
 
     def get_source(
         self, environment: Environment, template: str
     ) -> tuple[str, str, Callable[[], bool]]:
-        source, path, _is_current = self._now().get_source(environment, template)
+        source, path, _is_current = self._file_loader().get_source(environment, template)
         installation.require_unchanged(path)
-        return source, path, lambda: True  # never reload: the file may be of a newer version
+        return source, path, lambda: True  # never reload: the file may be from a newer version
 
     def list_templates(self) -> list[str]:
-        return self._now().list_templates()
+        return self._file_loader().list_templates()
 
-    def _now(self) -> FileSystemLoader:
+    def _file_loader(self) -> FileSystemLoader:
         return FileSystemLoader(
             [
                 FOLDER / "templates",
@@ -68,37 +70,40 @@ class _Templates(BaseLoader):
 
 @functools.cache
 def make_environment() -> Environment:
-    """Return the templates of this folder and of the features, each read once."""
-    # A page is served from this machine; the extra line breaks would be a tenth of it.
-    found = Environment(
-        loader=_Templates(),
+    """Return the shared Jinja environment for the templates of the web app and the features."""
+    # Trim whitespace around block tags, which would otherwise make up a tenth of each page.
+    environment = Environment(
+        loader=_TemplateLoader(),
         autoescape=True,
         auto_reload=False,
         undefined=StrictUndefined,
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    found.globals |= {
+    environment.globals |= {
         "_": said,
-        "gettext_plural": _said_number,
+        "gettext_plural": _plural,
         "language": current_language,
         "direction": direction,
     }
-    return found
+    return environment
 
 
 def said(template: str, /, **values: Any) -> Markup:
-    """Return a text for people with its values, of which only HTML from templates stays HTML."""
+    """Translate `template` and format it with `values`, escaping everything but `Markup`.
+
+    Templates call this function as `_()`.
+    """
     text = escape(_(template))
     return text.format(**values) if values else text
 
 
-def _said_number(number: int, one: str, many: str, /, **values: object) -> str:
-    return gettext_plural(number, one, many, **values)
+def _plural(number: int, singular: str, plural: str, /, **values: object) -> str:
+    return gettext_plural(number, singular, plural, **values)
 
 
 def direction() -> str:
-    """Return how the language is written: "ltr" or "rtl"."""
+    """Return the writing direction of the current language: "ltr" or "rtl"."""
     return "rtl" if current_language().split("-")[0] in _RIGHT_TO_LEFT else "ltr"
 
 
@@ -106,12 +111,16 @@ FOR_EVER: Final = "private, max-age=31536000, immutable"
 
 
 class SentForm(NamedTuple):
-    """The fields of a form; and what is wrong with a photo in it, which costs nobody the rest."""
+    """A parsed form submission.
+
+    `refused` is the error from an uploaded photo, if any. It is returned rather than raised so that
+    the user does not lose the other fields.
+    """
 
     fields: dict[str, str]
     refused: LocalError | None = None
     copy: bytes = b""
-    """The file of the form that brings a backup back."""
+    """The backup file uploaded with the restore form, or empty bytes for other forms."""
 
 
 async def read_form(
@@ -119,48 +128,60 @@ async def read_form(
     hand_in: Callable[[bytes], Awaitable[str]] | None = None,
     read_code: Callable[[bytes], Awaitable[str]] | None = None,
 ) -> SentForm:
-    """Return what a form says.
+    """Parse a submitted form, enforcing size limits and processing uploaded photos.
 
     Args:
-        request: has the form.
-        hand_in: takes each file named "photo", and returns what an offer says of it. The field
-            "pictures" then names them all, with those that the form has had before, parted by
-            blanks. None for forms without photos.
-        read_code: reads the bar code in a file named "code-photo", which becomes the field "code".
+        request: the request that contains the form.
+        hand_in: stores each file named "photo" and returns its photo reference. The field
+            "pictures" then lists these references after any that the form already had, separated by
+            spaces. None for forms that do not accept photos.
+        read_code: decodes the barcode in a file named "code-photo", which becomes the field "code".
+
+    Raises:
+        UsageError: the form is too large, or has no valid `Content-Length`.
     """
     size = request.headers.get("content-length", "")
-    kind = request.headers.get("content-type", "")
+    content_type = request.headers.get("content-type", "")
     if request.url.path == RESTORE:
-        return await _with_copy(request, size)
-    has_photos = hand_in is not None and kind.startswith("multipart/form-data")
+        return await _read_restore_form(request, size)
+    has_photos = hand_in is not None and content_type.startswith("multipart/form-data")
     if not size.isdigit() or int(size) > (PHOTO_FORM_MAX if has_photos else FORM_MAX):
         hint = _("Send fewer photos.") if has_photos else _("Say it in fewer words.")
         raise UsageError(_("That is too much for one form."), hint)
-    files = FORM_FIELDS_MAX if has_photos else 0
-    async with request.form(max_files=files, max_fields=FORM_FIELDS_MAX) as form:
+    max_files = FORM_FIELDS_MAX if has_photos else 0
+    async with request.form(max_files=max_files, max_fields=FORM_FIELDS_MAX) as form:
         fields = {key: value for key, value in form.items() if isinstance(value, str)}
         if hand_in is None:
             return SentForm(fields)
         pictures = [value for value in form.getlist("pictures") if isinstance(value, str)]
-        photos = [one for one in form.getlist("photo") if not isinstance(one, str) and one.size]
-        refused = None
+        photos = [
+            upload
+            for upload in form.getlist("photo")
+            if not isinstance(upload, str) and upload.size
+        ]
+        photo_error = None
         for photo in photos[: max(PICTURES_MAX - len(pictures), 0)]:
             try:
                 pictures.append(await hand_in(await photo.read()))
             except LocalError as error:
-                refused = error
+                photo_error = error
         if pictures:
             fields["pictures"] = " ".join(dict.fromkeys(pictures))
-        shown = form.get("code-photo")
-        if read_code is not None and shown and not isinstance(shown, str) and shown.size:
+        barcode_photo = form.get("code-photo")
+        if (
+            read_code is not None
+            and barcode_photo
+            and not isinstance(barcode_photo, str)
+            and barcode_photo.size
+        ):
             try:
-                fields["code"] = await read_code(await shown.read())
+                fields["code"] = await read_code(await barcode_photo.read())
             except LocalError as error:
-                refused = error
-        return SentForm(fields, refused)
+                photo_error = error
+        return SentForm(fields, photo_error)
 
 
-async def _with_copy(request: Request, size: str) -> SentForm:
+async def _read_restore_form(request: Request, size: str) -> SentForm:
     if not size.isdigit() or int(size) > BACKUP_MAX + FORM_MAX:
         raise UsageError(_("This file is no copy of a home."), _("It is too large for one."))
     async with request.form(max_files=1, max_fields=FORM_FIELDS_MAX) as form:
@@ -169,8 +190,12 @@ async def _with_copy(request: Request, size: str) -> SentForm:
         return SentForm(fields, None, b"" if isinstance(file, str) else await file.read())
 
 
-class _Files(StaticFiles):
-    """Files of which a browser asks for most once. The look and the script change with passby."""
+class _CachedStaticFiles(StaticFiles):
+    """Serves static files with cache headers.
+
+    Files in subdirectories are cached indefinitely. The top-level style sheet and scripts are
+    revalidated, because they change when passby is upgraded.
+    """
 
     def lookup_path(self, path: str) -> tuple[str, os.stat_result | None]:
         """Find a static file of the web app or of a feature."""
@@ -181,42 +206,46 @@ class _Files(StaticFiles):
         return super().lookup_path(path)
 
     async def get_response(self, path: str, scope: Scope) -> Response:
-        """Return a file, and say for how long it can be kept."""
+        """Serve a static file with its `Cache-Control` header, applying any requested theme."""
         response = await super().get_response(path, scope)
         theme = scope["query_string"].decode("latin-1")
-        if path == "style.css" and theme in _IS_DARK and isinstance(response, FileResponse):
+        if (
+            path == "style.css"
+            and theme in _DARK_MEDIA_QUERY
+            and isinstance(response, FileResponse)
+        ):
             text = in_theme(await trio.Path(response.path).read_text("utf-8"), theme)
             response = Response(text, 200, {"ETag": response.headers["ETag"]}, "text/css")
         response.headers["Cache-Control"] = FOR_EVER if "/" in path else "no-cache"
         return response
 
 
-_IS_DARK: Final = {"light": "not all", "dark": "all"}
-"""For each theme, the media query that stands for the question to the device."""
+_DARK_MEDIA_QUERY: Final = {"light": "not all", "dark": "all"}
+"""For each forced theme, the media query that replaces `(prefers-color-scheme: dark)`."""
 
 
 def in_theme(style: str, theme: str) -> str:
-    """Return a style sheet that is "light" or "dark", however the device is set.
+    """Rewrite a style sheet to force the "light" or "dark" theme, whatever the device prefers.
 
-    So the colours stand in it once. Drawings follow the `color-scheme` of the page that shows them
-    (Media Queries 5, "prefers-color-scheme").
+    This lets the style sheet define each colour only once. SVG images follow the `color-scheme` of
+    the page that embeds them (Media Queries 5, "prefers-color-scheme").
     """
-    asked = style.replace("(prefers-color-scheme: dark)", _IS_DARK[theme])
-    return asked.replace("color-scheme: light dark", f"color-scheme: {theme}")
+    forced = style.replace("(prefers-color-scheme: dark)", _DARK_MEDIA_QUERY[theme])
+    return forced.replace("color-scheme: light dark", f"color-scheme: {theme}")
 
 
-STATIC: Final = _Files(directory=FOLDER / "static")
-"""What all pages share: their look, script, drawings and typeface; and the scripts of features."""
+STATIC: Final = _CachedStaticFiles(directory=FOLDER / "static")
+"""The ASGI app for static files: style sheet, scripts, images, fonts and features' scripts."""
 
 
 class WithHeaders:
-    """Puts on every answer what it forbids the browser."""
+    """ASGI middleware that adds the security headers in `HEADERS` to every response."""
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Answer as the application does, with HEADERS."""
+        """Call the wrapped application, adding `HEADERS` to its response."""
 
         async def with_headers(message: Message) -> None:
             if message["type"] == "http.response.start":
@@ -229,25 +258,40 @@ class WithHeaders:
         await self._app(scope, receive, with_headers)
 
 
-# How much the pages take and show, each with its reason.
+# Limits on how much the web app accepts and displays.
 
 FORM_MAX: Final = 64 * 1024
-"""A form without a photo, bytes: an offer with the longest text has a few thousand."""
+"""Maximum size in bytes of a form without photos. The longest offer needs a few thousand."""
 PLACES_SHOWN: Final = 8
-"""Places of one name to choose from; whoever lives in a ninth adds what it is near to."""
+"""Maximum number of same-named places offered as choices.
+
+A user who lives in another one can add the name of a nearby place.
+"""
 SHOWN_NEAR: Final = 60
-"""Things on one page: a screen has some 1,500 elements at most. More come by searching."""
+"""Maximum number of listings on one page, which keeps it to about 1,500 HTML elements.
+
+Users find further listings by searching.
+"""
 SHOWN_NEW: Final = 4
-"""New things on the first page: one row."""
+"""Number of new listings shown on the home page, which fill one row."""
 SHOWN_SOON: Final = 4
-"""Things of the next days beside whose turn it is."""
+"""Maximum number of rows in each home page list of upcoming events or pending actions."""
 SHOWN_THREADS: Final = 60
-"""Conversations in one list; older ones come by searching."""
+"""Maximum number of conversations in the list. Users find older ones by searching."""
 SHOWN_OWN: Final = 200
-"""Own things on one page: a household has some twenty, a shop looks for them by name."""
+"""Maximum number of the user's own listings or items on one page.
+
+A household has about twenty, and a shop searches for its listings by name.
+"""
 SHOWN_ENDED: Final = 12
-"""Things that ended and can be offered again by one tap: who wants an older one says it anew."""
+"""Maximum number of ended listings shown for relisting with one tap. Older ones must be retyped."""
 SHARED_PER_MINUTE: Final = 300
-"""Pages of shared offers that are opened, pictures included, by all callers together."""
+"""Rate limit for public pages of shared offers, in requests per minute from all clients.
+
+Requests for photos count too. Invite pages use the same rate.
+"""
 SHARED_AT_ONCE: Final = 300
-"""And at once: a chat group of a hundred looks at it, and each phone asks for the picture, too."""
+"""Burst limit for requests to public pages of shared offers.
+
+Enough for a chat group of a hundred people to open a link, with each phone fetching the photo too.
+"""

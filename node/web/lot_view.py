@@ -1,4 +1,4 @@
-"""An offer or a request as pages show it: on a shelf, in a list, and in detail on its own page."""
+"""View models for listings: list cards, page details and the witness indicator."""
 
 from __future__ import annotations
 
@@ -24,17 +24,21 @@ from passby.protocol.price import price_from
 from passby.protocol.units import SYMBOL, Unit
 
 LAMP_WITHIN_S: Final = 0.5
-"""For so long a page waits for what neighbours say of somebody's book; then it looks again."""
+"""Seconds that a page waits for witnesses to confirm a seller's chain.
 
-# The lamp beside a thing and a trade: whether neighbours have seen the same book of its owner.
+After that, the page is rendered without the result and refreshes the witness indicator later.
+"""
 
-_THOUSAND: Final = {Unit.GRAM.value: "kg", Unit.MILLILITRE.value: "l"}
+# The witness indicator (a lamp icon) beside a listing or trade shows whether neighbours have seen
+# the same version of the seller's chain.
+
+_LARGER_UNITS: Final = {Unit.GRAM.value: "kg", Unit.MILLILITRE.value: "l"}
 LampState = Literal["lit", "dim", "asking", "false"]
-_ASKING: Final[dict[str, Any]] = {"proven_false": False, "seen_by": [], "asked": 0}
+_PENDING_RESULT: Final[dict[str, Any]] = {"proven_false": False, "seen_by": [], "asked": 0}
 
 
 class Onlooker(NamedTuple):
-    """A neighbour who has compared a book, and when."""
+    """A neighbour who has witnessed the seller's chain, with the time of the check as text."""
 
     author: str
     name: str
@@ -42,14 +46,15 @@ class Onlooker(NamedTuple):
 
 
 class WitnessIndicator(NamedTuple):
-    """How the lamp shines, and what it means.
+    """The state and texts of the lamp icon that shows whether a seller's chain is witnessed.
 
     Attributes:
-        state: "false" if the owner is proven to keep two books, "asking" while nobody has answered.
-        says: the one sentence beside it.
-        means: what that means for whoever wants the thing, for a tap.
-        by: who has compared the book.
-        path: of the owner's page.
+        state: "lit" if neighbours have the same chain, "dim" if none has confirmed it, "asking"
+            while the check is pending, or "false" if the seller is proven to have cheated.
+        says: the sentence shown beside the icon.
+        means: the paragraphs of explanation shown when the user taps the icon.
+        by: the neighbours who have witnessed the chain.
+        path: the URL path of the seller's profile.
     """
 
     state: LampState
@@ -60,43 +65,55 @@ class WitnessIndicator(NamedTuple):
 
 
 async def lamp_for(visit: RequestContext, entry: str, author: str, name: str) -> WitnessIndicator:
-    """Return the lamp for whoever has written an entry, or gives the goods in a trade.
+    """Return the witness indicator for the seller in an offer or a trade.
 
-    Neighbours are asked, and the page does not wait for them for long.
+    This queries neighbours, and waits at most `LAMP_WITHIN_S` for their responses.
 
     Args:
-        visit: the request.
-        entry: the id of an offer, or of a trade.
-        author: the key of its owner.
-        name: how the page calls them.
+        visit: the request context.
+        entry: the ID of an offer or a trade.
+        author: the seller's key.
+        name: the seller's display name.
     """
-    found: dict[str, Any] | None = None
+    result: dict[str, Any] | None = None
     with trio.move_on_after(LAMP_WITHIN_S):
-        found = await visit.node.witnesses.seen(entry)
-    return _lamp(visit, _ASKING if found is None else found, author, name, is_asking=found is None)
+        result = await visit.node.witnesses.seen(entry)
+    return _build_indicator(
+        visit, _PENDING_RESULT if result is None else result, author, name, is_asking=result is None
+    )
 
 
-def _lamp(
-    visit: RequestContext, found: dict[str, Any], author: str, name: str, *, is_asking: bool
+def _build_indicator(
+    visit: RequestContext, result: dict[str, Any], author: str, name: str, *, is_asking: bool
 ) -> WitnessIndicator:
-    by = tuple(
+    witnesses = tuple(
         Onlooker(
-            one["author"],
-            one["name"] or _("a neighbour"),
-            formatting.ago(one["at_ms"], visit.now_ms, visit.zone),
+            witness["author"],
+            witness["name"] or _("a neighbour"),
+            formatting.ago(witness["at_ms"], visit.now_ms, visit.zone),
         )
-        for one in found["seen_by"]
+        for witness in result["seen_by"]
     )
     state: LampState = (
-        "false" if found["proven_false"] else "asking" if is_asking else "lit" if by else "dim"
+        "false"
+        if result["proven_false"]
+        else "asking"
+        if is_asking
+        else "lit"
+        if witnesses
+        else "dim"
     )
     return WitnessIndicator(
-        state, _says(state, len(by), name), _means(state, name), by, f"/person/{author}"
+        state,
+        _indicator_caption(state, len(witnesses), name),
+        _indicator_explanation(state, name),
+        witnesses,
+        f"/person/{author}",
     )
 
 
-def _says(state: LampState, number: int, name: str) -> str:
-    """Return the sentence beside the lamp."""
+def _indicator_caption(state: LampState, number: int, name: str) -> str:
+    """Return the sentence beside the witness indicator, given the `number` of witnesses."""
     match state:
         case "false":
             return _("{who}’s book is proven false.", who=name)
@@ -107,12 +124,12 @@ def _says(state: LampState, number: int, name: str) -> str:
                 "{number} neighbours have seen the same book of {who}’s as you.",
                 who=name,
             )
-        case "asking" | "dim":  # no page shows such a lamp
+        case "asking" | "dim":  # the indicator is hidden in these states
             return ""
 
 
-def _means(state: LampState, name: str) -> tuple[str, ...]:
-    """Return what a tap tells, a paragraph each."""
+def _indicator_explanation(state: LampState, name: str) -> tuple[str, ...]:
+    """Return the paragraphs that explain the witness indicator when the user taps it."""
     if state == "false":
         return (
             _("Two of its lines contradict each other, and {who} has signed both.", who=name),
@@ -124,20 +141,23 @@ def _means(state: LampState, name: str) -> tuple[str, ...]:
     )
 
 
-_BARS: Final = 6
-"""Prices to pick from: as many as a phone shows beside each other."""
+_BARS_MAX: Final = 6
+"""Maximum number of bars in the chart of a falling price: as many as fit across a phone."""
 _HOUR_MS: Final = 3_600_000
 _STEPS_MS: Final = tuple(
     round(hours * _HOUR_MS) for hours in (0.25, 0.5, 1, 2, 3, 6, 12, 24, 48, 96, 168, 336)
 )
 _BAR_HEIGHT: Final = 80
-_LEAST_HEIGHT: Final = 6
-_DRAWN_LEFT: Final = 12
-"""Pieces that are drawn one by one; of more, the number says enough."""
+_MIN_BAR_HEIGHT: Final = 6
+_PIECES_DRAWN_MAX: Final = 12
+"""Maximum quantity that is drawn as one symbol per piece. Larger ones are only shown as text."""
 
 
 class Bar(NamedTuple):
-    """What a thing costs at a time at which one could come; the first is now, with `at_ms` 0."""
+    """One bar in the chart of a falling price: the price at a possible pickup time.
+
+    The first bar is the current price, and has an `at_ms` of 0.
+    """
 
     at_ms: int
     price: str
@@ -146,14 +166,14 @@ class Bar(NamedTuple):
 
 
 class Fact(NamedTuple):
-    """Something to know about a thing, and the sign before it."""
+    """One line in the details of a listing: an icon name and its text."""
 
     icon: str
     text: str
 
 
 class House(NamedTuple):
-    """A person on the way of trust, and what joins them to the one before."""
+    """A person on a trust path, with a label (`joined`) for their link to the previous person."""
 
     author: str
     name: str
@@ -161,16 +181,17 @@ class House(NamedTuple):
 
 
 class Left(NamedTuple):
-    """How much there is: in words, and drawn piece by piece where it is few."""
+    """An offer's remaining stock as text and, if small, one availability flag per piece."""
 
     text: str
     drawn: tuple[bool, ...]
 
 
 class HowMuch(NamedTuple):
-    """The field for an amount: its bounds, its unit, and what stands in it at first.
+    """The settings of an offer's quantity input: minimum, maximum, step, unit and default.
 
-    The numbers are of the lot's own unit; with `in_thousands` people type kg for g, and l for ml.
+    The numbers are in the listing's own unit. If `in_thousands` is true, the user types kg instead
+    of g, or l instead of ml.
     """
 
     least: int
@@ -181,85 +202,92 @@ class HowMuch(NamedTuple):
     in_thousands: bool = False
 
     def shown(self, amount: int) -> str:
-        """Return one of the numbers as it stands in the field."""
+        """Format a quantity for the input field, converting to kg or l if `in_thousands` is set."""
         return f"{Decimal(amount) / 1000:f}" if self.in_thousands else str(amount)
 
 
 def bars_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> tuple[Bar, ...]:
-    """Return the prices to pick from, of an offer that gets cheaper; else none."""
+    """Return the chart bars for an offer whose price will fall, or () for any other offer."""
     price = price_from(lot["price"])
     ends_ms = min(price.knots[-1][0], lot["until_ms"]) if price.knots else 0
     if ends_ms <= now_ms or price.minor_at(ends_ms) >= price.minor_at(now_ms):
         return ()
-    step = next((each for each in _STEPS_MS if (ends_ms - now_ms) / each < _BARS), None)
+    step = next(
+        (step_ms for step_ms in _STEPS_MS if (ends_ms - now_ms) / step_ms < _BARS_MAX), None
+    )
     if step is None:
         return ()
-    local_ms = formatting.offset_ms(now_ms, zone)
-    first = -(-(now_ms + local_ms + step // 4) // step) * step - local_ms
-    times = [now_ms, *range(first, ends_ms + 1, step)][:_BARS]
+    utc_offset_ms = formatting.offset_ms(now_ms, zone)
+    first_ms = -(-(now_ms + utc_offset_ms + step // 4) // step) * step - utc_offset_ms
+    times = [now_ms, *range(first_ms, ends_ms + 1, step)][:_BARS_MAX]
     highest = price.minor_at(now_ms)
     return tuple(
         Bar(
-            at_ms=at_ms if number else 0,
+            at_ms=at_ms if index else 0,
             price=formatting.money(price.minor_at(at_ms), price.currency)
             if price.minor_at(at_ms)
             else _("free"),
-            time=formatting.short_moment(at_ms, now_ms, zone) if number else _("now"),
-            height=max(_LEAST_HEIGHT, _BAR_HEIGHT * price.minor_at(at_ms) // highest),
+            time=formatting.short_moment(at_ms, now_ms, zone) if index else _("now"),
+            height=max(_MIN_BAR_HEIGHT, _BAR_HEIGHT * price.minor_at(at_ms) // highest),
         )
-        for number, at_ms in enumerate(times)
+        for index, at_ms in enumerate(times)
     )
 
 
 def total_at(lot: dict[str, Any], amount: int, at_ms: int) -> int:
-    """Return what so much of an offer costs at a time, in minor units."""
+    """Return the total price of `amount` of an offer at the time `at_ms`, in minor units."""
     return price_from(lot["price"]).total_minor(amount, at_ms)
 
 
 def can_stay(lot: dict[str, Any], *, is_paused: bool) -> bool:
-    """Tell whether an own lot can be up for longer.
+    """Return whether one of the user's listings can be extended.
 
-    Not when it is good no longer, or all of it is promised. A pause leaves nothing to be had.
+    It cannot if it already runs until its best-before date, or if no stock is available. A paused
+    offer reports no available stock, but can still be extended.
     """
-    is_left = is_paused or lot["side"] == "request" or lot["remaining"] > 0
-    is_good = not lot["best_before_ms"] or lot["until_ms"] < lot["best_before_ms"]
-    return bool(is_left and is_good)
+    has_stock = is_paused or lot["side"] == "request" or lot["remaining"] > 0
+    is_before_expiry = not lot["best_before_ms"] or lot["until_ms"] < lot["best_before_ms"]
+    return bool(has_stock and is_before_expiry)
 
 
 def left_of(lot: dict[str, Any]) -> Left | None:
-    """Return how much of an offer can be had; None for a single thing."""
+    """Return the remaining stock of an offer for display, or None if it is a single item."""
     left, listed, is_counted = lot["remaining"], lot["listed"] or 0, lot["unit"] == Unit.PIECE.value
     if is_counted and max(left, listed) == 1:
         return None
-    much = formatting.amount(left, lot["unit"])
+    amount_text = formatting.amount(left, lot["unit"])
     if left >= listed:
-        return Left(_("{amount} left", amount=much), (True,) * left if _is_few(lot) else ())
-    text = _("{amount} of {whole} left", amount=much, whole=formatting.amount(listed, lot["unit"]))
-    return Left(text, tuple(at < left for at in range(listed)) if _is_few(lot) else ())
+        return Left(_("{amount} left", amount=amount_text), (True,) * left if _is_few(lot) else ())
+    text = _(
+        "{amount} of {whole} left", amount=amount_text, whole=formatting.amount(listed, lot["unit"])
+    )
+    return Left(text, tuple(index < left for index in range(listed)) if _is_few(lot) else ())
 
 
 def _is_few(lot: dict[str, Any]) -> bool:
-    most: int = max(lot["remaining"], lot["listed"] or 0)
-    return lot["unit"] == Unit.PIECE.value and most <= _DRAWN_LEFT
+    quantity: int = max(lot["remaining"], lot["listed"] or 0)
+    return lot["unit"] == Unit.PIECE.value and quantity <= _PIECES_DRAWN_MAX
 
 
 def how_much(lot: dict[str, Any]) -> HowMuch | None:
-    """Return what can be asked for of an offer; None where there is nothing to choose."""
-    most = min(lot["remaining"], lot["per_person"] or lot["remaining"])
-    least, step = min(lot["minimum"] or 1, most), lot["step"] or 1
-    if most <= least:
+    """Return the settings for an offer's quantity input, or None if there is no choice."""
+    maximum = min(lot["remaining"], lot["per_person"] or lot["remaining"])
+    minimum, step = min(lot["minimum"] or 1, maximum), lot["step"] or 1
+    if maximum <= minimum:
         return None
     is_counted = lot["unit"] in {Unit.PIECE.value, Unit.SEAT.value}
-    priced = lot["price"]["per_amount"]
-    usual = max(least, min(priced, most)) if is_counted or priced > 1 else most
-    if most >= 2000 and lot["unit"] in _THOUSAND:  # less is asked for in g or ml
-        return HowMuch(least, most, step, _THOUSAND[lot["unit"]], usual, in_thousands=True)
+    per_amount = lot["price"]["per_amount"]
+    default = max(minimum, min(per_amount, maximum)) if is_counted or per_amount > 1 else maximum
+    if maximum >= 2000 and lot["unit"] in _LARGER_UNITS:  # smaller amounts are entered in g or ml
+        return HowMuch(
+            minimum, maximum, step, _LARGER_UNITS[lot["unit"]], default, in_thousands=True
+        )
     unit = "" if is_counted else SYMBOL.get(Unit(lot["unit"]), "")
-    return HowMuch(least, most, step, unit, usual)
+    return HowMuch(minimum, maximum, step, unit, default)
 
 
 def facts_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[Fact]:
-    """Yield what there is to know about an offer or a request, the weightiest first."""
+    """Yield the detail lines of a listing, such as condition and pickup time, by importance."""
     if lot["fits_yours"]:
         yield Fact("check", _("Fits your {things}", things=", ".join(lot["fits_yours"])))
     if lot["lent_s"]:
@@ -271,8 +299,10 @@ def facts_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[Fact]:
         else:
             end = formatting.until(due_ms, now_ms, zone)
             yield Fact("rotate-cw", _("To borrow, {until}", until=end))
-    if made := ", ".join(filter(None, (formatting.condition(lot["condition"]), lot["brand"]))):
-        yield Fact("scan-line", made)
+    if condition_and_brand := ", ".join(
+        filter(None, (formatting.condition(lot["condition"]), lot["brand"]))
+    ):
+        yield Fact("scan-line", condition_and_brand)
     if lot["window"]:
         span = formatting.span(lot["window"]["from_ms"], lot["window"]["until_ms"], now_ms, zone)
         yield Fact("door-open", _("When: {span}", span=span))
@@ -280,20 +310,21 @@ def facts_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[Fact]:
         end = formatting.until(lot["best_before_ms"], now_ms, zone)
         yield Fact("calendar-clock", _("Good {until}", until=end))
     if lot["per_person"]:
-        much = formatting.amount(lot["per_person"], lot["unit"])
-        yield Fact("hand", _("{amount} a person", amount=much))
+        amount_text = formatting.amount(lot["per_person"], lot["unit"])
+        yield Fact("hand", _("{amount} a person", amount=amount_text))
     if lot["trusted_until_ms"] and lot["trusted_until_ms"] > now_ms:
         yield Fact("lock", _("For now, only people whom its owner trusts can have it."))
     if lot["swap"]:
         wanted = (
-            f"{formatting.amount(one['amount'], one['unit'])} {one['category'].rpartition('/')[2]}"
-            for one in lot["swap"]
+            f"{formatting.amount(item['amount'], item['unit'])} "
+            f"{item['category'].rpartition('/')[2]}"
+            for item in lot["swap"]
         )
         yield Fact("gift", _("For {things} in return", things=_(" or ").join(wanted)))
 
 
 def where_of(lot: dict[str, Any]) -> str:
-    """Return where about it is: "Near Amsterdam, 5 minutes' walk"."""
+    """Return a listing's approximate location as text: "In Amsterdam, 5 minutes' walk"."""
     if way := lot["way"]:
         ends = (way["from"] or _("here"), way["to"] or _("there"))
         return _("From {start} to {end}", start=ends[0], end=ends[1])
@@ -302,31 +333,35 @@ def where_of(lot: dict[str, Any]) -> str:
 
 
 def trust_of(known: dict[str, Any], me: str) -> tuple[House, ...]:
-    """Return the houses from here to whom `known` describes, as /v1/reputation does.
+    """Return the trust path from the user to the person in `known`, a `/v1/reputation` result.
 
-    Only who comes last may be joined by nothing: then nobody between here and there knows them.
+    The last person's `joined` label is empty if there is no trust path to them.
     """
     you = House(me, _("You"), "")
     target = House(known["author"], known["name"] or _("a neighbour"), "")
-    between = [one for one in known["through"] if one["author"] != known["author"]]
+    intermediaries = [hop for hop in known["through"] if hop["author"] != known["author"]]
     if not known["steps"]:
         return (you, target)
-    partners = {one["author"]: one["trades"] for one in known["partners"]}
-    houses = [House(one["author"], one["name"] or _("a neighbour"), _("trust")) for one in between]
-    before = between[-1]["author"] if between else me
-    trades = partners.get(before, 0)
-    joined = gettext_plural(trades, "{number} trade", "{number} trades") if trades else _("trust")
-    return (you, *houses, target._replace(joined=joined))
+    partners = {partner["author"]: partner["trades"] for partner in known["partners"]}
+    path = [
+        House(hop["author"], hop["name"] or _("a neighbour"), _("trust")) for hop in intermediaries
+    ]
+    previous = intermediaries[-1]["author"] if intermediaries else me
+    trades = partners.get(previous, 0)
+    link_label = (
+        gettext_plural(trades, "{number} trade", "{number} trades") if trades else _("trust")
+    )
+    return (you, *path, target._replace(joined=link_label))
 
 
 async def with_stars(visit: RequestContext, lots: Sequence[dict[str, Any]]) -> list[ThingView]:
-    """Return lots as lists show them, each with the stars of whoever has it."""
+    """Return list views of `lots`, each with its author's star rating."""
     authors = {lot["author"] for lot in lots}
-    known = await in_pieces(visit.node.people.stars(one) for one in authors)
+    summaries = await in_pieces(visit.node.people.stars(author_key) for author_key in authors)
     stars = {
-        author: f"{one['stars']:.1f}".removesuffix(".0") + f" ({one['ratings']})"
-        for author, one in zip(authors, known, strict=True)
-        if one["stars"] is not None
+        author: f"{summary['stars']:.1f}".removesuffix(".0") + f" ({summary['ratings']})"
+        for author, summary in zip(authors, summaries, strict=True)
+        if summary["stars"] is not None
     }
     return [
         thing_view(lot, visit.now_ms, visit.zone)._replace(stars=stars.get(lot["author"], ""))
@@ -335,7 +370,7 @@ async def with_stars(visit: RequestContext, lots: Sequence[dict[str, Any]]) -> l
 
 
 def judged(known: dict[str, Any]) -> str:
-    """Return what others say of a person, in a sentence."""
+    """Summarise a person's reputation in one sentence, given a `/v1/reputation` result."""
     name = known["name"] or _("a neighbour")
     if known["frozen"]:
         return _("{name} is proven to have cheated.", name=name)
@@ -360,21 +395,19 @@ def judged(known: dict[str, Any]) -> str:
     return _("Nobody whom you trust knows {name} yet. Meet outside, and pay then.", name=name)
 
 
-# An offer or a request as pages show it: on a shelf, in a list, on its own page.
-
-# What a page shows of an offer: its photo, or a drawing if there is one of such a thing.
+# The image of a listing: its photo, or else a drawing of that type of product if there is one.
 
 _TABLES: Final = tables(__file__)
 
-_SHOWS: Final = tuple(
+_DRAWING_PATTERNS: Final = tuple(
     (name, re.compile(things)) for name, things in lines_of(_TABLES["shows"]).items()
 )
 NO_DRAWING: Final = "none"
-"""An empty place on the shelf, for what no drawing shows."""
+"""The name of the placeholder drawing for products that have no drawing of their own."""
 
 
 class ShownPhoto(NamedTuple):
-    """A photo: the addresses of both its sizes, and the four colours that stand for it."""
+    """A photo for display: the URL paths of both sizes, and four placeholder colours."""
 
     small: str
     large: str
@@ -382,63 +415,65 @@ class ShownPhoto(NamedTuple):
 
 
 def photos_of(lot: dict[str, Any]) -> tuple[ShownPhoto, ...]:
-    """Return a lot's photos."""
+    """Return the URL paths and placeholder colours of each photo of a listing."""
     return tuple(
-        ShownPhoto(photo_path(one), photo_path(one, is_small=False), _colours(one))
-        for one in lot.get("pictures", ())
+        ShownPhoto(photo_path(picture), photo_path(picture, is_small=False), _colours(picture))
+        for picture in lot.get("pictures", ())
     )
 
 
 def picture_of(lot: dict[str, Any]) -> str:
-    """Return the address of a lot's first photo, small, or of a drawing."""
+    """Return the URL path of a listing's first photo in the small size, or else of a drawing."""
     pictures = lot.get("pictures")
     return photo_path(pictures[0]) if pictures else f"/static/art/{drawing_of(lot)}.svg"
 
 
 def photo_path(picture: str, *, is_small: bool = True) -> str:
-    """Return the address of a photo, which the local API names in hex."""
+    """Return the URL path of a photo, given its hex reference from the API."""
     return f"/pictures/{picture}.jpg{'?small' if is_small else ''}"
 
 
 def sketch_of(lot: dict[str, Any]) -> tuple[str, ...]:
-    """Return the four colours of a lot's first photo, row by row; none for a drawing."""
+    """Return the four placeholder colours of a listing's first photo, row by row, or ()."""
     pictures = lot.get("pictures")
     return _colours(pictures[0]) if pictures else ()
 
 
 def _colours(picture: str) -> tuple[str, ...]:
     colours = picture[2 * HASH_BYTES :]
-    return tuple(f"#{colours[at : at + 6]}" for at in range(0, len(colours), 6))
+    return tuple(f"#{colours[offset : offset + 6]}" for offset in range(0, len(colours), 6))
 
 
 def drawing_of(lot: dict[str, Any]) -> str:
-    """Return the name of the drawing that shows a lot, whatever language it is called in."""
+    """Return the name of the drawing for a listing's product type, in any listing language."""
     if (lot.get("category") or "").partition("/")[0] in {"rides", "carriage"}:
         return "ride"
     return _drawing(listed_names().meaning(lot.get("name") or "").thing or "")
 
 
-@cache  # the list of things is its bound
-def _drawing(thing: str) -> str:
-    return next((name for name, shown in _SHOWS if shown.fullmatch(thing)), NO_DRAWING)
+@cache  # bounded by the number of product types
+def _drawing(product_type: str) -> str:
+    return next(
+        (name for name, pattern in _DRAWING_PATTERNS if pattern.fullmatch(product_type)), NO_DRAWING
+    )
 
 
 class ThingView(NamedTuple):
-    """What a list shows of an offer or a request.
+    """The summary of a listing that is shown on a card or in a list.
 
     Attributes:
-        id: hex, for its page.
-        name: as its lister says it.
-        path: of its page.
-        picture: the address of its photo, or of a drawing.
-        sketch: the colours of that photo, for as long as it has not come.
-        photos: all of them.
-        tag: the price, "free", "wanted" or "".
-        where: who has it and how far away, a sentence.
-        is_free: it costs nothing.
-        is_wanted: somebody asks for it.
-        is_own: of this person.
-        stars: of whoever has it, and how many have given them: "4.5 (2)"; or "".
+        id: the listing's ID in hex.
+        name: the title that its author gave it.
+        path: the URL path of its page.
+        picture: the URL path of its first photo, or of a drawing.
+        sketch: the placeholder colours that are shown until that photo has loaded.
+        photos: all of its photos.
+        tag: the price label, "free", "wanted" or "".
+        where: the author and distance as text, or the end time for the user's own listing.
+        is_free: whether it is an offer that costs nothing.
+        is_wanted: whether it is a request.
+        is_own: whether it belongs to the user, on any of their devices.
+        stars: the author's average rating and number of ratings, such as "4.5 (2)", or "".
     """
 
     id: str
@@ -456,7 +491,7 @@ class ThingView(NamedTuple):
 
 
 def thing_view(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> ThingView:
-    """Return what a list shows of a lot of the local API."""
+    """Build the card view of a listing from its API JSON."""
     is_wanted = lot["side"] == "request"
     tag = _("wanted") if is_wanted else formatting.price_tag(lot, now_ms)
     return ThingView(
@@ -467,15 +502,15 @@ def thing_view(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> ThingView:
         sketch=sketch_of(lot),
         photos=photos_of(lot),
         tag=tag,
-        where=_where(lot, now_ms, zone),
+        where=_subtitle(lot, now_ms, zone),
         is_free=not is_wanted and lot["price"]["minor"] == 0 and not lot["price"].get("knots"),
         is_wanted=is_wanted,
         is_own=lot["own"] or lot["other_device"],
     )
 
 
-def _where(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> str:
-    """Return who has it and how far away, or until when it is there."""
+def _subtitle(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> str:
+    """Return a card's subtitle: author and distance, or the end time of the user's listing."""
     if lot["own"] or lot["other_device"]:
         return formatting.until(lot["until_ms"], now_ms, zone)
     parts = [lot.get("warning"), lot["author_name"], formatting.walk(lot["distance_m"])]

@@ -1,15 +1,17 @@
-"""Train the network that reads sentences, from the labelled sentences beside this file.
+"""Train the sentence tagger on the labelled sentences in the `sentences` directory.
+
+The tagger predicts a sentence's intent ("deed" in the code) and a slot label for each word. A full
+run takes half an hour on one core and writes node/nlu/data/network.npz:
 
     pip install torch transformers
     python scripts/reader/train.py
 
-takes half an hour on one core, and writes node/nlu/data/network.npz. After some hundred new
-sentences a few minutes are enough, which go on from the weights that are there:
+After adding a few hundred sentences, fine-tuning the existing weights takes only a few minutes:
 
     git diff main scripts/reader/sentences | python scripts/reader/train.py --on
 
-The sentences are model-labelled. Vectors of whole words come from a public model, which is needed
-here alone: paraphrase-multilingual-MiniLM-L12-v2 (Apache 2.0).
+The sentences are model-labelled. The embeddings are initialised from a public model that only this
+script needs: paraphrase-multilingual-MiniLM-L12-v2 (Apache 2.0).
 """
 
 from __future__ import annotations
@@ -59,20 +61,20 @@ MARKED: Final = re.compile(r"\[(\w+) ([^\]]*)\]")
 ROWS, VECTOR, UNITS = 1 << 15, 96, 160
 BATCH, EPOCHS, EPOCHS_ON = 96, 14, 2
 HELD: Final = 90
-"""Of so many sentences one is held back, always the same ones."""
+"""One in this many sentences is held out for validation, chosen by a hash of its words."""
 AMONG: Final = 9
-"""With `--on`, for each new sentence so many others, lest they are forgotten."""
+"""Sentences replayed per new sentence with `--on`, to prevent catastrophic forgetting."""
 UNHEARD: Final = 0.02
-"""Share of words that are left out, so that those beside them must tell enough."""
+"""Word dropout rate. Forces the network to infer a label from the surrounding words."""
 NAMED: Final = ("thing", "who", "place", "for", "name")
-"""Labels whose words may be changed for others, so that the network learns where they stand."""
+"""Labels whose words are swapped during augmentation, so that the network learns from context."""
 ID: Final = "4785106c"
-"""An offer may be named by its id; to the network all ids are alike."""
+"""Sample listing ID that augmentation substitutes for an item name. All IDs share one embedding."""
 LISTED: Final = listed("""
     accept answer ask bid buy cancel close decline edit find handover later paid pause receive
     refund repeat resume status
 """)
-"""Deeds about what stands in a list, with its id."""
+"""Intents that act on an existing listing or trade, which the user may name by its ID."""
 GREETINGS: Final = (
     "hi", "hello", "hey", "hi all", "hello neighbours", "good morning", "good evening", "hallo",
     "guten Tag", "hoi", "goedemorgen", "bonjour", "hola",
@@ -81,7 +83,7 @@ THANKS: Final = ("thanks", "thank you", "please", "cheers", "danke", "bedankt", 
 
 
 class Sentence(NamedTuple):
-    """A labelled sentence: what it is about, its words, and what each stands for."""
+    """A training example: the intent (`deed`), the tokens, and one slot label per token."""
 
     deed: str
     words: list[str]
@@ -90,9 +92,12 @@ class Sentence(NamedTuple):
 
 
 def sentences() -> list[Sentence]:
-    """Return all labelled sentences; each file has those of one deed."""
+    """Load all labelled sentences. Each file holds one intent and is named after it.
+
+    With `--on`, read a diff from standard input and mark the lines that it adds as new.
+    """
     added = sys.stdin if "--on" in sys.argv else ()
-    found, new = [], {line[1:].rstrip("\n") for line in added if line.startswith("+")}
+    examples, new = [], {line[1:].rstrip("\n") for line in added if line.startswith("+")}
     for path in sorted((HERE / "sentences").glob("*.txt")):
         deed = path.stem.replace("-", ":")
         for line in path.read_text("utf-8").splitlines():
@@ -104,39 +109,39 @@ def sentences() -> list[Sentence]:
             text += line[last:]
             tokens = list(TOKEN.finditer(text))
             labels = [
-                next((name for a, b, name in spans if one.start() < b and one.end() > a), "")
-                for one in tokens
+                next((name for a, b, name in spans if token.start() < b and token.end() > a), "")
+                for token in tokens
             ]
-            found.append(Sentence(deed, [one[0] for one in tokens], labels, line in new))
-    return found
+            examples.append(Sentence(deed, [token[0] for token in tokens], labels, line in new))
+    return examples
 
 
 def runs(one: Sentence) -> list[tuple[str, list[str]]]:
-    """Return the words of a sentence, those with one label together."""
-    found: list[tuple[str, list[str]]] = []
+    """Group consecutive words that have the same label into (label, words) pairs."""
+    groups: list[tuple[str, list[str]]] = []
     for word, label in zip(one.words, one.labels, strict=True):
-        if found and found[-1][0] == label:
-            found[-1][1].append(word)
+        if groups and groups[-1][0] == label:
+            groups[-1][1].append(word)
         else:
-            found.append((label, [word]))
-    return found
+            groups.append((label, [word]))
+    return groups
 
 
 def reasons(known: list[Sentence]) -> dict[str, list[list[str]]]:
-    """Return for each deed the reasons that stand before or behind a comma."""
-    found: dict[str, list[list[str]]] = defaultdict(list)
-    for one in known:
-        parts = runs(one)
+    """Return, per intent, the "why" phrases that start a sentence or follow a comma."""
+    by_intent: dict[str, list[list[str]]] = defaultdict(list)
+    for sentence in known:
+        parts = runs(sentence)
         for at, (label, run) in enumerate(parts):
             if label == "why" and (at == 0 or parts[at - 1][1][-1] == ","):
-                found[one.deed].append(run)
-    return found
+                by_intent[sentence.deed].append(run)
+    return by_intent
 
 
 def with_more(one: Sentence, why: dict[str, list[list[str]]], dice: random.Random) -> Sentence:
-    """Return a sentence with a greeting, a reason or thanks, as people add them."""
+    """Return the sentence with a reason, thanks or a greeting added at random."""
     words, labels = list(one.words), list(one.labels)
-    is_open = labels[-1] != "text"  # else all that follows belongs to the message
+    is_open = labels[-1] != "text"  # Anything appended would be part of the message text.
     if is_open and one.deed in why and "why" not in labels and dice.random() < 0.06:
         reason = dice.choice(why[one.deed])
         words, labels = [*words, ",", *reason], [*labels, "", *["why"] * len(reason)]
@@ -150,7 +155,7 @@ def with_more(one: Sentence, why: dict[str, list[list[str]]], dice: random.Rando
 
 
 def varied(one: Sentence, names: dict[str, list[list[str]]], dice: random.Random) -> Sentence:
-    """Return a sentence with other names and numbers, and now and then a typing error."""
+    """Return the sentence with random changes to names, numbers, spelling and punctuation."""
     words, labels = [], []
     for label, run in runs(one):
         is_changed = label in NAMED and dice.random() < 0.35
@@ -172,7 +177,7 @@ def varied(one: Sentence, names: dict[str, list[list[str]]], dice: random.Random
 
 
 class Network(nn.Module):
-    """The same as `passby.node.nlu.tagger`, in a form that learns."""
+    """Trainable PyTorch version of the network in `passby.node.nlu.tagger`."""
 
     def __init__(self, deeds: int) -> None:
         super().__init__()
@@ -184,71 +189,76 @@ class Network(nn.Module):
         self.deed = nn.Linear(4 * UNITS, deeds)
 
     def forward(self, rows: Any, mask: Any) -> tuple[Any, Any]:
-        """Return a score for each label of each word, and for each deed."""
-        many, long, wide = rows.shape
-        words = self.drop(self.emb(rows.view(many * long, wide)).view(many, long, VECTOR))
+        """Return the label logits for each word and the intent logits for each sentence."""
+        batch_size, length, piece_count = rows.shape
+        words = self.drop(
+            self.emb(rows.view(batch_size * length, piece_count)).view(batch_size, length, VECTOR)
+        )
         packed = nn.utils.rnn.pack_padded_sequence(
             words, mask.sum(1), batch_first=True, enforce_sorted=False
         )
         states, _ = nn.utils.rnn.pad_packed_sequence(
-            self.rnn(packed)[0], batch_first=True, total_length=long
+            self.rnn(packed)[0], batch_first=True, total_length=length
         )
         states = self.drop(states)
         weight = self.pool(states).squeeze(-1).masked_fill(~mask, -1e9).softmax(1)
         highest = states.masked_fill(~mask.unsqueeze(-1), -1e9).max(1)[0]
-        whole = torch.cat([(weight.unsqueeze(-1) * states).sum(1), highest], 1)
-        return self.tag(states), self.deed(whole)
+        pooled = torch.cat([(weight.unsqueeze(-1) * states).sum(1), highest], 1)
+        return self.tag(states), self.deed(pooled)
 
 
 @cache
 def rows_of(word: str) -> list[int]:
-    """Return the rows of a word's pieces, as many for each word."""
-    found = pieces(word, ROWS)
-    return found + [0] * (PIECES - len(found))
+    """Return the embedding rows of a word's subword pieces, zero-padded to `PIECES`."""
+    rows = pieces(word, ROWS)
+    return rows + [0] * (PIECES - len(rows))
 
 
 def batch(some: list[Sentence], deeds: list[str]) -> tuple[Any, Any, Any, Any]:
-    """Return the words of some sentences, which of them there are, their labels, and the deeds."""
-    long = max(len(one.words) for one in some)
-    rows = np.zeros((len(some), long, PIECES), np.int64)
-    labels = np.full((len(some), long), -100)
-    for at, one in enumerate(some):
-        for place, (word, label) in enumerate(zip(one.words, one.labels, strict=True)):
+    """Return padded tensors for the sentences: embedding rows, word mask, labels and intents."""
+    length = max(len(sentence.words) for sentence in some)
+    rows = np.zeros((len(some), length, PIECES), np.int64)
+    labels = np.full((len(some), length), -100)
+    for at, sentence in enumerate(some):
+        for place, (word, label) in enumerate(zip(sentence.words, sentence.labels, strict=True)):
             rows[at, place] = rows_of(word)
             labels[at, place] = ["", *LABELS].index(label)
-    known = torch.tensor([deeds.index(one.deed) for one in some])
-    return torch.tensor(rows), torch.tensor(labels != -100), torch.tensor(labels), known
+    intent_ids = torch.tensor([deeds.index(sentence.deed) for sentence in some])
+    return torch.tensor(rows), torch.tensor(labels != -100), torch.tensor(labels), intent_ids
 
 
 def begin(network: Network, words: list[str]) -> None:
-    """Give pieces of words vectors by which whole words are near others that mean the like."""
-    from transformers import AutoModel, AutoTokenizer  # `--on` does without
+    """Initialise the subword embeddings so that words with similar meanings are close.
+
+    The targets are the word vectors of `MODEL`, reduced to `VECTOR` dimensions by PCA.
+    """
+    from transformers import AutoModel, AutoTokenizer  # Not needed with `--on`.
 
     tokenizer, model = AutoTokenizer.from_pretrained(MODEL), AutoModel.from_pretrained(MODEL).eval()
     vectors = []
     with torch.inference_mode():
         for at in range(0, len(words), 256):
-            typed = tokenizer(words[at : at + 256], padding=True, return_tensors="pt")
-            mask = typed["attention_mask"].unsqueeze(-1)
-            vectors.append((model(**typed).last_hidden_state * mask).sum(1) / mask.sum(1))
-    known = nn.functional.normalize(torch.cat(vectors).clone())
-    known = known - known.mean(0)
-    _, _, axes = torch.linalg.svd(known[:15_000], full_matrices=False)
-    known = known @ axes[:VECTOR].T
-    known = known / known.std() / 2
+            encoded = tokenizer(words[at : at + 256], padding=True, return_tensors="pt")
+            mask = encoded["attention_mask"].unsqueeze(-1)
+            vectors.append((model(**encoded).last_hidden_state * mask).sum(1) / mask.sum(1))
+    targets = nn.functional.normalize(torch.cat(vectors).clone())
+    targets = targets - targets.mean(0)
+    _, _, axes = torch.linalg.svd(targets[:15_000], full_matrices=False)
+    targets = targets @ axes[:VECTOR].T
+    targets = targets / targets.std() / 2
     rows = torch.tensor([rows_of(word) for word in words])
-    learning = torch.optim.SparseAdam(list(network.emb.parameters()), lr=0.02)
+    optimiser = torch.optim.SparseAdam(list(network.emb.parameters()), lr=0.02)
     for epoch in range(14):
-        learning.param_groups[0]["lr"] = 0.02 * (1 - epoch / 14)
-        for some in torch.randperm(len(words)).split(512):
-            loss = ((network.emb(rows[some]) - known[some]) ** 2).mean()
-            learning.zero_grad()
+        optimiser.param_groups[0]["lr"] = 0.02 * (1 - epoch / 14)
+        for indices in torch.randperm(len(words)).split(512):
+            loss = ((network.emb(rows[indices]) - targets[indices]) ** 2).mean()
+            optimiser.zero_grad()
             loss.backward()
-            learning.step()
+            optimiser.step()
 
 
 def go_on(network: Network) -> None:
-    """Take the weights that were stored."""
+    """Load and dequantise the weights in `TARGET` into the network."""
     stored = np.load(TARGET)
     for name, value in network.state_dict().items():
         short = "emb" if name == "emb.weight" else name
@@ -259,78 +269,87 @@ def go_on(network: Network) -> None:
 
 
 def is_known(network: Network, some: list[Sentence], deeds: list[str]) -> list[bool]:
-    """Tell which sentences the network labels without a fault."""
+    """Return, for each sentence, whether the network gets its intent and all labels right."""
     network.eval()
     with torch.inference_mode():
-        rows, mask, labels, meant = batch(some, deeds)
-        tags, likely = network(rows, mask)
-        same = ((tags.argmax(-1) == labels) | ~mask).all(1) & (likely.argmax(-1) == meant)
-    return [bool(one) for one in same]
+        rows, mask, labels, intent_ids = batch(some, deeds)
+        tags, intent_logits = network(rows, mask)
+        correct = ((tags.argmax(-1) == labels) | ~mask).all(1) & (
+            intent_logits.argmax(-1) == intent_ids
+        )
+    return [bool(flag) for flag in correct]
 
 
 def train(network: Network, known: list[Sentence], deeds: list[str], *, is_on: bool) -> None:
-    """Train, and print how many sentences that are held back are labelled without a fault."""
-    dice = random.Random(1)
-    held = [one for one in known if zlib.crc32(" ".join(one.words).encode()) % HELD == 0]
-    back = set(map(id, held))
-    known = [one for one in known if id(one) not in back]
+    """Train the network, printing its accuracy on the held-out sentences after each epoch.
+
+    If `is_on` is true, fine-tune on the new sentences mixed with a sample of the others.
+    """
+    rng = random.Random(1)
+    held_out = [one for one in known if zlib.crc32(" ".join(one.words).encode()) % HELD == 0]
+    held_out_ids = set(map(id, held_out))
+    known = [one for one in known if id(one) not in held_out_ids]
     names: dict[str, list[list[str]]] = defaultdict(list)
     for one in known:
         for label, run in runs(one):
             names[label].append(run)
     why = reasons(known)
     new = [one for one in known if one.is_new] if is_on else []
-    many = AMONG * len(new) if is_on else len(known)
+    sample_size = AMONG * len(new) if is_on else len(known)
     epochs, rate = (EPOCHS_ON, 1.5e-3) if is_on else (EPOCHS, 5e-3)
     print(
-        f"{len(new)} to learn; {sum(is_known(network, held, deeds)) / len(held):.1%} right",
+        f"{len(new)} to learn; {sum(is_known(network, held_out, deeds)) / len(held_out):.1%} right",
         flush=True,
     )
     rest = [value for name, value in network.named_parameters() if not name.startswith("emb")]
-    learning = torch.optim.AdamW(rest, weight_decay=0.01)
-    of_words = torch.optim.SparseAdam(list(network.emb.parameters()), lr=1.2 * rate)
-    steps = epochs * ((len(new) + min(many, len(known))) // BATCH)
-    pace = torch.optim.lr_scheduler.OneCycleLR(learning, rate, steps + 1, pct_start=0.1)
-    slower = torch.optim.lr_scheduler.LambdaLR(
-        of_words, lambda step: max(0.02, min(1, 10 * step / steps) * (1 - step / steps))
+    optimiser = torch.optim.AdamW(rest, weight_decay=0.01)
+    embedding_optimiser = torch.optim.SparseAdam(list(network.emb.parameters()), lr=1.2 * rate)
+    steps = epochs * ((len(new) + min(sample_size, len(known))) // BATCH)
+    schedule = torch.optim.lr_scheduler.OneCycleLR(optimiser, rate, steps + 1, pct_start=0.1)
+    embedding_schedule = torch.optim.lr_scheduler.LambdaLR(
+        embedding_optimiser, lambda step: max(0.02, min(1, 10 * step / steps) * (1 - step / steps))
     )
-    right = nn.functional.cross_entropy
+    cross_entropy = nn.functional.cross_entropy
     for epoch in range(epochs):
         network.train()
-        drawn = new + dice.sample(known, min(many, len(known)))
-        some = [with_more(varied(one, names, dice), why, dice) for one in drawn]
-        some.sort(key=lambda one: len(one.words) + 4 * dice.random())
-        starts = list(range(0, len(some) - BATCH + 1, BATCH))
-        dice.shuffle(starts)
+        drawn = new + rng.sample(known, min(sample_size, len(known)))
+        augmented = [with_more(varied(one, names, rng), why, rng) for one in drawn]
+        augmented.sort(key=lambda one: len(one.words) + 4 * rng.random())
+        starts = list(range(0, len(augmented) - BATCH + 1, BATCH))
+        rng.shuffle(starts)
         for start in starts:
-            rows, mask, labels, meant = batch(some[start : start + BATCH], deeds)
+            rows, mask, labels, intent_ids = batch(augmented[start : start + BATCH], deeds)
             rows[torch.rand(rows.shape[:2]) < UNHEARD] = 0
-            tags, likely = network(rows, mask)
-            loss = 3 * right(
+            tags, intent_logits = network(rows, mask)
+            loss = 3 * cross_entropy(
                 tags.flatten(0, 1), labels.flatten(), ignore_index=-100, label_smoothing=0.02
             )
-            loss = loss + right(likely, meant, label_smoothing=0.05)
-            for one in (learning, of_words):
+            loss = loss + cross_entropy(intent_logits, intent_ids, label_smoothing=0.05)
+            for one in (optimiser, embedding_optimiser):
                 one.zero_grad()
             loss.backward()
             nn.utils.clip_grad_norm_(rest, 1.0)
-            for one in (learning, of_words, pace, slower):
+            for one in (optimiser, embedding_optimiser, schedule, embedding_schedule):
                 one.step()
-        share = sum(is_known(network, held, deeds)) / len(held)
-        print(f"epoch {epoch + 1}: {share:.1%} without a fault", flush=True)
+        accuracy = sum(is_known(network, held_out, deeds)) / len(held_out)
+        print(f"epoch {epoch + 1}: {accuracy:.1%} without a fault", flush=True)
 
 
 def save(network: Network, known: list[Sentence], deeds: list[str]) -> None:
-    """Write the weights, a byte each, with the words that mean nothing by themselves."""
-    idle, spoken = Counter[str](), Counter[str]()
-    for one in known:
-        for word, label in zip(one.words, one.labels, strict=True):
-            spoken[word.casefold()] += 1
+    """Write the weights to `TARGET`, with large matrices quantised to 8 bits.
+
+    The file also stores the intents, the labels and the filler words, which are the words that
+    repeatedly occur without a label.
+    """
+    idle, totals = Counter[str](), Counter[str]()
+    for sentence in known:
+        for word, label in zip(sentence.words, sentence.labels, strict=True):
+            totals[word.casefold()] += 1
             idle[word.casefold()] += not label
     listed = sorted(
         word
-        for word, many in idle.items()
-        if word[0].isalpha() and (many > 2 or (many == 2 and spoken[word] < 4))
+        for word, count in idle.items()
+        if word[0].isalpha() and (count > 2 or (count == 2 and totals[word] < 4))
     )
     stored: dict[str, Any] = {}
     for full, value in network.state_dict().items():
@@ -357,7 +376,7 @@ if __name__ == "__main__":
     else:
         begin(learner, [word for word, _ in common.most_common(45_000) if word.isalpha()])
     train(learner, everything, all_deeds, is_on=is_on)
-    if is_on:  # the mean of both forgets less, and reads more right than either
+    if is_on:  # Averaging old and new weights forgets less and beats either.
         before = Network(len(all_deeds))
         go_on(before)
         for value, old in zip(

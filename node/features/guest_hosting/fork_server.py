@@ -1,8 +1,9 @@
-"""The process from which all guests' nodes are forked, so that they share what it has loaded.
+"""The process from which all guests' nodes are forked, so that they share its loaded code.
 
-It has one thread, no event loop and no open store: only that can be forked safely. So it only looks
-at the folder of guests, starts whose node does not run, and notes whose has ended. Its first child
-answers browsers; that one can die and come back like any other.
+Forking is safe only in a process with one thread, no event loop and no open database. The fork
+server therefore does very little: it scans the guests directory, starts the nodes that are not
+running, and reaps the ones that have exited. Its first child is the web gateway, which is restarted
+like any other child if it dies.
 """
 
 from __future__ import annotations
@@ -36,20 +37,21 @@ from passby.node.net_libp2p.patches import load_ciphers
 from passby.node.web.http_base import make_environment
 
 log = logging.getLogger(__name__)
-_BROWSERS: Final = ""
-"""Stands for the child that answers browsers; no guest has an empty name."""
-_ENDING: Final = (signal.SIGTERM, signal.SIGINT)
-"""What tells this process, and each child, to end."""
+_GATEWAY: Final = ""
+"""Key of the gateway process in the table of children. No guest can have an empty name."""
+_STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
+"""Signals that make the fork server, or any of its children, shut down."""
 
 
 @dataclass
 class _Child:
-    """A process that is to run, and since when it does.
+    """The state of one supervised child process.
 
     Attributes:
-        pid: of the process; 0 while it does not run.
-        at_s: when it was started; or, while it does not run, when it is to be.
-        wait_s: how long to wait if it ends early again.
+        pid: the process ID, or 0 while the child is not running.
+        at_s: the monotonic time at which the child was started or, while it is not running, at
+            which it is due to start.
+        wait_s: the delay before the next restart if the child exits early again.
     """
 
     pid: int = 0
@@ -58,13 +60,14 @@ class _Child:
 
 
 class ForkServer:
-    """Keeps the nodes of all guests running.
+    """Supervisor that forks the gateway and each guest's node, and restarts them when they exit.
 
     Args:
-        neighbour: the address of the operator's node on this machine.
-        link: how the addresses of guests' pages begin; None if there is no way by HTTPS.
-        answer_browsers: runs in a child of its own, and does not return.
-        operator: a pipe that closes when the operator's node ends.
+        guests: the guests whose nodes to run.
+        neighbour: the multiaddr at which guests' nodes reach the operator's node on this machine.
+        link: the public HTTPS origin of the guests' web UI, or None if there is none.
+        answer_browsers: runs the gateway. It is called in a child process and never returns.
+        operator: the file descriptor of a pipe that closes when the operator's node exits.
     """
 
     def __init__(
@@ -76,37 +79,40 @@ class ForkServer:
         operator: int,
     ) -> None:
         self._guests = guests
-        self._neighbour = neighbour
-        self._link = link
-        self._answer_browsers = answer_browsers
-        self._operator = operator
-        self._children = {_BROWSERS: _Child()}
-        self._ends = False
+        self._operator_address = neighbour
+        self._origin = link
+        self._run_gateway = answer_browsers
+        self._operator_pipe = operator
+        self._children = {_GATEWAY: _Child()}
+        self._stopping = False
 
     def run(self) -> None:
-        """Run until told to end, or until the operator's node does; then no child is left."""
-        woken, wake = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
-        signal.set_wakeup_fd(wake, warn_on_full_buffer=False)
-        for number in (signal.SIGCHLD, signal.SIGHUP):
-            signal.signal(number, lambda *_: None)
-        for number in _ENDING:
-            signal.signal(number, self._end)
-        while not self._ends:
-            self._bury()
-            self._end_whoever_left()
+        """Supervise the children until SIGTERM, SIGINT or the exit of the operator's node.
+
+        All children have exited when this returns.
+        """
+        wakeup_read_fd, wakeup_write_fd = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        signal.set_wakeup_fd(wakeup_write_fd, warn_on_full_buffer=False)
+        for signum in (signal.SIGCHLD, signal.SIGHUP):
+            signal.signal(signum, lambda *_: None)
+        for signum in _STOP_SIGNALS:
+            signal.signal(signum, self._request_stop)
+        while not self._stopping:
+            self._reap_children()
+            self._reconcile_children()
             wait_s = self._start_whoever_is_due()
-            ready, _, _ = select.select([woken, self._operator], [], [], wait_s)
-            if woken in ready:
-                os.read(woken, 4096)
-            if self._operator in ready and not os.read(self._operator, 4096):
-                self._ends = True
-        self._end_all(woken)
+            ready, _, _ = select.select([wakeup_read_fd, self._operator_pipe], [], [], wait_s)
+            if wakeup_read_fd in ready:
+                os.read(wakeup_read_fd, 4096)
+            if self._operator_pipe in ready and not os.read(self._operator_pipe, 4096):
+                self._stopping = True
+        self._stop_all(wakeup_read_fd)
 
-    def _end(self, *_: object) -> None:
-        self._ends = True
+    def _request_stop(self, *_: object) -> None:
+        self._stopping = True
 
-    def _bury(self) -> None:
-        """Note which children have ended, and when they are to be started again."""
+    def _reap_children(self) -> None:
+        """Reap the children that have exited, and schedule their restart with exponential backoff."""
         now_s = time.monotonic()
         while True:
             try:
@@ -120,13 +126,13 @@ class ForkServer:
                     continue
                 if now_s - child.at_s > STEADY_AFTER_S:
                     child.wait_s = AGAIN_FIRST_S
-                code = os.waitstatus_to_exitcode(status)
-                log.warning("%s ended (%s)", name or "the way in for browsers", code)
+                exit_code = os.waitstatus_to_exitcode(status)
+                log.warning("%s ended (%s)", name or "the way in for browsers", exit_code)
                 child.pid, child.at_s = 0, now_s + child.wait_s
                 child.wait_s = min(2 * child.wait_s, AGAIN_MAX_S)
 
-    def _end_whoever_left(self) -> None:
-        to_run = {_BROWSERS, *self._guests.to_run()}
+    def _reconcile_children(self) -> None:
+        to_run = {_GATEWAY, *self._guests.to_run()}
         for name in to_run - self._children.keys():
             self._children[name] = _Child()
         for name in self._children.keys() - to_run:
@@ -136,7 +142,7 @@ class ForkServer:
                 del self._children[name]
 
     def _start_whoever_is_due(self) -> float:
-        """Start children; return how long there is nothing more to do, in seconds."""
+        """Start the children that are due, and return the seconds to sleep before the next check."""
         now_s = time.monotonic()
         starting = sum(self._is_starting(name, now_s) for name in self._children)
         wait_s: float = LOOK_EVERY_S
@@ -159,38 +165,39 @@ class ForkServer:
         return is_new and not self._guests.home(name).socket_path.exists()
 
     def _fork(self, name: str) -> int:
-        """Start a child; return its process, or 0 while the machine has no room for one."""
-        # Until a child answers signals in its own way, they wait: in this one's they would be lost.
-        signal.pthread_sigmask(signal.SIG_BLOCK, _ENDING)
+        """Fork a child and return its PID, or 0 if the fork failed for lack of resources."""
+        # Block shutdown signals until the child has reset its handlers. The handlers that it
+        # inherits from this process would swallow them.
+        signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS)
         try:
             pid = os.fork()
-        except OSError as error:  # those who run go on
+        except OSError as error:  # the running children are not affected
             log.warning("%s cannot start now: %s", name or "the way in for browsers", error)
             pid = -1
         if pid == 0 and name:
-            run_guest(self._guests.home(name), self._neighbour, self._link)
+            run_guest(self._guests.home(name), self._operator_address, self._origin)
         elif pid == 0:
-            self._answer_browsers()
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, _ENDING)
+            self._run_gateway()
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, _STOP_SIGNALS)
         return max(pid, 0)
 
-    def _end_all(self, woken: int) -> None:
-        """Tell all children to end, and wait; after LEAVE_WITHIN_S they are killed."""
-        until_s = time.monotonic() + LEAVE_WITHIN_S
+    def _stop_all(self, wakeup_read_fd: int) -> None:
+        """Send SIGTERM to all children and wait for them, killing any left after `LEAVE_WITHIN_S`."""
+        deadline_s = time.monotonic() + LEAVE_WITHIN_S
         self._signal_all(signal.SIGTERM)
         while any(child.pid for child in self._children.values()):
-            left_s = until_s - time.monotonic()
-            if left_s <= 0:
+            remaining_s = deadline_s - time.monotonic()
+            if remaining_s <= 0:
                 self._signal_all(signal.SIGKILL)
-            select.select([woken], [], [], max(left_s, 0.1))
+            select.select([wakeup_read_fd], [], [], max(remaining_s, 0.1))
             with suppress(BlockingIOError):
-                os.read(woken, 4096)
-            self._bury()
+                os.read(wakeup_read_fd, 4096)
+            self._reap_children()
 
-    def _signal_all(self, number: signal.Signals) -> None:
+    def _signal_all(self, signum: signal.Signals) -> None:
         for child in self._children.values():
             if child.pid:
-                _tell(child.pid, number)
+                _tell(child.pid, signum)
 
 
 def _tell(pid: int, number: signal.Signals) -> None:
@@ -198,25 +205,33 @@ def _tell(pid: int, number: signal.Signals) -> None:
         os.kill(pid, number)
 
 
-# All that guests' nodes need, loaded once.
+# Preloading: everything that guests' nodes need is loaded once, before the first fork.
 
-_ROOMS: Final = (
+_NODE_PACKAGES: Final = (
     "api daemon home market messages net_libp2p network notifications parsing pictures storage"
     " sync trade trust web"
 )
-"""Rooms of which a node loads some modules only when it first needs them."""
-_LATE: Final = ("encodings.ascii", "multiaddr.codecs.cid", "numpy.ma")
-"""What libraries load only when they first need it."""
+"""Subpackages of `passby.node` to import in full, because a node imports parts of them lazily."""
+_LAZY_LIBRARY_MODULES: Final = ("encodings.ascii", "multiaddr.codecs.cid", "numpy.ma")
+"""Library modules to preload, because their libraries import them only on first use."""
 
 
 def load_all() -> None:
-    """Import what nodes import, also late, and read what they read of the package's own files."""
-    there = (manifest.package for manifest in manifests() if manifest.package != "passby.node.lab")
-    for room in (*(f"passby.node.{room}" for room in _ROOMS.split()), *there):
-        package = import_module(room)
+    """Import the modules that a node uses, even lazily, and load product names and templates.
+
+    Call this before forking, so that all guests' nodes share one copy in memory.
+    """
+    feature_packages = (
+        manifest.package for manifest in manifests() if manifest.package != "passby.node.lab"
+    )
+    for package_name in (
+        *(f"passby.node.{package_name}" for package_name in _NODE_PACKAGES.split()),
+        *feature_packages,
+    ):
+        package = import_module(package_name)
         for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
             import_module(module.name)
-    for name in _LATE:
+    for name in _LAZY_LIBRARY_MODULES:
         import_module(name)
     load_ciphers()
     shipped_names().meaning("")

@@ -1,4 +1,4 @@
-"""The process that answers guests' browsers, and makes new guests known to the operator's node."""
+"""The gateway process, which serves guests' browsers and introduces new guests to the operator."""
 
 from __future__ import annotations
 
@@ -33,10 +33,12 @@ from passby.protocol.i18n import gettext as _
 
 
 def listen_for_browsers(address: str) -> socket.socket:
-    """Return the port for guests' browsers. It outlives the process that answers on it.
+    """Return a socket listening on `address` ("host:port") for guests' browsers.
+
+    The fork server owns the socket, so it stays open while the gateway process restarts.
 
     Raises:
-        LocalError: the port is taken.
+        LocalError: the port is in use, or the address cannot be bound.
     """
     host, __, port = address.rpartition(":")
     try:
@@ -54,101 +56,105 @@ def listen_for_browsers(address: str) -> socket.socket:
 def answer_browsers(
     guests: Guests, neighbour: str, port: socket.socket, settings: Settings
 ) -> NoReturn:
-    """Answer browsers in this process, which was just forked, and end with it.
+    """Run the web gateway in this newly forked process, and exit the process when it stops.
 
     Args:
-        guests: who lives here.
-        neighbour: the address of the operator's node on this machine.
-        port: as `listen_for_browsers` returns it.
-        settings: of the operator.
+        guests: the guests hosted on this machine.
+        neighbour: the multiaddr at which guests' nodes reach the operator's node on this machine.
+        port: the listening socket from `listen_for_browsers`.
+        settings: the operator's configuration.
     """
-    code = Exit.FAILED
+    exit_code = Exit.FAILED
     try:
         end_with_parent()
         trio.run(_serve, guests, neighbour, port, settings)
-        code = Exit.DONE
-    except BaseException:  # noqa: BLE001 - a bug, for the log; the parent's code must not go on here
+        exit_code = Exit.DONE
+    except BaseException:  # noqa: BLE001 - log the bug, never return to the parent's code
         traceback.print_exc()
     finally:
         sys.stderr.flush()
-        os._exit(code)
+        os._exit(exit_code)
 
 
 async def _serve(guests: Guests, neighbour: str, port: socket.socket, settings: Settings) -> None:
-    link = (settings.guests_link or "").removeprefix("https://")
-    # A server that leads here has the certificate.
-    certificate = None if link else PageCertificate.of(settings)
+    proxy_host = (settings.guests_link or "").removeprefix("https://")
+    # With `guests_link` set, a reverse proxy terminates TLS.
+    certificate = None if proxy_host else PageCertificate.of(settings)
     config = PageServer(certificate)
     config.bind = [f"fd://{port.fileno()}"]
-    way_in = GuestGateway(
-        guests, neighbour, PageNames(link, certificate), is_open=settings.guests_open
+    gateway = GuestGateway(
+        guests, neighbour, PageNames(proxy_host, certificate), is_open=settings.guests_open
     )
     async with trio.open_nursery() as nursery:
         nursery.start_soon(settle_guests, guests)
-        app = cast("ASGIFramework", way_in.app())
-        await serve(app, config, mode="asgi", shutdown_trigger=_told_to_end)
+        app = cast("ASGIFramework", gateway.app())
+        await serve(app, config, mode="asgi", shutdown_trigger=_wait_for_stop_signal)
         nursery.cancel_scope.cancel()
 
 
-async def _told_to_end() -> None:
+async def _wait_for_stop_signal() -> None:
     with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
         async for _ in signals:
             return
 
 
-# A new guest and the operator get to know each other: each vouches for the other, once.
-#
-# The operator's node also holds the guest's mail while the guest's node does not run.
+# Introducing new guests: the guest and the operator vouch for each other once. The operator's node
+# also becomes the guest's mailbox, which stores messages while the guest's node is not running.
 
 log = logging.getLogger(__name__)
 
 
 async def settle_guests(guests: Guests) -> None:
-    """Make every guest known who is not yet; go on for those who come."""
+    """Set up the vouches and the mailbox for each current and future guest, until cancelled."""
     settled: set[str] = set()
-    waiting: set[str] = set()
+    logged: set[str] = set()
     while True:
-        here = guests.to_run()
-        settled.intersection_update(here)  # another guest may have the same name later
-        for name in here:
+        active = guests.to_run()
+        settled.intersection_update(active)  # a later guest may reuse a departed guest's name
+        for name in active:
             if name in settled:
                 continue
             try:
-                # What a node that is ending does not answer holds up nobody's end.
-                await trio.to_thread.run_sync(_settle, guests, name, abandon_on_cancel=True)
-            except LocalError as error:  # one of the two nodes is just starting
-                if name not in waiting:  # said once, however often it is tried
+                # Abandon the thread on cancellation, so that a call to a node that is shutting down
+                # cannot delay our own exit.
+                await trio.to_thread.run_sync(
+                    _introduce_guest, guests, name, abandon_on_cancel=True
+                )
+            except LocalError as error:  # one of the two nodes is still starting
+                if name not in logged:  # log once, however often we retry
                     log.info("%s is not settled yet: %s", name, error)
-                waiting.add(name)
+                logged.add(name)
             else:
                 settled.add(name)
         await trio.sleep(SETTLE_EVERY_S)
 
 
-def _settle(guests: Guests, name: str) -> None:
-    """Have two nodes vouch for each other, unless they have.
+def _introduce_guest(guests: Guests, name: str) -> None:
+    """Make a guest and the operator vouch for each other, and set up the guest's mailbox.
+
+    Does nothing if the guest already has a mailbox, which is the last step.
 
     Raises:
-        LocalError: one of them does not answer, or refuses.
+        LocalError: one of the two nodes is not running or refuses a request.
     """
     guest = Client(guests.home(name), "")
     if guest.call("GET", "/v1/mailbox")["uses"] is not None:
         return
     operator = Client(Home(guests.operator), "")
-    me = operator.call("GET", "/v1/id")
+    operator_identity = operator.call("GET", "/v1/id")
     author = guest.call("GET", "/v1/id")["author"]
-    # The guest's node reaches the operator's over loopback, whatever else the invite names.
-    (neighbour,) = guests.home(name).config().bootstrap
+    # The guest's node must connect over loopback, whichever addresses the invite contains.
+    (operator_address,) = guests.home(name).config().bootstrap
 
     def join(link: str) -> bool:
-        invite = replace(Invite.parse(link), addresses=(neighbour,))
+        invite = replace(Invite.parse(link), addresses=(operator_address,))
         return bool(_post(guest, "/v1/join", address=invite.link())["vouched"])
 
-    if not ((came_by := guests.came_by(name)) and join(came_by)):
+    if not ((signup_invite := guests.came_by(name)) and join(signup_invite)):
         join(operator.call("GET", "/v1/invite")["link"])
     if operator.call("GET", "/v1/mailbox")["serves"] != "vouched":
         _post(operator, "/v1/mailbox/serve", author=author)
-    _post(guest, "/v1/mailbox/use", at=me["peer_id"])
+    _post(guest, "/v1/mailbox/use", at=operator_identity["peer_id"])
 
 
 def _post(client: Client, path: str, **body: Any) -> Any:

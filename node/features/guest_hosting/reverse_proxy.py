@@ -1,4 +1,4 @@
-"""A browser's request: whose it is, how it is passed on to that guest's node, and the answer."""
+"""Identifies the guest behind a browser request, and proxies the request to that guest's node."""
 
 from __future__ import annotations
 
@@ -32,133 +32,149 @@ from passby.protocol.errors import LocalError, NotRunningError, RefusedError
 from passby.protocol.i18n import gettext as _
 
 OPERATOR: Final = ""
-"""Stands for the operator's own node, which shows invitations: no guest is called so."""
+"""Pseudo guest name for the operator's node, which serves invitation pages. No guest can use it."""
 
 log = logging.getLogger(__name__)
-_OF_ONE_LINK: Final = frozenset(
+_HOP_BY_HOP_HEADERS: Final = frozenset(
     {b"connection", b"keep-alive", b"proxy-connection", b"te", b"transfer-encoding", b"upgrade"}
 )
-"""Headers that are for one connection only (RFC 9110, section 7.6.1)."""
-_REWRITTEN: Final = _OF_ONE_LINK | {b"host", b"origin", b"cookie", b"referer", b"forwarded"}
-_BROKEN: Final = (httpcore.NetworkError, httpcore.ProtocolError, httpcore.TimeoutException)
+"""Hop-by-hop headers, which a proxy must not forward (RFC 9110, section 7.6.1)."""
+_DROPPED_HEADERS: Final = _HOP_BY_HOP_HEADERS | {
+    b"host",
+    b"origin",
+    b"cookie",
+    b"referer",
+    b"forwarded",
+}
+_CONNECTION_ERRORS: Final = (
+    httpcore.NetworkError,
+    httpcore.ProtocolError,
+    httpcore.TimeoutException,
+)
 
 
 class ReverseProxy:
-    """Speaks with guests' nodes as a browser of this machine does."""
+    """HTTP proxy that forwards requests to guests' nodes as if they came from a local browser."""
 
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
         self._pool = httpcore.AsyncConnectionPool(
             max_connections=GUESTS_MAX * ANSWERS_AT_ONCE, max_keepalive_connections=GUESTS_MAX
         )
-        # Each form has its own connection, and so finds out before it leaves if nobody is there.
-        self._forms = httpcore.AsyncConnectionPool(None, max_keepalive_connections=0)
+        # POST requests never reuse a connection, so a node that is down is detected before any of
+        # the body is consumed, and the request can be retried.
+        self._post_pool = httpcore.AsyncConnectionPool(None, max_keepalive_connections=0)
         self._addresses: dict[str, str] = {}
-        self._busy: dict[str, int] = {}
-        self._bringing: defaultdict[str, trio.Lock] = defaultdict(trio.Lock)
-        """Held by the guest's form with photos that is on its way: each may be 64 MiB."""
+        self._active_requests: dict[str, int] = {}
+        self._upload_locks: defaultdict[str, trio.Lock] = defaultdict(trio.Lock)
+        """Per-guest lock that allows one large upload at a time, since each can be 64 MiB."""
 
     async def answer(
         self, guest: str, path: bytes, cookie: str, scope: Scope, receive: Receive, send: Send
     ) -> None:
-        """Have a guest's node answer a request.
+        """Forward a request to a guest's node and stream the response back to the browser.
 
         Args:
-            guest: whose node.
-            path: what is asked for, with the query.
-            cookie: the guest's pass; no other cookie of the browser gets there.
-            scope: the request.
-            receive: gives its body.
-            send: takes the answer.
+            guest: the guest's name, or `OPERATOR` for the operator's node.
+            path: the request target, including the query string.
+            cookie: the guest's session cookie. The browser's other cookies are not forwarded.
+            scope: the ASGI scope of the request.
+            receive: the ASGI callable that yields the request body.
+            send: the ASGI callable that takes the response.
 
         Raises:
-            NotRunningError: the node does not run just now.
-            RefusedError: too much is asked of it at once.
+            NotRunningError: the node is not running.
+            RefusedError: the guest already has `ANSWERS_AT_ONCE` requests in progress.
         """
-        if self._busy.get(guest, 0) >= ANSWERS_AT_ONCE:
+        if self._active_requests.get(guest, 0) >= ANSWERS_AT_ONCE:
             raise RefusedError(
                 _("That was too much at once. Try it again in a minute."),
                 _("Close some of your open pages."),
             )
-        self._busy[guest] = self._busy.get(guest, 0) + 1
+        self._active_requests[guest] = self._active_requests.get(guest, 0) + 1
         try:
             size = Headers(scope=scope).get("content-length", "")
             if size.isdigit() and int(size) > FORM_MAX:
-                async with self._bringing[guest]:
-                    response = await self._ask(guest, path, cookie, scope, receive)
+                async with self._upload_locks[guest]:
+                    response = await self._send_request(guest, path, cookie, scope, receive)
             else:
-                response = await self._ask(guest, path, cookie, scope, receive)
+                response = await self._send_request(guest, path, cookie, scope, receive)
             try:
                 async with trio.open_nursery() as nursery:
                     if scope["method"] != "POST":
-                        nursery.start_soon(_cancel_when_gone, receive, nursery.cancel_scope)
-                    await _hand_back(response, send)
+                        nursery.start_soon(_cancel_on_disconnect, receive, nursery.cancel_scope)
+                    await _relay_response(response, send)
                     nursery.cancel_scope.cancel()
             finally:
                 with trio.CancelScope(shield=True):
                     await response.aclose()
         finally:
-            self._busy[guest] -= 1
+            self._active_requests[guest] -= 1
 
-    async def _ask(
+    async def _send_request(
         self, guest: str, path: bytes, cookie: str, scope: Scope, receive: Receive
     ) -> httpcore.Response:
-        """Return the answer of a guest's node as it begins, which comes once the body is there.
+        """Send a request to a guest's node and return the response, with its body still unread.
+
+        If the node is down, a POST is retried for up to `FORM_WAITS_S` seconds, unless part of its
+        body has already been consumed.
 
         Raises:
-            NotRunningError: the node does not run; a form has waited for it, or is lost by half.
+            NotRunningError: the node is not running, or the connection failed.
         """
-        pool, waits_s = (
-            (self._forms, FORM_WAITS_S) if scope["method"] == "POST" else (self._pool, 0)
+        pool, retry_for_s = (
+            (self._post_pool, FORM_WAITS_S) if scope["method"] == "POST" else (self._pool, 0)
         )
-        until_s = trio.current_time() + waits_s
-        is_begun = False
+        deadline_s = trio.current_time() + retry_for_s
+        body_started = False
 
-        async def read() -> Message:
-            nonlocal is_begun
-            is_begun = True
+        async def receive_body() -> Message:
+            nonlocal body_started
+            body_started = True
             return await receive()
 
         while True:
             try:
-                with self._errors_of(guest):
-                    request = _request(await self._address(guest), path, cookie, scope, read)
+                with self._translate_errors(guest):
+                    request = _build_request(
+                        await self._address(guest), path, cookie, scope, receive_body
+                    )
                     return await pool.handle_async_request(request)
             except NotRunningError:
-                if is_begun or trio.current_time() >= until_s:
+                if body_started or trio.current_time() >= deadline_s:
                     raise
                 await trio.sleep(FORM_TRIES_EVERY_S)
 
     @contextmanager
-    def _errors_of(self, guest: str) -> Any:
+    def _translate_errors(self, guest: str) -> Any:
         try:
             yield
-        except _BROKEN as error:
+        except _CONNECTION_ERRORS as error:
             log.info("%s's node does not answer: %r", guest, error)
             self._addresses.pop(guest, None)
             raise NotRunningError(_("Your node is just starting.")) from None
 
     async def _address(self, guest: str) -> str:
-        """Return where a guest's node shows its pages: another port after each start."""
-        if (known := self._addresses.get(guest)) is not None:
-            return known
+        """Return the cached "host:port" of a guest's web UI. The port changes on each restart."""
+        if (cached := self._addresses.get(guest)) is not None:
+            return cached
         home = Home(self._guests.operator) if guest == OPERATOR else self._guests.home(guest)
         client = Client(home, "")
-        answer = await trio.to_thread.run_sync(client.call, "GET", "/v1/passes")
-        if answer["address"] is None:
+        response = await trio.to_thread.run_sync(client.call, "GET", "/v1/passes")
+        if response["address"] is None:
             raise NotRunningError(_("Your node is just starting."))
-        self._addresses[guest] = str(answer["address"])
+        self._addresses[guest] = str(response["address"])
         return self._addresses[guest]
 
 
-def _request(
+def _build_request(
     address: str, path: bytes, cookie: str, scope: Scope, receive: Receive
 ) -> httpcore.Request:
-    """Return a request as it would come from a browser of this machine."""
-    headers = [(name, value) for name, value in scope["headers"] if name not in _REWRITTEN]
+    """Build the upstream request, with its headers rewritten to look like a local browser's."""
+    headers = [(name, value) for name, value in scope["headers"] if name not in _DROPPED_HEADERS]
     headers.append((b"host", address.encode()))
-    called = Headers(scope=scope).get("host", "")
-    headers.append((b"forwarded", forwarded(scope["scheme"], called).encode()))
+    original_host = Headers(scope=scope).get("host", "")
+    headers.append((b"forwarded", forwarded(scope["scheme"], original_host).encode()))
     if cookie:
         headers.append((b"cookie", cookie.encode("latin-1")))
     if any(name == b"origin" for name, _ in scope["headers"]):
@@ -168,103 +184,112 @@ def _request(
         scope["method"],
         httpcore.URL(scheme=b"http", host=host.encode(), port=int(port), target=path),
         headers=headers,
-        content=_body(receive) if scope["method"] == "POST" else None,
+        content=_stream_body(receive) if scope["method"] == "POST" else None,
         extensions={"timeout": dict.fromkeys(("connect", "read", "write"), ANSWER_WITHIN_S)},
     )
 
 
-async def _body(receive: Receive) -> AsyncIterator[bytes]:
-    is_more = True
-    while is_more:
-        with trio.move_on_after(ANSWER_WITHIN_S) as waited:
+async def _stream_body(receive: Receive) -> AsyncIterator[bytes]:
+    has_more = True
+    while has_more:
+        with trio.move_on_after(ANSWER_WITHIN_S) as timeout_scope:
             message = await receive()
-        if waited.cancelled_caught:  # a phone that has lost its way holds up the next form
+        if timeout_scope.cancelled_caught:  # a stalled upload would block the guest's next one
             raise httpcore.ReadTimeout
-        is_more = message["type"] == "http.request" and message.get("more_body", False)
+        has_more = message["type"] == "http.request" and message.get("more_body", False)
         yield message.get("body", b"")
 
 
-async def _cancel_when_gone(receive: Receive, scope: trio.CancelScope) -> None:
-    """End an answer whose browser has left: a stream of news would go on for ever."""
+async def _cancel_on_disconnect(receive: Receive, scope: trio.CancelScope) -> None:
+    """Cancel `scope` when the browser disconnects. An event stream would otherwise never end."""
     while (await receive())["type"] != "http.disconnect":
         pass
     scope.cancel()
 
 
-async def _hand_back(response: httpcore.Response, send: Send) -> None:
-    found = ((name.lower(), value) for name, value in response.headers)
-    headers = [(name, value) for name, value in found if name not in _OF_ONE_LINK]
+async def _relay_response(response: httpcore.Response, send: Send) -> None:
+    lowercased = ((name.lower(), value) for name, value in response.headers)
+    headers = [(name, value) for name, value in lowercased if name not in _HOP_BY_HOP_HEADERS]
     await send({"type": "http.response.start", "status": response.status, "headers": headers})
-    with suppress(*_BROKEN):  # the browser finds no end, and asks again
-        async for part in cast("AsyncIterator[bytes]", response.stream):
-            await send({"type": "http.response.body", "body": part, "more_body": True})
+    with suppress(*_CONNECTION_ERRORS):  # the browser sees a truncated response and retries
+        async for chunk in cast("AsyncIterator[bytes]", response.stream):
+            await send({"type": "http.response.body", "body": chunk, "more_body": True})
         await send({"type": "http.response.body", "body": b""})
 
 
-# Whose browser is this? The passes of all guests, as each guest's home keeps them.
+# Authentication: matching a browser's cookies against the sessions stored in each guest's data
+# directory.
 
 CHOSEN: Final = "passby-guest"
-"""The cookie that names whose pages a browser shows, of several people who share it."""
+"""Name of the cookie that selects the active guest in a browser that several guests share."""
 
 
 class KnownGuest(NamedTuple):
-    """A guest as a browser names one: the folder, and the cookie of the passes."""
+    """A guest's name (also their directory name) and the name of their session cookie."""
 
     name: str
     cookie: str
 
 
 class PassesOfGuests:
-    """Finds the guest that a browser has a pass of."""
+    """Maps a browser's session cookies to the guest who is signed in."""
 
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
-        self._cookies: dict[str, KnownGuest] = {}
-        self._read: dict[str, tuple[int, BrowserSessions]] = {}
+        self._guests_by_cookie: dict[str, KnownGuest] = {}
+        self._session_cache: dict[str, tuple[int, BrowserSessions]] = {}
 
     def holder(self, cookies: Mapping[str, str]) -> KnownGuest | None:
-        """Return whose pages a browser may see, by its cookies; None if nobody's."""
-        held = [name for name in cookies if name.startswith("passby-") and name != CHOSEN]
-        held.sort(key=lambda name: name != cookies.get(CHOSEN))
-        # Once, however many cookies somebody makes up.
-        if not self._cookies.keys() >= set(held):
-            self._look()
-        for cookie in held:
-            guest = self._cookies.get(cookie)
-            if guest is not None and self._is_good(guest, cookies[cookie]):
+        """Return the guest for whom `cookies` has a valid session token, or None.
+
+        If there are several such guests, the one selected by the `CHOSEN` cookie is preferred.
+        """
+        cookie_names = [name for name in cookies if name.startswith("passby-") and name != CHOSEN]
+        cookie_names.sort(key=lambda name: name != cookies.get(CHOSEN))
+        # Reload at most once per request, however many unknown cookies a client sends.
+        if not self._guests_by_cookie.keys() >= set(cookie_names):
+            self._reload()
+        for cookie in cookie_names:
+            guest = self._guests_by_cookie.get(cookie)
+            if guest is not None and self._is_valid_token(guest, cookies[cookie]):
                 return guest
         return None
 
     def seen(self, cookie: str) -> str:
-        """Return the guest whose passes have a cookie of this name; "" if it was not read yet."""
-        found = self._cookies.get(cookie)
-        return found.name if found else ""
+        """Return the name of the guest whose session cookie has this name, or "" if not cached.
+
+        Unlike `called`, this never reads from disk.
+        """
+        guest = self._guests_by_cookie.get(cookie)
+        return guest.name if guest else ""
 
     def called(self, cookie: str) -> KnownGuest | None:
-        """Return the guest whose passes have a cookie of this name."""
-        found = self._cookies.get(cookie)
-        if found is None or not self._guests.home(found.name).config_path.exists():
-            self._look()
-            found = self._cookies.get(cookie)
-        return found
+        """Return the guest whose session cookie has this name, or None. Reloads on a cache miss."""
+        guest = self._guests_by_cookie.get(cookie)
+        if guest is None or not self._guests.home(guest.name).config_path.exists():
+            self._reload()
+            guest = self._guests_by_cookie.get(cookie)
+        return guest
 
-    def _look(self) -> None:
-        self._cookies = {one.cookie: one for one in map(self._known, self._guests.names())}
+    def _reload(self) -> None:
+        self._guests_by_cookie = {
+            guest.cookie: guest for guest in map(self._load_guest, self._guests.names())
+        }
 
-    def _known(self, name: str) -> KnownGuest:
+    def _load_guest(self, name: str) -> KnownGuest:
         try:
             return KnownGuest(name, cookie_of(self._guests.home(name).ledger_key().public))
-        except LocalError:  # a damaged home: nobody has a pass to it
+        except LocalError:  # nobody can sign in to a damaged data directory
             return KnownGuest(name, "")
 
-    def _is_good(self, guest: KnownGuest, value: str) -> bool:
+    def _is_valid_token(self, guest: KnownGuest, token: str) -> bool:
         path = self._guests.home(guest.name).passes_path
         try:
-            changed = path.stat().st_mtime_ns
-            before, passes = self._read.get(guest.name, (0, None))
-            if passes is None or before != changed:
-                passes = BrowserSessions(path, machine_clock)
-                self._read[guest.name] = changed, passes
-            return passes.holder(value) is not None
+            mtime_ns = path.stat().st_mtime_ns
+            cached_mtime_ns, sessions = self._session_cache.get(guest.name, (0, None))
+            if sessions is None or cached_mtime_ns != mtime_ns:
+                sessions = BrowserSessions(path, machine_clock)
+                self._session_cache[guest.name] = mtime_ns, sessions
+            return sessions.holder(token) is not None
         except (OSError, LocalError):
             return False

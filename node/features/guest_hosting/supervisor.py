@@ -1,4 +1,4 @@
-"""The process beside the operator's node in which the nodes of guests run."""
+"""Starts and supervises the fork server, the subprocess that runs guests' nodes."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ from passby.node.home.config import Config
 from passby.node.home.data_directory import Home
 
 log = logging.getLogger(__name__)
-_FOR_US_ALONE = ("NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC")
-"""What the service manager tells the operator's node, and no other."""
+_SYSTEMD_VARIABLES = ("NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC")
+"""Environment variables from systemd that child processes of the operator's node must not see."""
 
 
 class GuestSupervisor:
-    """Keeps that process running, also while the operator's node begins anew.
+    """Keeps the guests' fork server running, including across restarts of the operator's node.
 
     Args:
-        home: the operator's.
+        home: the operator's data directory.
     """
 
     name = "the host of guests"
@@ -32,23 +32,33 @@ class GuestSupervisor:
     def __init__(self, home: Home) -> None:
         self._home = home
         self._process: subprocess.Popen[bytes] | None = None
-        self._told: tuple[str, ...] = ()
+        self._launch_settings: tuple[str, ...] = ()
 
     async def run(self, config: Config, addresses: Sequence[str]) -> None:
-        """Run it for as long as the operator's node runs with these settings.
+        """Start the fork server and restart it whenever it exits, until cancelled.
+
+        Cancellation leaves the fork server running. The next call replaces it only if the node's
+        address or the hosting settings have changed. If hosting is off, this stops the fork server
+        and returns.
 
         Args:
-            config: of the operator; guests need another process where theirs have changed.
-            addresses: of the operator's node.
+            config: the operator's configuration.
+            addresses: the multiaddrs of the operator's node.
         """
-        links = (
+        settings = (
             config.guests_link,
             config.certificate,
             config.certificate_key,
             "open" if config.guests_open else None,
         )
-        told = (near_address(addresses), config.guests, *(link or "" for link in links))
-        if self._process is not None and (config.guests == "off" or told != self._told):
+        launch_settings = (
+            near_address(addresses),
+            config.guests,
+            *(setting or "" for setting in settings),
+        )
+        if self._process is not None and (
+            config.guests == "off" or launch_settings != self._launch_settings
+        ):
             await trio.to_thread.run_sync(self.end)
         if config.guests == "off":
             return
@@ -57,36 +67,48 @@ class GuestSupervisor:
                 if self._process is not None:
                     log.warning("the guests' nodes have ended; they start again")
                     await trio.sleep(HOST_AGAIN_S)
-                self._told, self._process = told, self._start(told[0])
+                self._launch_settings, self._process = (
+                    launch_settings,
+                    self._start(launch_settings[0]),
+                )
             await trio.sleep(HOST_LOOK_S)
 
-    def _start(self, neighbour: str) -> subprocess.Popen[bytes]:
+    def _start(self, operator_address: str) -> subprocess.Popen[bytes]:
         command = [
             sys.executable,
             "-P",
             "-m",
             "passby.node.features.guest_hosting",
             str(self._home.path),
-            neighbour,
+            operator_address,
         ]
-        own = installation.child_environment()
-        kept = {key: value for key, value in own.items() if key not in _FOR_US_ALONE}
-        return subprocess.Popen(  # noqa: S603 - passby itself
+        environment = installation.child_environment()
+        child_environment = {
+            key: value for key, value in environment.items() if key not in _SYSTEMD_VARIABLES
+        }
+        return subprocess.Popen(  # noqa: S603 - runs passby itself
             command,
             stdin=subprocess.PIPE,
-            start_new_session=True,  # Ctrl-C is for the operator's node, which then ends this one
-            env={**kept, "OPENBLAS_NUM_THREADS": "1"},  # only one thread outlives a fork
+            start_new_session=True,  # Ctrl-C goes to the operator's node, which stops this process
+            env={
+                **child_environment,
+                "OPENBLAS_NUM_THREADS": "1",
+            },  # only one thread survives a fork
         )
 
     def end(self) -> None:
-        """End it, and wait a little: what guests' nodes have confirmed is on the disk anyway."""
+        """Stop the fork server, waiting up to `HOST_ENDS_WITHIN_S` seconds for it to exit.
+
+        Giving up the wait is safe, because everything that guests' nodes have acknowledged is
+        already on disk.
+        """
         process, self._process = self._process, None
         if process is None:
             return
         assert process.stdin is not None
         with suppress(OSError):
             process.stdin.close()
-        # While it still loads what guests' nodes share, it looks at no pipe.
+        # Also send SIGTERM, because the fork server does not watch the pipe while it is preloading.
         process.terminate()
         try:
             process.wait(HOST_ENDS_WITHIN_S)
@@ -95,6 +117,11 @@ class GuestSupervisor:
 
 
 def near_address(addresses: Sequence[str]) -> str:
-    """Return the address at which a program of this machine reaches a node, "" if there is none."""
-    direct = [one for one in addresses if "/p2p-circuit" not in one]
-    return next((one for one in direct if one.startswith("/ip4/127.")), next(iter(direct), ""))
+    """Return the best of a node's multiaddrs for a local process to dial, or "" if there is none.
+
+    Prefers loopback, and never returns a relay address.
+    """
+    direct = [address for address in addresses if "/p2p-circuit" not in address]
+    return next(
+        (address for address in direct if address.startswith("/ip4/127.")), next(iter(direct), "")
+    )

@@ -1,10 +1,11 @@
-"""Learning: what is wanted around you, what a thing is worth, and what may suit you.
+"""API of the learning feature: demand forecasts, price suggestions and recommendations.
 
-All of it is learnt from this node's own copy of the ledger. In the home it keeps
+The models are trained on this node's own copy of the ledger. The feature stores these files in the
+data directory:
 
-    learned/           0700, what was learnt; made anew if it is missing
-    searched.json      0600, what the person has looked for, counted by category
-    pooled.json        0600, the same of neighbours, as they tell it
+    learned/           mode 0700, the trained models, rebuilt if missing
+    searched.json      mode 0600, the user's search counts per category
+    pooled.json        mode 0600, the noised search counts that peers have reported
 """
 
 from __future__ import annotations
@@ -29,19 +30,19 @@ if TYPE_CHECKING:
     from passby.node.features.learning.trained_models import KindDemand
 
 SUITED_MAX: Final = 8
-"""Offers that are shown because they suit: more than a screen of them is a list like any other."""
+"""Maximum number of recommended offers. More than a screenful would be just another list."""
 
-_WANTED_SHOWN: Final = 50
-_LOOKED_AT: Final = 1_000
-"""The newest offers, among which is looked for what suits: a page waits for that, some 20 ms."""
-_TOLD_FOR: Final = {"GRM": 1_000, "MLT": 1_000, "MIN": 60}
-"""For how much people tell a price; of all else for one."""
-_GIFT: Final = 0.0
-_ANYWHERE_M: Final = 20_000_000
+_FORECASTS_MAX: Final = 50
+_CANDIDATES_MAX: Final = 1_000
+"""Number of the newest offers to score for recommendations. A page waits about 20 ms for this."""
+_DEFAULT_PER_AMOUNT: Final = {"GRM": 1_000, "MLT": 1_000, "MIN": 60}
+"""Default amount to quote a price for, by unit: 1 kg, 1 litre or 1 hour. Other units use 1."""
+_GIFT_PRICE_SHARE: Final = 0.0
+_UNLIMITED_RADIUS_M: Final = 20_000_000
 
 
 class LearningFeature(NodeFeature):
-    """What is wanted here, what it is worth, and what suits this person."""
+    """Feature that forecasts local demand, suggests prices and recommends offers to the user."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.learning.components import Parts
@@ -51,27 +52,27 @@ class LearningFeature(NodeFeature):
 
     @route("GET /v1/learned")
     async def report(self) -> Learnt:
-        """Return what was learnt, and how each model did beside the simplest guesses."""
+        """Return the demand forecasts, and each model's evaluation against simple baselines."""
         import msgspec
 
         from passby.geo.ride_matching import is_way
 
-        learned, parts = self._parts.learner.learned, self._parts
-        judged = (*learned.judged, parts.next_places.judged)
+        learned, components = self._parts.learner.learned, self._parts
+        evaluations = (*learned.judged, components.next_places.judged)
         return {
             "at_ms": learned.at_ms or None,
             "deeds": learned.rows,
-            "models": [msgspec.to_builtins(one) for one in judged],
-            "wanted": [_demand(one) for one in learned.demand if not is_way(one.kind)][
-                :_WANTED_SHOWN
+            "models": [msgspec.to_builtins(evaluation) for evaluation in evaluations],
+            "wanted": [_demand(demand) for demand in learned.demand if not is_way(demand.kind)][
+                :_FORECASTS_MAX
             ],
-            "looked_for": parts.pool.wanted(),
-            "cells": {f"{cell:x}": often for cell, often in learned.cells.items()},
+            "looked_for": components.pool.wanted(),
+            "cells": {f"{cell:x}": count for cell, count in learned.cells.items()},
         }
 
     @route("POST /v1/learned")
     async def learn(self) -> Learnt:
-        """Learn now."""
+        """Train the market models now, and return the updated report."""
         await self._parts.learner.learn()
         return await self.report()
 
@@ -84,14 +85,16 @@ class LearningFeature(NodeFeature):
         days: int = 7,
         per_amount: int | None = None,
     ) -> AboutKind:
-        """Return what is known of a kind of thing, for who is about to offer one.
+        """Return the expected demand and a price suggestion for goods that the user plans to offer.
 
         Args:
-            name: what it is called.
-            unit: in which it is counted, as "H87"; None is how most are sold here.
-            currency: of the prices; None is the one of this home.
-            days: for how long it can be had.
-            per_amount: of how much the price is told; None is one piece, kilogram, litre or hour.
+            name: the name of the goods.
+            unit: the unit code, such as "H87" (piece). Defaults to the unit in which such goods are
+                most often offered.
+            currency: the currency of the prices. Defaults to the node's currency.
+            days: how many days the offer will be open, from 1 to 366.
+            per_amount: the amount that the prices refer to. Defaults to one piece, kilogram, litre
+                or hour.
         """
         from passby.geo.book_lots import Side
         from passby.geo.product_kinds import kind_of
@@ -104,67 +107,80 @@ class LearningFeature(NodeFeature):
         learner = self._parts.learner
         currency = currency or self._config().currency
         kind = kind_of(Side.OFFER, name, "", self._node.participant.market.meanings.names)
-        wanted = learner.demand(kind)
-        costs = {one: learner.price(kind, coin_of(currency, one)) for one in Unit}
+        demand = learner.demand(kind)
+        prices_by_unit = {
+            candidate_unit: learner.price(kind, coin_of(currency, candidate_unit))
+            for candidate_unit in Unit
+        }
         if not unit:
-            unit = max(Unit, key=lambda one: found.offers if (found := costs[one]) else 0)
-        cost = costs.get(Unit(unit)) if unit in list(Unit) else None
+            unit = max(
+                Unit,
+                key=lambda candidate_unit: (
+                    unit_price.offers if (unit_price := prices_by_unit[candidate_unit]) else 0
+                ),
+            )
+        kind_price = prices_by_unit.get(Unit(unit)) if unit in list(Unit) else None
         if per_amount is None:
-            per_amount = _TOLD_FOR.get(Unit(unit), 1) if cost else 1
-        chances = learner.chances
-        answer: AboutKind = {
+            per_amount = _DEFAULT_PER_AMOUNT.get(Unit(unit), 1) if kind_price else 1
+        sale_probabilities = learner.chances
+        response: AboutKind = {
             "kind": kind,
             "currency": currency,
             "unit": unit,
             "per_amount": per_amount,
-            "wanted": _demand(wanted) if wanted is not None else None,
-            "gift_goes": None if chances is None else round(goes_within(chances, _GIFT, 1), 2),
+            "wanted": _demand(demand) if demand is not None else None,
+            "gift_goes": None
+            if sale_probabilities is None
+            else round(goes_within(sale_probabilities, _GIFT_PRICE_SHARE, 1), 2),
             "price": None,
         }
-        if cost is not None:
-            usual = cost.usual * per_amount
+        if kind_price is not None:
+            median_price = kind_price.usual * per_amount
             price: UsualPrice = {
-                "usual_minor": round(usual),
-                "low_minor": round(cost.low * per_amount),
-                "high_minor": round(cost.high * per_amount),
-                "offers": cost.offers,
-                "people": cost.people,
+                "usual_minor": round(median_price),
+                "low_minor": round(kind_price.low * per_amount),
+                "high_minor": round(kind_price.high * per_amount),
+                "offers": kind_price.offers,
+                "people": kind_price.people,
                 "goes": None,
                 "falling_minor": [],
                 "falling_goes": None,
             }
-            if chances is not None:
-                planned = plan(chances, days)
+            if sale_probabilities is not None:
+                price_plan = plan(sale_probabilities, days)
                 price |= {
-                    "goes": round(goes_within(chances, 1.0, days), 2),
-                    "falling_minor": [round(share * usual) for share in planned.shares],
-                    "falling_goes": round(planned.goes, 2),
+                    "goes": round(goes_within(sale_probabilities, 1.0, days), 2),
+                    "falling_minor": [round(share * median_price) for share in price_plan.shares],
+                    "falling_goes": round(price_plan.goes, 2),
                 }
-            answer["price"] = price
-        return answer
+            response["price"] = price
+        return response
 
     @route("GET /v1/learned/next-hour")
     async def next_hour(self) -> NextHour:
-        """Return where this person may be in an hour, but at home, and what is on offer there."""
+        """Return the places where the user may be in an hour, with the open offers near each.
+
+        The user's home cell is left out.
+        """
         from passby.geo.book_lots import Side
         from passby.geo.cells import cell_text, parent_at
         from passby.geo.places.reverse_geocode import place_near
         from passby.node.features.learning.location_prediction import PLACE_RESOLUTION
 
         market = self._node.participant.market
-        home = parent_at(market.home, PLACE_RESOLUTION)
+        home_cell = parent_at(market.home, PLACE_RESOLUTION)
         places: list[NextPlace] = []
-        for cell, chance in self._parts.next_places.likely().items():
-            if cell == home:
+        for cell, probability in self._parts.next_places.likely().items():
+            if cell == home_cell:
                 continue
             lots = market.near(
-                Side.OFFER, own=False, cell=cell, limit=SUITED_MAX, radius_m=_ANYWHERE_M
+                Side.OFFER, own=False, cell=cell, limit=SUITED_MAX, radius_m=_UNLIMITED_RADIUS_M
             )
             places.append(
                 {
                     "cell": cell_text(cell),
                     "near": place_near(cell),
-                    "chance": round(chance, 2),
+                    "chance": round(probability, 2),
                     "offers": [self._node.shown.lot(lot) for lot, _ in lots],
                 }
             )
@@ -172,42 +188,44 @@ class LearningFeature(NodeFeature):
 
     @route("GET /v1/learned/suited")
     async def suited(self) -> Suited:
-        """Return open offers that suit this person, the best first, each with its reasons.
+        """Return recommended open offers, best first, each with the reasons for recommending it.
 
-        Of each kind there is the nearest.
+        Only the nearest offer of each product type is included.
         """
         from passby.geo.book_lots import Side
         from passby.geo.ride_matching import is_way
         from passby.node.features.learning.report_text import kind_words
 
-        has = self._parts.kinds_at_home()
-        suits: dict[str, tuple[float, tuple[str, ...]]] = {}
+        owned_kinds = self._parts.kinds_at_home()
+        scores: dict[str, tuple[float, tuple[str, ...]]] = {}
         nearest: dict[str, tuple[float, BookLot]] = {}
         for lot, distance_m in self._node.participant.market.near(
             Side.OFFER,
             own=False,
             radius_m=self._config().radius_m,
-            limit=_LOOKED_AT,
+            limit=_CANDIDATES_MAX,
             newest=True,
         ):
             if lot.kind is None or is_way(lot.kind):
                 continue
-            if lot.kind not in suits:
-                suits[lot.kind] = self._parts.learner.suits(lot.kind, has)
-            before = nearest.get(lot.kind)
-            if suits[lot.kind][0] > 0 and (before is None or distance_m < before[0]):
+            if lot.kind not in scores:
+                scores[lot.kind] = self._parts.learner.suits(lot.kind, owned_kinds)
+            nearest_so_far = nearest.get(lot.kind)
+            if scores[lot.kind][0] > 0 and (
+                nearest_so_far is None or distance_m < nearest_so_far[0]
+            ):
                 nearest[lot.kind] = distance_m, lot
-        found = [(*suits[kind], lot) for kind, (_, lot) in nearest.items()]
-        best = sorted(found, key=lambda one: -one[0])[:SUITED_MAX]
+        candidates = [(*scores[kind], lot) for kind, (_, lot) in nearest.items()]
+        best = sorted(candidates, key=lambda candidate: -candidate[0])[:SUITED_MAX]
         return {
             "offers": [
                 {
                     "lot": self._node.shown.lot(lot),
-                    "chance": round(chance, 3),
-                    "because": [kind_words(one) for one in because],
-                    "is_habit": because == (lot.kind,),
+                    "chance": round(probability, 3),
+                    "because": [kind_words(reason) for reason in reasons],
+                    "is_habit": reasons == (lot.kind,),
                 }
-                for chance, because, lot in best
+                for probability, reasons, lot in best
             ]
         }
 

@@ -1,13 +1,20 @@
-"""What a node asks of a small machine: the time to start, and memory at rest and on a busy day.
+"""Benchmark of a node's start-up time and memory use (`passby bench small`).
 
-`start_s` is from the start of the process to its first answer, `help_s` all of `passby --help`,
-both medians; beside them stands `python_s`, an interpreter that does nothing. `rest` is the node
-and its helpers after it has met a neighbour, offered something and shown every page once. `day` is
-the same after the neighbour has brought a day of a busy street and the node has
-learnt from it; `peak_mib` the most that they held together meanwhile.
+Times are medians of `STARTS` runs:
 
-`private_mib` is what these processes have written and hold alone, and so is `peak_mib`.
-`resident_mib` adds the files of Python and its libraries, which the system can drop and read again.
+- `start_s`: from launching the daemon until its first API response.
+- `help_s`: running `passby --help`.
+- `python_s`: the baseline, an interpreter that does nothing.
+
+Memory covers the daemon and its subprocesses:
+
+- `rest`: idle, after connecting to a peer, publishing an offer and serving every web page once.
+- `day`: idle, after syncing a busy neighbourhood's offers of one day and training the models on
+  them.
+- `peak_mib`: the highest private memory during that day.
+
+`private_mib` counts only memory that the processes have written and do not share. `resident_mib`
+adds the mapped files of Python and its libraries, which the system can evict and reload.
 """
 
 from __future__ import annotations
@@ -32,63 +39,64 @@ from passby.node.web.pages import PATHS
 
 STARTS: Final = 5
 LOTS: Final = 3_000
-"""A busy street says a million things a year."""
+"""Number of offers in a busy day, based on a million entries a year in a neighbourhood."""
 LISTED: Final = 10
 REST_S: Final = GIVE_BACK_EVERY_S + 2
-"""Until what follows a start is done."""
+"""Seconds to idle before measuring memory, so start-up work ends and free memory is released."""
 
 
 def run(progress: Progress) -> dict[str, Any]:
-    """Return the figures."""
+    """Start two daemons in a temporary directory, run the benchmark and return its results."""
     with TemporaryDirectory(prefix="passby-bench-") as folder:
-        place, now_ms = cell_text(cell_at(*CENTRE)), machine_clock()
+        cell, now_ms = cell_text(cell_at(*CENTRE)), machine_clock()
         ada, ben = (
-            Household(Path(folder) / name, name, place, port, now_ms)
+            Household(Path(folder) / name, name, cell, port, now_ms)
             for name, port in zip(("ada", "ben"), free_ports(2), strict=True)
         )
         try:
             progress("starts")
             figures: dict[str, Any] = {
-                "python_s": _takes_s("-c", ""),
-                "help_s": _takes_s("-m", "passby.node.cli", "--help"),
-                "start_s": round(statistics.median(_start_s(ada) for _ in range(STARTS)), 2),
+                "python_s": _median_run_s("-c", ""),
+                "help_s": _median_run_s("-m", "passby.node.cli", "--help"),
+                "start_s": round(statistics.median(_restart_s(ada) for _ in range(STARTS)), 2),
             }
             progress("a node at rest")
-            _start_s(ben)
+            _restart_s(ben)
             ada.post("/v1/join", {"address": ben.get("/v1/invite")["link"]})
             ben.wait_for_offer(ada.post("/v1/lots", {"lots": [LOT]})["results"][0]["id"])
             _show_pages(ada)
-            figures["rest"] = _at_rest(ada, ben)
+            figures["rest"] = _idle_memory(ada, ben)
             progress(f"a busy day: {LOTS:,} offers")
-            named = [(None, name) for name in everyday_names()]
-            records = list(listed_records(LOTS, now_ms, named, LISTED))
+            products = [(None, name) for name in everyday_names()]
+            records = list(listed_records(LOTS, now_ms, products, LISTED))
             put_in(ben.home.database_path, iter(records))
             ada.stop()
             for node in (ada, ben):
-                follow(node, {one.entry.body.author for one in records}, now_ms)
-                _start_s(node)
+                follow(node, {record.entry.body.author for record in records}, now_ms)
+                _restart_s(node)
             with ThreadPoolExecutor(1) as pool:
                 day, peak = pool.submit(_busy_day, ada, ben), 0.0
                 while not day.done():
-                    peak = max(peak, _held_mib(ada, "Private_Dirty"))
+                    peak = max(peak, _total_memory_mib(ada, "Private_Dirty"))
                     time.sleep(POLL_S)
                 day.result()
-            return figures | {"day": _at_rest(ada, ben), "peak_mib": peak}
+            return figures | {"day": _idle_memory(ada, ben), "peak_mib": peak}
         finally:
             for node in (ada, ben):
                 node.stop()
 
 
-def _takes_s(*arguments: str) -> float:
+def _median_run_s(*arguments: str) -> float:
     times = []
     for _ in range(STARTS):
         started = time.perf_counter()
-        subprocess.run([sys.executable, *arguments], check=True, capture_output=True)  # noqa: S603 - ours
+        # our own interpreter
+        subprocess.run([sys.executable, *arguments], check=True, capture_output=True)  # noqa: S603
         times.append(time.perf_counter() - started)
     return round(statistics.median(times), 2)
 
 
-def _start_s(node: Household) -> float:
+def _restart_s(node: Household) -> float:
     node.stop()
     started = time.perf_counter()
     node.start()
@@ -111,15 +119,17 @@ def _busy_day(node: Household, neighbour: Household) -> None:
     node.post("/v1/learned")
 
 
-def _at_rest(node: Household, neighbour: Household) -> dict[str, float]:
+def _idle_memory(node: Household, neighbour: Household) -> dict[str, float]:
     neighbour.stop()
     time.sleep(REST_S)
     return {
-        "private_mib": _held_mib(node, "Private_Dirty"),
-        "resident_mib": _held_mib(node, "Rss"),
+        "private_mib": _total_memory_mib(node, "Private_Dirty"),
+        "resident_mib": _total_memory_mib(node, "Rss"),
     }
 
 
-def _held_mib(node: Household, kind: str) -> float:
+def _total_memory_mib(node: Household, field: str) -> float:
     pid = node.pid
-    return round(sum(rollup_mib(one, kind) for one in (pid, *children(pid))) if pid else 0, 1)
+    return round(
+        sum(rollup_mib(process_id, field) for process_id in (pid, *children(pid))) if pid else 0, 1
+    )

@@ -1,6 +1,7 @@
-"""The things of the demo: a bottle with one history, and a shelf that says what is left.
+"""Demo scenes about items: a bottle's history, and a shelf sensor that triggers a request.
 
-The bottle is made, sold, opened, shared, recalled and recycled.
+The module also has `Mosquitto`, which runs a private MQTT broker for the sensor scene and for the
+sensor benchmark.
 """
 
 from __future__ import annotations
@@ -33,11 +34,15 @@ def follow_bottle(
     offer: ListStep,
     tell: Tell,
 ) -> dict[str, Any]:
-    """Follow a bottle from its maker to the recycling; return the result."""
+    """Play the item history scene: a bottle is made, sold, opened, shared, recalled and recycled.
+
+    `others` are the nodes that must not be notified of the recall. Returns the number of owners and
+    the millilitres left in the buyer's bottle.
+    """
     product = {"name": "Maple chain oil", "unit": "MLT", "batch": BATCH, "opened_for_s": 31_536_000}
     mint = maker.post("/v1/mints", {"product": product, "first": "F001", "last": "F100"})
-    made = {"serials": ["F007"], "amount": BOTTLE_ML}
-    (bottle,) = maker.post(f"/v1/mints/{mint['id']}/make", made)["things"]
+    units = {"serials": ["F007"], "amount": BOTTLE_ML}
+    (bottle,) = maker.post(f"/v1/mints/{mint['id']}/make", units)["things"]
     tell(
         f"{maker.name} makes a hundred bottles of chain oil: one entry, and each can prove itself."
     )
@@ -45,10 +50,10 @@ def follow_bottle(
     buyer.post(f"/v1/things/{bought}/happened", {"kind": "opened"})
     tell(f"{buyer.name} buys bottle F007 and opens it; its history has come along.")
     shared = hand_on(buyer, neighbour, bought, SHARED_ML, 0, offer)
-    seen = neighbour.get(f"/v1/things/{shared}")
+    shared_item = neighbour.get(f"/v1/things/{shared}")
     tell(
         f"{neighbour.name} gets {SHARED_ML} ml of it, and knows what has happened before:"
-        f" {', '.join(event['kind'].replace('_', ' ') for event in seen['events'])}."
+        f" {', '.join(event['kind'].replace('_', ' ') for event in shared_item['events'])}."
     )
     recall = {"kind": "recall", "text": "The cap may leak. Keep it upright.", "batch": BATCH}
     maker.post("/v1/own-notices", recall)
@@ -61,9 +66,9 @@ def follow_bottle(
         f" nobody else; {maker.name} does not learn who has any."
     )
     neighbour.post(f"/v1/things/{shared}/happened", {"kind": "recycled", "what": "Glass"})
-    left = buyer.get(f"/v1/things/{bought}")["amount"]
-    tell(f"{neighbour.name} recycles the rest; {left} ml are still in the bottle.")
-    return {"owners": seen["owners"], "left_ml": left}
+    left_ml = buyer.get(f"/v1/things/{bought}")["amount"]
+    tell(f"{neighbour.name} recycles the rest; {left_ml} ml are still in the bottle.")
+    return {"owners": shared_item["owners"], "left_ml": left_ml}
 
 
 def hand_on(
@@ -75,14 +80,18 @@ def hand_on(
     offer: ListStep,
     request: str | None = None,
 ) -> str:
-    """Have an amount of a thing change hands; return the id of what the taker has then."""
-    whole = giver.get(f"/v1/things/{thing}")
+    """Trade `amount` millilitres of an item for `minor` euro cents, from offer to receipt.
+
+    `request` is the ID of the buyer's request that the trade fulfils, if any. Returns the ID of the
+    new item in the buyer's inventory.
+    """
+    item = giver.get(f"/v1/things/{thing}")
     price = {"minor": minor, "per_amount": amount, "currency": "EUR"}
     lot = offer(
         giver,
         {
             "side": "offer",
-            "name": whole["product"]["name"],
+            "name": item["product"]["name"],
             "unit": "MLT",
             "amount": amount,
             "price": price,
@@ -90,8 +99,8 @@ def hand_on(
         },
     )
     wait_for(f"the oil at {taker.name}'s node", lambda: lot in taker.heard)
-    asked = {"lot": lot, **({"request": request} if request else {})}
-    trade = str(taker.post("/v1/trades", asked)["id"])
+    proposal = {"lot": lot, **({"request": request} if request else {})}
+    trade = str(taker.post("/v1/trades", proposal)["id"])
     giver.wait_for_trade(trade)
     giver.post(f"/v1/trades/{trade}/accept")
     for node in (giver, taker):
@@ -103,25 +112,29 @@ def hand_on(
     if minor:
         giver.wait_for_state(trade, "DELIVERED")
         giver.post(f"/v1/trades/{trade}/paid")
-    (came,) = wait_for(
+    (received,) = wait_for(
         f"the oil among {taker.name}'s things",
-        lambda: [one for one in taker.get("/v1/things")["things"] if one["amount"] == amount],
+        lambda: [
+            candidate
+            for candidate in taker.get("/v1/things")["things"]
+            if candidate["amount"] == amount
+        ],
     )
-    return str(came["id"])
+    return str(received["id"])
 
 
-def _notices(home: Household) -> list[Any]:
-    found: list[Any] = home.get("/v1/maker-notices")["notices"]
-    return found
+def _notices(node: Household) -> list[Any]:
+    notices: list[Any] = node.get("/v1/maker-notices")["notices"]
+    return notices
 
 
-# The demo's shelf: a sensor reports it, its node drafts a request, and a neighbour fills it.
+# --- The shelf scene: a low sensor reading drafts a request, and a neighbour fills it ------------
 
 SHELF_ML: Final = 1000
 LOW: Final = 18
-"""Per cent that are left when somebody has cooked."""
-_HEARD_WITHIN_S: Final = 2.5
-"""So soon a node looks at a file again."""
+"""Shelf level, in per cent, that the sensor reports to trigger the "low" rule."""
+_REPORT_TIMEOUT_S: Final = 2.5
+"""Seconds to wait for a reading to take effect, enough for a node to poll a sensor file."""
 
 
 def fill_shelf(
@@ -132,69 +145,80 @@ def fill_shelf(
     offer: ListStep,
     tell: Tell,
 ) -> dict[str, Any]:
-    """Follow a shelf from full over low to full; return the result."""
+    """Play the sensor scene: the shelf runs low, the node drafts a request and oil is delivered.
+
+    `watch` receives the PIDs of helper processes that must be cleaned up if the demo is killed.
+    Returns a summary for the demo's JSON result.
+    """
     with shelf_sensor(folder, watch) as sensor:
         owner.post("/v1/sources", {"address": sensor.address})
-        found = _said(sensor, 90, "the sensor", lambda: owner.get("/v1/sensors")["found"])
-        oil = _thing(owner, SHELF_ML)
-        owner.post("/v1/sensors", {"sensor": found[0]["sensor"], "thing": oil})
+        discovered = _report_until(
+            sensor, 90, "the sensor", lambda: owner.get("/v1/sensors")["found"]
+        )
+        oil = _add_oil(owner, SHELF_ML)
+        owner.post("/v1/sensors", {"sensor": discovered[0]["sensor"], "thing": oil})
         owner.post("/v1/rules", {"words": "low"})
         tell(f"{owner.name}'s node listens to the kitchen shelf, through {sensor.way}.")
-        (draft,) = _said(sensor, LOW, "a draft", lambda: owner.get("/v1/drafts")["drafts"])
-        much = draft["lot"]["amount"]
-        tell(f"The shelf says {LOW} %: the node proposes to ask neighbours for {much} ml of oil.")
+        (draft,) = _report_until(sensor, LOW, "a draft", lambda: owner.get("/v1/drafts")["drafts"])
+        amount_ml = draft["lot"]["amount"]
+        tell(
+            f"The shelf says {LOW} %:"
+            f" the node proposes to ask neighbours for {amount_ml} ml of oil."
+        )
         request = owner.post(f"/v1/drafts/{draft['id']}/agree")["entry"]
         wait_for(f"the request at {neighbour.name}'s node", lambda: request in neighbour.heard)
         tell(f"{owner.name} says yes, and {neighbour.name}'s node hears of it.")
-        hand_on(neighbour, owner, _thing(neighbour, much), much, 0, offer, request)
+        hand_on(neighbour, owner, _add_oil(neighbour, amount_ml), amount_ml, 0, offer, request)
         wait_for(
             "the end of the request",
             lambda: request not in str(owner.get("/v1/book", own=1, side="request")["lots"]),
         )
-        _said(sensor, 100, "a full shelf", lambda: _level(owner) == 100)  # per cent
+        _report_until(sensor, 100, "a full shelf", lambda: _level(owner) == 100)  # per cent
     tell(f"{neighbour.name} brings the oil. The shelf is full, and nobody is asked any more.")
     drafts = len(owner.get("/v1/drafts")["drafts"])
-    return {"by": sensor.way, "low_percent": LOW, "asked_ml": much, "drafts": drafts}
+    return {"by": sensor.way, "low_percent": LOW, "asked_ml": amount_ml, "drafts": drafts}
 
 
-def _said(sensor: ShelfSensor, level: int, what: str, look: Callable[[], Any]) -> Any:
-    """Report a level, as a sensor does again and again, until it has done something."""
+def _report_until(
+    sensor: ShelfSensor, level: int, description: str, poll: Callable[[], Any]
+) -> Any:
+    """Report `level` repeatedly until `look` returns a truthy value, and return that value."""
 
-    def said() -> Any:
+    def report_and_poll() -> Any:
         sensor.say(level)
-        until_s = time.monotonic() + _HEARD_WITHIN_S
-        while not (found := look()) and time.monotonic() < until_s:
+        deadline_s = time.monotonic() + _REPORT_TIMEOUT_S
+        while not (result := poll()) and time.monotonic() < deadline_s:
             time.sleep(0.1)
-        return found
+        return result
 
-    return wait_for(what, said)
-
-
-def _thing(home: Household, amount: int) -> str:
-    thing = {"product": {"name": "Olive oil", "unit": "MLT"}, "amount": amount}
-    (made,) = home.post("/v1/things", {"things": [thing]})["things"]
-    return str(made["id"])
+    return wait_for(description, report_and_poll)
 
 
-def _level(home: Household) -> float | None:
-    (sensor,) = home.get("/v1/sensors")["sensors"]
+def _add_oil(node: Household, amount: int) -> str:
+    item = {"product": {"name": "Olive oil", "unit": "MLT"}, "amount": amount}
+    (created,) = node.post("/v1/things", {"things": [item]})["things"]
+    return str(created["id"])
+
+
+def _level(node: Household) -> float | None:
+    (sensor,) = node.get("/v1/sensors")["sensors"]
     value: float | None = sensor["value"]
     return value
 
 
-# --- The demo's sensor: through a real Mosquitto where one is installed, else through a file -----
+# --- The demo's sensor: MQTT through Mosquitto if it is installed, otherwise a file --------------
 
-_HERE: Final = "127.0.0.1"
+_LOOPBACK: Final = "127.0.0.1"
 _TOPIC: Final = "kitchen/shelf"
 
 
 class ShelfSensor(NamedTuple):
-    """What measures a shelf.
+    """A simulated sensor that reports how full a shelf is.
 
     Attributes:
-        address: where a node hears it.
-        way: how what it says gets there, for people.
-        say: reports how full the shelf is, per cent.
+        address: the source address (`mqtt://` or `file:`) from which a node reads the sensor.
+        way: the name of the transport, for the narration.
+        say: a function that reports the fill level, in per cent.
     """
 
     address: str
@@ -204,56 +228,61 @@ class ShelfSensor(NamedTuple):
 
 @contextmanager
 def shelf_sensor(folder: Path, watch: Callable[[list[int]], None]) -> Iterator[ShelfSensor]:
-    """Have a sensor until the end, and the broker that it needs."""
+    """Provide a shelf sensor, using a private Mosquitto broker if installed and a file otherwise.
+
+    `watch` receives the broker's PID when it starts, and an empty list after it stops.
+    """
     if mosquitto_program() is None:
-        yield _in_file(folder / "shelf.json")
+        yield _file_sensor(folder / "shelf.json")
         return
-    kept = folder / "mosquitto"
-    kept.mkdir()
-    broker = Mosquitto(kept)
+    broker_folder = folder / "mosquitto"
+    broker_folder.mkdir()
+    broker = Mosquitto(broker_folder)
     try:
         broker.start(lambda pid: watch([pid]))
-        yield ShelfSensor(f"mqtt://{_HERE}:{broker.port}", "Mosquitto", _by_mqtt(broker.port))
+        yield ShelfSensor(
+            f"mqtt://{_LOOPBACK}:{broker.port}", "Mosquitto", _mqtt_reporter(broker.port)
+        )
     finally:
         broker.stop()
         watch([])
 
 
-def _in_file(path: Path) -> ShelfSensor:
+def _file_sensor(path: Path) -> ShelfSensor:
     path.touch()
 
-    def say(level: int) -> None:
+    def report(level: int) -> None:
         with path.open("a") as file:
             file.write(json.dumps({"level": level}) + "\n")
 
-    return ShelfSensor(f"file:{path}", "a file", say)
+    return ShelfSensor(f"file:{path}", "a file", report)
 
 
-def _by_mqtt(port: int) -> Callable[[int], None]:
+def _mqtt_reporter(port: int) -> Callable[[int], None]:
     from paho.mqtt.publish import single
 
-    def say(level: int) -> None:
-        single(_TOPIC, json.dumps({"level": level}), qos=1, hostname=_HERE, port=port)
+    def report(level: int) -> None:
+        single(_TOPIC, json.dumps({"level": level}), qos=1, hostname=_LOOPBACK, port=port)
 
-    return say
+    return report
 
 
-# --- A Mosquitto of one's own: an MQTT broker on this machine alone, started and stopped ---------
+# --- A private Mosquitto MQTT broker on the loopback interface -----------------------------------
 
-_UP_WITHIN_S: Final = 30.0
-_LOOK_S: Final = 0.05
+_START_TIMEOUT_S: Final = 30.0
+_POLL_INTERVAL_S: Final = 0.05
 
 
 def mosquitto_program() -> str | None:
-    """Return where Mosquitto is installed; None if it is not."""
+    """Return the path of the Mosquitto executable, or None if it is not installed."""
     return shutil.which("mosquitto") or shutil.which("mosquitto", path="/usr/sbin:/usr/local/sbin")
 
 
 class Mosquitto:
-    """A broker with a folder in which it keeps what clients have not acknowledged.
+    """A Mosquitto MQTT broker on a free loopback port, which persists unacknowledged messages.
 
     Args:
-        folder: is there, and belongs to the broker alone.
+        folder: an existing directory for the broker's exclusive use.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -262,35 +291,40 @@ class Mosquitto:
         self._process: subprocess.Popen[bytes] | None = None
         self._config = folder / "mosquitto.conf"
         self._config.write_text(
-            # As root it would give its rights up, and then not reach the folder.
+            # Without "user root", a broker run as root drops privileges and cannot access the
+            # folder.
             f"user root\nlistener {self.port} 127.0.0.1\nallow_anonymous true\npersistence true\n"
             f"persistence_location {folder}/\nautosave_interval 1\nmax_queued_messages 0\n"
         )
 
     def start(self, watch: Callable[[int], None] = lambda _pid: None) -> None:
-        """Start it; it takes connections when this returns."""
+        """Start the broker, pass its PID to `watch` and wait until it accepts connections.
+
+        Raises:
+            LocalError: Mosquitto is not installed or does not start.
+        """
         program = mosquitto_program()
         if program is None:
             raise LocalError(
                 _("Mosquitto is not installed."), "sudo apt-get install mosquitto", Exit.IO
             )
         with (self._folder / "log").open("ab") as log:
-            self._process = subprocess.Popen(  # noqa: S603  # the broker that is installed here
+            self._process = subprocess.Popen(  # noqa: S603 - the installed broker
                 [program, "-c", str(self._config)], stdout=log, stderr=log
             )
         watch(self._process.pid)
-        until_s = time.monotonic() + _UP_WITHIN_S
-        while time.monotonic() < until_s:
-            with socket.socket() as tried:
-                if tried.connect_ex(("127.0.0.1", self.port)) == 0:
+        deadline_s = time.monotonic() + _START_TIMEOUT_S
+        while time.monotonic() < deadline_s:
+            with socket.socket() as probe:
+                if probe.connect_ex(("127.0.0.1", self.port)) == 0:
                     return
-            time.sleep(_LOOK_S)
+            time.sleep(_POLL_INTERVAL_S)
         self.stop()
-        why = (self._folder / "log").read_text(errors="replace")
-        raise LocalError(_("Mosquitto does not start: {why}", why=why), "", Exit.IO)
+        log_text = (self._folder / "log").read_text(errors="replace")
+        raise LocalError(_("Mosquitto does not start: {why}", why=log_text), "", Exit.IO)
 
     def stop(self) -> None:
-        """Stop it, if it runs; it keeps what it holds."""
+        """Stop the broker if it is running. Its queued messages remain on disk."""
         if self._process is not None:
             self._process.terminate()
             self._process.wait()

@@ -1,6 +1,7 @@
-"""The deals of the demo, each a scene of its story, and what its visitors find.
+"""Demo scenes about trades: a delivery by carrier, a no-show and a pickup along a route.
 
-The first is a delivery: a giver, somebody on the way, and a taker who stays at home.
+The module also creates the sample offers and pending trades that the user finds in the web app
+afterwards.
 """
 
 from __future__ import annotations
@@ -28,8 +29,11 @@ def deliver(
     post: ListStep,
     tell: Tell,
 ) -> dict[str, Any]:
-    """Bring paint by way of a carrier, from the offer to both receipts; return the result."""
-    here = (giver, carrier, taker)
+    """Play the delivery scene: `carrier` brings a tin of paint from `giver` to `taker`.
+
+    The trade runs from the offers to settlement. Returns a summary for the demo's JSON result.
+    """
+    parties = (giver, carrier, taker)
     paint = post(
         giver,
         {
@@ -42,7 +46,7 @@ def deliver(
             "cell": giver.cell,
         },
     )
-    room = post(
+    capacity = post(
         carrier,
         {
             "side": "offer",
@@ -57,10 +61,10 @@ def deliver(
     )
     wait_for(
         "the paint and the room at all three nodes",
-        lambda: all({paint, room} <= node.heard.keys() for node in here),
+        lambda: all({paint, capacity} <= node.heard.keys() for node in parties),
     )
-    asked = {"lot": paint, "carriers": [{"lot": room}]}
-    trade = str(taker.post("/v1/trades", asked)["id"])
+    proposal = {"lot": paint, "carriers": [{"lot": capacity}]}
+    trade = str(taker.post("/v1/trades", proposal)["id"])
     path = f"/v1/trades/{trade}"
     tell(
         f"{taker.name} proposes one trade: {giver.name}'s paint, "
@@ -69,50 +73,56 @@ def deliver(
     for node in (giver, carrier):
         node.wait_for_trade(trade)
         node.post(f"{path}/accept")
-    for node in here:
+    for node in parties:
         node.wait_for_state(trade, "CONFIRMED")
     custody: list[str] = []
-    for hand, to in ((giver, carrier), (carrier, taker)):
-        code = to.get(path)["code"]
-        hand.post(f"{path}/handover", {"code": code})
-        for node in here:
+    for sender, recipient in ((giver, carrier), (carrier, taker)):
+        code = recipient.get(path)["code"]
+        sender.post(f"{path}/handover", {"code": code})
+        for node in parties:
             wait_for(
-                f"the hand-over to {to.name} at {node.name}'s node",
-                partial(_sees_with, node, path, to),
+                f"the hand-over to {recipient.name} at {node.name}'s node",
+                partial(_reports_holder, node, path, recipient),
             )
-        custody.append(to.name)
-        tell(f"{hand.name} hands the paint to {to.name}, who signs for it with four words: {code}")
+        custody.append(recipient.name)
+        tell(
+            f"{sender.name} hands the paint to {recipient.name},"
+            f" who signs for it with four words: {code}"
+        )
     taker.post(f"{path}/receive")
     for node in (giver, carrier):
         node.wait_for_state(trade, "DELIVERED")
         node.post(f"{path}/paid")
-    for node in here:
+    for node in parties:
         node.wait_for_state(trade, "SETTLED")
     tell("The paint is there, and both are paid: settled on all three nodes.")
-    shown = taker.get(path)
+    details = taker.get(path)
     return {
         "id": trade,
-        "state": shown["state"],
-        "parties": len(here),
+        "state": details["state"],
+        "parties": len(parties),
         "custody": custody,
-        "paid_minor": [leg["total_minor"] for leg in shown["legs"]],
-        "faults": len(shown["faults"]),
+        "paid_minor": [leg["total_minor"] for leg in details["legs"]],
+        "faults": len(details["faults"]),
     }
 
 
-def _sees_with(node: Household, path: str, holder: Household) -> bool:
+def _reports_holder(node: Household, path: str, holder: Household) -> bool:
     return bool(node.get(path)["custody"][0]["holder_name"] == holder.name)
 
 
-# --- The demo's no-show: whoever was first does not come, and the next in the queue gets it ------
+# --- The no-show scene: the first buyer does not come, so the next in the queue gets the goods ---
 
 WITHIN_S: Final = 6
-"""How long the first has to come. Long enough to agree on a slow machine, and to wait out."""
+"""Seconds that the first buyer has to collect the bread.
+
+Long enough to agree on the trade on a slow machine, and short enough to wait for.
+"""
 WAITS_S: Final = 3600
 
 
 class NoShow:
-    """Bread for two who want it, one of whom forgets to come."""
+    """The no-show scene: the first buyer misses the pickup, and a queued buyer gets the bread."""
 
     def __init__(
         self,
@@ -123,14 +133,14 @@ class NoShow:
         tell: Tell,
     ) -> None:
         self._giver, self._first, self._second = giver, first, second
-        self._post = post
-        self._tell = tell
-        self._late = ""
-        self._next = ""
+        self._publish = post
+        self._narrate = tell
+        self._first_trade = ""
+        self._backup_trade = ""
 
     def begin(self) -> None:
-        """Agree with the first, and queue the second; the deadline runs from here."""
-        bread = self._post(
+        """Offer the bread, accept the first buyer and queue the second, starting the clock."""
+        bread = self._publish(
             self._giver,
             {
                 "side": "offer",
@@ -143,51 +153,53 @@ class NoShow:
             },
         )
         for taker in (self._first, self._second):
-            wait_for(f"the bread at {taker.name}'s node", partial(_has_heard, taker, bread))
+            wait_for(f"the bread at {taker.name}'s node", partial(_has_received, taker, bread))
         until_ms = machine_clock() + WITHIN_S * 1000
-        self._late = self._propose(self._first, {"lot": bread, "handover_until_ms": until_ms})
-        self._giver.post(f"/v1/trades/{self._late}/accept")
-        asked = {"lot": bread, "backup": True, "respond_within_s": WAITS_S}
-        self._next = self._propose(self._second, asked)
-        self._giver.post(f"/v1/trades/{self._next}/queue")
-        self._tell(
+        self._first_trade = self._propose(
+            self._first, {"lot": bread, "handover_until_ms": until_ms}
+        )
+        self._giver.post(f"/v1/trades/{self._first_trade}/accept")
+        proposal = {"lot": bread, "backup": True, "respond_within_s": WAITS_S}
+        self._backup_trade = self._propose(self._second, proposal)
+        self._giver.post(f"/v1/trades/{self._backup_trade}/queue")
+        self._narrate(
             f"{self._giver.name} gives bread away. {self._first.name} is to fetch it within "
             f"{WITHIN_S} s, and {self._second.name} is next in the queue."
         )
 
     def finish(self) -> dict[str, Any]:
-        """Wait the deadline out, and hand the bread to the second; return the result."""
-        giver, second, path = self._giver, self._second, f"/v1/trades/{self._next}"
+        """Wait for the deadline, complete the trade with the second buyer and return a summary."""
+        giver, second, path = self._giver, self._second, f"/v1/trades/{self._backup_trade}"
         for node in (giver, second):
-            node.wait_for_state(self._next, "CONFIRMED")
-        gone = giver.get(f"/v1/trades/{self._late}")
-        self._tell(
-            f"{self._first.name} has not come ({gone['state']}): {giver.name}'s node sets the "
-            f"bread aside for {second.name} by itself."
+            node.wait_for_state(self._backup_trade, "CONFIRMED")
+        missed_trade = giver.get(f"/v1/trades/{self._first_trade}")
+        self._narrate(
+            f"{self._first.name} has not come ({missed_trade['state']}): {giver.name}'s node "
+            f"sets the bread aside for {second.name} by itself."
         )
         giver.post(f"{path}/handover", {"code": second.get(path)["code"]})
-        second.wait_for_state(self._next, "IN_CUSTODY")
+        second.wait_for_state(self._backup_trade, "IN_CUSTODY")
         second.post(f"{path}/receive")
         for node in (giver, second):
-            node.wait_for_state(self._next, "SETTLED")
-        self._tell(f"{second.name} has the bread: settled, and nobody is at fault.")
+            node.wait_for_state(self._backup_trade, "SETTLED")
+        self._narrate(f"{second.name} has the bread: settled, and nobody is at fault.")
         return {
-            "first": gone["state"],
+            "first": missed_trade["state"],
             "backup": second.get(path)["state"],
-            "faults": len(gone["faults"]) + len(second.get(path)["faults"]),
+            "faults": len(missed_trade["faults"]) + len(second.get(path)["faults"]),
         }
 
-    def _propose(self, taker: Household, asked: dict[str, Any]) -> str:
-        trade = str(taker.post("/v1/trades", asked)["id"])
+    def _propose(self, taker: Household, proposal: dict[str, Any]) -> str:
+        trade = str(taker.post("/v1/trades", proposal)["id"])
         self._giver.wait_for_trade(trade)
         return trade
 
 
-def _has_heard(node: Household, lot: str) -> bool:
+def _has_received(node: Household, lot: str) -> bool:
     return lot in node.heard
 
 
-# The demo's passer-by: a real trip, an offer beside it, and nothing told before the proposal.
+# --- The route scene: finding an offer along a real trip without publishing the route ------------
 
 CATEGORY: Final = "garden/pumpkins"
 LEAVES_IN_MS: Final = 10 * 60_000
@@ -195,7 +207,7 @@ DETOUR_S: Final = 300
 
 
 def real_trip(path: Path | None) -> list[TrackPoint]:
-    """Return the fixes of the first trip in a file, or of the one that comes with passby."""
+    """Return the GPS fixes of the first trip in `path`, or of the built-in trip if it is None."""
     if path is None:
         with as_file(files("passby.node.lab.data") / "ride.csv") as shipped:
             return real_trip(shipped)
@@ -209,20 +221,22 @@ def pass_by(
     post: ListStep,
     tell: Tell,
 ) -> dict[str, Any]:
-    """Let a passer-by hear of a gift beside its way and fetch it; return the result.
+    """Play the route scene: a traveller finds a gift near their route and collects it.
+
+    Returns a summary for the demo's JSON result.
 
     Args:
-        passer: makes the trip, laid so that it begins at home, ten minutes from now.
-        giver: lists something once the ride is known; it hears of nobody until the proposal.
-        trip: recorded fixes.
-        post: lists a lot and returns its id.
-        tell: is told each step in words.
+        passer: the traveller. The trip is shifted to start at their home in ten minutes.
+        giver: the node that lists the gift. It learns of the traveller only from the proposal.
+        trip: the recorded GPS fixes.
+        post: the callback that publishes a listing and returns its ID.
+        tell: the callback that receives a line of narration for each step.
     """
     home = centre_of(parse_cell(passer.cell))
     track = laid(trip, home, machine_clock() + LEAVES_IN_MS)
-    before = _own_entries(passer)
-    asked = {"track": track, "limit_s": DETOUR_S, "category": CATEGORY}
-    ride = passer.post("/v1/rides", asked)
+    initial_entries = _own_entries(passer)
+    ride_request = {"track": track, "limit_s": DETOUR_S, "category": CATEGORY}
+    ride = passer.post("/v1/rides", ride_request)
     minutes = (track[-1][2] - track[0][2]) / 60_000
     tell(
         f"{passer.name} will drive for {minutes:.0f} min, as somebody really did once. "
@@ -240,14 +254,16 @@ def pass_by(
             "cell": giver.cell,
         },
     )
-    stop = wait_for(f"the stop at {passer.name}'s node", partial(_stop, passer, ride["id"], lot))
-    entries = _own_entries(passer) - before
+    stop = wait_for(
+        f"the stop at {passer.name}'s node", partial(_find_stop, passer, ride["id"], lot)
+    )
+    new_entries = _own_entries(passer) - initial_entries
     tell(
         f"{passer.name}'s node finds {giver.name}'s pumpkins near the way, a detour of "
         f"{-(-stop['detour_s'] // 60)} min."
     )
     tell(
-        f"For that it has published {entries or 'no'} entries, "
+        f"For that it has published {new_entries or 'no'} entries, "
         f"and listened to {len(ride['listens']) or 'no'} more areas than at home."
     )
     trade = str(passer.post("/v1/trades", {"lot": lot, "amount": 1})["id"])
@@ -271,7 +287,7 @@ def pass_by(
         "fixes": len(track),
         "detour_s": stop["detour_s"],
         "likelihood": stop["likelihood"],
-        "told_before_propose": {"entries": entries, "topics": len(ride["listens"])},
+        "told_before_propose": {"entries": new_entries, "topics": len(ride["listens"])},
         "faults": len(passer.get(path)["faults"]),
     }
 
@@ -280,22 +296,22 @@ def _own_entries(node: Household) -> int:
     return len(node.get("/v1/ledger/log", limit=1000)["entries"])
 
 
-def _stop(node: Household, ride_id: str, lot: str) -> dict[str, Any] | None:
+def _find_stop(node: Household, ride_id: str, lot: str) -> dict[str, Any] | None:
     for ride in node.get("/v1/rides", limit=20)["rides"]:
         for stop in ride["stops"] if ride["id"] == ride_id else ():
             if stop["lot"]["id"] == lot:
-                found: dict[str, Any] = stop
-                return found
+                result: dict[str, Any] = stop
+                return result
     return None
 
 
-# What a visitor of the demo's pages finds: a request to answer, a trade agreed, a question.
+# --- Pending activity for the user to find in the web app ----------------------------------------
 
 _DAY_S: Final = 24 * 3600
 
 
 def leave_half_done(first: Household, second: Household, offer: ListStep) -> None:
-    """Have `second` want things of `first`, for whoever looks at its pages to answer."""
+    """Give `first` an accepted trade, a pending proposal and a question, all from `second`."""
     ladder = offer(first, _free("Wooden ladder, four metres", lent_s=2 * _DAY_S))
     canes = offer(first, _free("Raspberry canes"))
     jam = offer(first, _free("Plum jam", amount=3))
@@ -314,7 +330,7 @@ def _free(name: str, amount: int = 1, **more: object) -> dict[str, Any]:
     return {"side": "offer", "name": name, "unit": "H87", "amount": amount, "price": price, **more}
 
 
-# --- What the demo's neighbours offer with a photo, listed as anybody lists it -------------------
+# --- Sample offers with photos, published through the ordinary API -------------------------------
 
 _WEEK_S: Final = 7 * 24 * 3600
 _OFFERS: Final[tuple[tuple[str, str, int, dict[str, Any]], ...]] = (
@@ -327,14 +343,14 @@ _OFFERS: Final[tuple[tuple[str, str, int, dict[str, Any]], ...]] = (
     ("sunflower", "Sunflowers from the garden", 100, {"amount": 6}),
     ("pancakes", "Pancakes, still warm", 200, {"amount": 3}),
 )
-"""A photo in `photos/`, what its owner calls the thing, the price of one in cents, and the rest."""
+"""Sample offers: (photo in `photos/`, title, price per piece in cents, extra listing fields)."""
 
 
 def offer_with_photos(households: Sequence[Household], offer: ListStep) -> list[str]:
-    """Have these households offer the things in turn; return the ids, the newest last."""
+    """Publish the sample offers on `households` in rotation, and return their IDs in order."""
     photos = files("passby.node.lab.demo") / "photos"
-    listed = []
-    for home, (file, name, minor, more) in zip(cycle(households), _OFFERS, strict=False):
+    offer_ids = []
+    for node, (file, name, minor, fields) in zip(cycle(households), _OFFERS, strict=False):
         photo = (photos / f"{file}.jpg").read_bytes()
         lot = {
             "side": "offer",
@@ -342,8 +358,8 @@ def offer_with_photos(households: Sequence[Household], offer: ListStep) -> list[
             "unit": "H87",
             "amount": 1,
             "price": {"minor": minor, "per_amount": 1, "currency": "EUR"},
-            "pictures": [home.client.call("POST", "/v1/pictures", body=photo)["picture"]],
-            **more,
+            "pictures": [node.client.call("POST", "/v1/pictures", body=photo)["picture"]],
+            **fields,
         }
-        listed.append(offer(home, lot))
-    return listed
+        offer_ids.append(offer(node, lot))
+    return offer_ids

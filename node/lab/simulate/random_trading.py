@@ -1,6 +1,8 @@
-"""A few people who trade at random on virtual time, each with all that a node runs.
+"""The random trading scenario (`passby simulate people`).
 
-A play that finds something is played again with fewer moves, until each that is left is needed.
+A few users take random actions on full nodes, on virtual time. After each burst of actions,
+`invariants` checks that their views agree. A failing run is shrunk by replaying it with fewer
+moves, until every remaining move is needed to reproduce the failure.
 """
 
 from __future__ import annotations
@@ -55,67 +57,69 @@ from passby.protocol.errors import Exit, LocalError
 PEOPLE: Final = 3
 MOVES: Final = 25
 TRIES_MAX: Final = 120
-"""How often a play is tried with fewer moves."""
+"""Maximum number of replays when shrinking a failing run."""
 _SETTLE_S: Final = (2, 5, 10, 30, 60, 120)
 
 
 class VirtualTown:
-    """People on virtual time, who all know each other."""
+    """A `PeopleTown` of simulated nodes on virtual time, all connected to each other."""
 
     def __init__(self, homes: Sequence[VirtualHome]) -> None:
         self._homes = {home.name: home for home in homes}
         share = len(THINGS) // len(homes)
         self.people = {
-            home.name: RandomPerson(home.name, home.ask, THINGS[at * share : (at + 1) * share])
-            for at, home in enumerate(homes)
+            home.name: RandomPerson(
+                home.name, home.ask, THINGS[index * share : (index + 1) * share]
+            )
+            for index, home in enumerate(homes)
         }
         self.now_ms = virtual_clock(EPOCH_MS)
 
     async def move_in(self) -> None:
-        """Start everybody, and let them meet."""
+        """Start all nodes and connect each to all the others."""
         for name, home in self._homes.items():
             await home.start()
             await self.people[name].look()
         first, *others = self._homes.values()
         for number, home in enumerate(others, 1):
-            # The last one knows where somebody lives, and nobody vouches for them.
+            # The last user joins by address instead of by invite, so nobody vouches for them.
             is_stranger = number > 1 and home is others[-1]
             for other in (first, *others[: number - 1]):
                 path, key = ("/v1/id", "addresses") if is_stranger else ("/v1/invite", "link")
-                found = (await other.ask("GET", path, {}))[key]
-                address = found[0] if is_stranger else found
+                value = (await other.ask("GET", path, {}))[key]
+                address = value[0] if is_stranger else value
                 await home.ask("POST", "/v1/join", {"address": address})
         await trio.sleep(5)
 
     def is_up(self, name: str) -> bool:
-        """See `PeopleTown`."""
+        """Return whether the named user's node is running."""
         return self._homes[name].is_up
 
     async def go(self, name: str, *, killed: bool) -> None:
-        """See `PeopleTown`."""
+        """Stop the named user's node. A simulated node always stops abruptly, ignoring `killed`."""
         del killed
         await self._homes[name].stop()
 
     async def come(self, name: str) -> None:
-        """See `PeopleTown`."""
+        """Restart the named user's node."""
         await self._homes[name].start()
 
     async def pass_time(self, ms: int) -> None:
-        """See `PeopleTown`. It passes at once, as for a machine that sleeps."""
+        """Jump the virtual clock forward by `ms` milliseconds, as if all machines had slept."""
         clock = trio.lowlevel.current_clock()
         assert isinstance(clock, MockClock)
         clock.jump(ms / 1000)
         await trio.sleep(1)
 
     async def settle(self, look: Callable[[], Awaitable[list[str]]]) -> list[str]:
-        """See `PeopleTown`."""
-        found: list[str] = []
+        """Call `look` after growing pauses until it finds nothing, and return its last result."""
+        problems: list[str] = []
         for pause_s in _SETTLE_S:
             await trio.sleep(pause_s)
-            found = await look()
-            if not found:
+            problems = await look()
+            if not problems:
                 break
-        return found
+        return problems
 
 
 def live(
@@ -126,7 +130,11 @@ def live(
     count: int = MOVES,
     note: Callable[[str], None] = lambda _text: None,
 ) -> Play:
-    """Return the play of a seed; or of the moves of `again`, until the same kind is found."""
+    """Run the random trading scenario with `seed` for about `count` moves, and return the run.
+
+    If `again` is given, its moves are replayed instead, stopping once a failure of the same kind
+    occurs.
+    """
 
     async def story(dice: random.Random) -> Play:
         with at_once(dice), tempfile.TemporaryDirectory(prefix="passby-") as folder:
@@ -139,7 +147,7 @@ def live(
                 await town.move_in()
                 play = Play(town, note)
                 if again is None:
-                    choices = random.Random(seed)  # noqa: S311  # one seed, one play
+                    choices = random.Random(seed)  # noqa: S311 - reproducible run
                     await play.at_random(choices, lambda: len(play.moves) < count)
                 else:
                     await play.again(again.moves, again.kind)
@@ -154,41 +162,44 @@ def live(
 def shortened(
     seed: int, found: Disagreement, *, people: int = PEOPLE, tries: int = TRIES_MAX
 ) -> Disagreement:
-    """Return the same kind of finding with as few moves as it takes, as far as `tries` reach."""
+    """Shrink a failure to a shorter sequence of moves that causes the same kind of failure.
+
+    Removes ever smaller blocks of moves, using at most `tries` replays.
+    """
     best, size = found, max(1, len(found.moves) // 2)
     while size:
-        at, before = 0, len(best.moves)
-        while at < len(best.moves) and tries:
+        start, initial_length = 0, len(best.moves)
+        while start < len(best.moves) and tries:
             tries -= 1
-            fewer = best._replace(moves=(*best.moves[:at], *best.moves[at + size :]))
-            again = live(seed, fewer, people=people).found
-            same = next((one for one in again if one.kind == found.kind), None)
-            if same is None:
-                at += size
+            candidate = best._replace(moves=(*best.moves[:start], *best.moves[start + size :]))
+            failures = live(seed, candidate, people=people).found
+            reproduced = next((failure for failure in failures if failure.kind == found.kind), None)
+            if reproduced is None:
+                start += size
             else:
-                best = same
-        if size > 1 or len(best.moves) == before:
+                best = reproduced
+        if size > 1 or len(best.moves) == initial_length:
             size //= 2
     return best
 
 
-# A home on virtual time, with all that the daemon runs but sockets, asked by its local API.
+# --- A full node on virtual time, without sockets, driven through its local API ------------------
 
 _CELL: Final = cell_text(cell_at(52.375, 4.884))
 
 
 class VirtualHome:
-    """A home folder and a ledger, which outlive the node that runs on them now.
+    """A simulated daemon with a data directory and a ledger that survive restarts.
 
     Args:
-        name: of its person, and on the network.
-        folder: where the home is made.
-        world: the network.
-        dice: all chance of its node.
-        nursery: runs the node.
-        since_ms: what time it is when trio's clock reads 0.
-        on_disk: the ledger is a file of the home.
-        tasks: gives what else runs beside the node.
+        name: the user's name, which is also the peer ID.
+        folder: the directory in which to create the data directory.
+        world: the simulated network.
+        dice: the source of all the node's randomness.
+        nursery: the nursery in which the node runs.
+        since_ms: the Unix time in milliseconds at which trio's clock reads 0.
+        on_disk: whether to store the ledger in a file instead of in memory.
+        tasks: given the node's service, returns additional background tasks to run.
     """
 
     def __init__(
@@ -204,7 +215,7 @@ class VirtualHome:
         tasks: Callable[[Service], Iterable[Callable[[], Awaitable[None]]]] = lambda _: (),
     ) -> None:
         self.name = name
-        self._world, self._dice, self._nursery = world, dice, nursery
+        self._world, self._rng, self._nursery = world, dice, nursery
         self._clock = virtual_clock(since_ms)
         config = Config(
             name=name,
@@ -222,31 +233,34 @@ class VirtualHome:
         self.store = SqliteStore(self._home.database_path) if on_disk else MemoryStore()
         self._api: LocalApi | None = None
         self._scope = trio.CancelScope()
-        self._gone = trio.Event()
+        self._stopped = trio.Event()
 
     @property
     def is_up(self) -> bool:
         return self._api is not None
 
     async def start(self) -> None:
-        self._scope, self._gone = trio.CancelScope(), trio.Event()
-        await self._nursery.start(self._live)
+        self._scope, self._stopped = trio.CancelScope(), trio.Event()
+        await self._nursery.start(self._run_node)
 
     async def stop(self) -> None:
-        """End the node; what it has not written is lost."""
+        """Stop the node abruptly, losing any state that it has not stored."""
         self._api = None
         self._world.crash(self.name)
         self._scope.cancel()
-        await self._gone.wait()
+        await self._stopped.wait()
 
     async def ask(self, method: str, path: str, said: Mapping[str, Any]) -> Json:
-        """Return what the local API answers; `said` is the query of a GET, or the body."""
+        """Call the node's local API and return the response.
+
+        `said` holds the query parameters of a GET request, or the body of a POST request.
+        """
         assert self._api is not None, f"{self.name} is off"
         if method == "GET":
             return await self._api.get(path, **said)
         return await self._api.post(path, said)
 
-    async def _live(self, *, task_status: trio.TaskStatus[None]) -> None:
+    async def _run_node(self, *, task_status: trio.TaskStatus[None]) -> None:
         home = Home.open(self._home.path)
         config, network = home.config(), self._world.node(self.name)
         storage = InlineStorage(self.store, home.ledger_key().public)
@@ -259,7 +273,7 @@ class VirtualHome:
                 lambda: NO_POLICY,
                 guard,
                 self._clock,
-                self._dice.randbytes,
+                self._rng.randbytes,
             )
             serve_others(node, network, config)
             service = make_service(
@@ -291,22 +305,30 @@ class VirtualHome:
             finally:
                 for close in service.at_end:
                     close()
-        self._gone.set()
+        self._stopped.set()
 
 
-# People live in a town at random, and after each pause the judge looks whether they agree.
+# --- Playing random moves and checking the invariants after each pause ---------------------------
 #
-# The town may be on virtual time or of real nodes. A play is a list of moves that can be told, and
-# played again with fewer of them.
+# The nodes may be simulated or real. A run is recorded as a list of moves, which can be printed and
+# replayed with some moves left out.
 
 BROKEN: Final = "Something is wrong in passby itself."
 BURST_MAX: Final = 3
-"""Moves between two pauses: those of several people cross on their way."""
-_TIMES: Final = {"an hour passes": HOUR_MS, "a day passes": DAY_MS, "nine days pass": 9 * DAY_MS}
+"""Maximum number of moves between two pauses. Moves in one burst race with each other."""
+_TIME_JUMPS: Final = {
+    "an hour passes": HOUR_MS,
+    "a day passes": DAY_MS,
+    "nine days pass": 9 * DAY_MS,
+}
 
 
 class Move(NamedTuple):
-    """What somebody does; `draw` decides its details, and after a `pause` all have heard of it."""
+    """One recorded action of the user `who`, identified by its `name`.
+
+    `draw` is the random seed for details such as amounts. `pause` is true if the run waited for the
+    network to settle after this move.
+    """
 
     who: str
     name: str
@@ -315,7 +337,7 @@ class Move(NamedTuple):
 
 
 class Disagreement(NamedTuple):
-    """What did not fit, in words, and the moves that led there."""
+    """A failure in a random trading run: its description and the moves that led to it."""
 
     what: str
     moves: tuple[Move, ...]
@@ -326,172 +348,181 @@ class Disagreement(NamedTuple):
 
 
 def kind_of(what: str) -> str:
-    """Return what somebody found without names of people and things, ids and numbers."""
+    """Return a failure description with names, IDs and numbers masked, for grouping."""
     names = "|".join(map(re.escape, sorted((*NAMES, *THINGS), key=len, reverse=True)))
     return re.sub(rf"\b({names}|[\da-f]{{8,}}|\d+)\b", "_", what)
 
 
 class PeopleTown(Protocol):
-    """Where people live."""
+    """The users and node controls that a `Play` needs, backed by simulated or real nodes."""
 
     @property
     def people(self) -> Mapping[str, RandomPerson]:
-        """Who lives there, by name."""
+        """The users, by name."""
 
     def is_up(self, name: str) -> bool:
-        """Tell whether somebody's node runs."""
+        """Return whether the named user's node is running."""
 
     async def go(self, name: str, *, killed: bool) -> None:
-        """End somebody's node, as its owner or as a power cut does."""
+        """Stop the named user's node, either cleanly or, if `killed`, as in a power cut."""
 
     async def come(self, name: str) -> None:
-        """Start somebody's node again."""
+        """Restart the named user's node."""
 
     async def pass_time(self, ms: int) -> None:
-        """Let time pass for everybody."""
+        """Advance the time of all nodes by `ms` milliseconds."""
 
     def now_ms(self) -> int:
-        """Return the time of the town."""
+        """Return the nodes' current time, in Unix milliseconds."""
 
     async def settle(self, look: Callable[[], Awaitable[list[str]]]) -> list[str]:
-        """Let news arrive until `look` finds nothing; return what it finds in the end."""
+        """Wait for the nodes to sync until `look` reports no problems, and return its last result.
+
+        Gives up after a time limit, in which case the result is not empty.
+        """
 
 
 class Play:
-    """One play in a town. It goes on after what does not fit, and tells each kind once."""
+    """One random trading run. It continues after a failure, and records each kind only once."""
 
     def __init__(self, town: PeopleTown, note: Callable[[str], None] = lambda _text: None) -> None:
         self.town = town
         self.moves: list[Move] = []
         self.found: list[Disagreement] = []
         self.trades = 0
-        """How many trades there were in the end."""
+        """Number of distinct trades at the most recent check."""
         self.refused: dict[str, int] = {}
-        """How often something was refused that nobody had offered, by the answer."""
+        """Number of API requests that were refused, by error message."""
         self._note = note
-        self._left: dict[str, SeenMarket] = {}
-        """What each who is off has seen last."""
+        self._last_snapshots: dict[str, SeenMarket] = {}
+        """The last snapshot of each user, taken just before their node was stopped."""
 
     async def at_random(self, dice: random.Random, goes_on: Callable[[], bool]) -> None:
-        """Make moves by chance while `goes_on`, then have all come to its end."""
+        """Make bursts of random moves while `goes_on()` is true, then let all deadlines expire."""
         names = list(self.town.people)
         while goes_on():
             for _ in range(dice.randint(1, BURST_MAX)):
-                who, draw = dice.choice(names), dice.getrandbits(32)
-                chosen = await self._choose(who, dice, draw)
+                user, draw = dice.choice(names), dice.getrandbits(32)
+                chosen = await self._choose(user, dice, draw)
                 if isinstance(chosen, PossibleStep):
-                    await self._make(Move(who, chosen.name, draw), chosen)
+                    await self._make(Move(user, chosen.name, draw), chosen)
                 elif chosen is not None:
-                    await self._make(Move(who, chosen, draw))
-            await self._look()
+                    await self._make(Move(user, chosen, draw))
+            await self._settle_and_check()
         await self._end()
 
     async def again(self, moves: Sequence[Move], kind: str = "") -> None:
-        """Make these moves, but for those that are not possible, until this kind is found."""
+        """Replay `moves`, skipping impossible ones, and stop once a failure of `kind` is found."""
         for move in moves:
             await self._make(move)
             if move.pause:
-                await self._look()
-            if any(one.kind == kind for one in self.found):
+                await self._settle_and_check()
+            if any(failure.kind == kind for failure in self.found):
                 return
         await self._end()
 
-    async def _choose(self, who: str, dice: random.Random, draw: int) -> PossibleStep | str | None:
-        if not self.town.is_up(who):
+    async def _choose(self, user: str, dice: random.Random, draw: int) -> PossibleStep | str | None:
+        if not self.town.is_up(user):
             return "comes back" if dice.random() < 0.5 else None
-        chance = dice.random()
-        if chance < 0.04:
+        roll = dice.random()
+        if roll < 0.04:
             return dice.choice(("goes off", "is killed"))
-        if chance < 0.12:
-            return dice.choices(tuple(_TIMES), (5, 3, 1))[0]
-        deeds = await self.town.people[who].could(draw, self.town.now_ms())
-        return dice.choices(deeds, [deed.weight for deed in deeds])[0] if deeds else None
+        if roll < 0.12:
+            return dice.choices(tuple(_TIME_JUMPS), (5, 3, 1))[0]
+        actions = await self.town.people[user].could(draw, self.town.now_ms())
+        return dice.choices(actions, [action.weight for action in actions])[0] if actions else None
 
-    async def _make(self, move: Move, deed: PossibleStep | None = None) -> None:
-        who, name, draw = move[:3]
-        person, town = self.town.people[who], self.town
-        if town.is_up(who) == (name == "comes back"):
+    async def _make(self, move: Move, action: PossibleStep | None = None) -> None:
+        user, name, draw = move[:3]
+        person, town = self.town.people[user], self.town
+        if town.is_up(user) == (name == "comes back"):
             return
-        if name not in (*_TIMES, "comes back", "goes off", "is killed"):
-            if deed is None:
-                deed = next(
-                    (one for one in await person.could(draw, town.now_ms()) if one.name == name),
+        if name not in (*_TIME_JUMPS, "comes back", "goes off", "is killed"):
+            if action is None:
+                action = next(
+                    (
+                        candidate
+                        for candidate in await person.could(draw, town.now_ms())
+                        if candidate.name == name
+                    ),
                     None,
                 )
-            if deed is None or (deed.words and self._by_key(deed.words.author) is None):
+            if action is None or (action.words and self._by_key(action.words.author) is None):
                 return
         self.moves.append(move)
-        self._note(f"{who}: {name}")
-        if deed is not None:
-            await self._do(person, deed)
-        elif name in _TIMES:
-            await town.pass_time(_TIMES[name])
+        self._note(f"{user}: {name}")
+        if action is not None:
+            await self._perform(person, action)
+        elif name in _TIME_JUMPS:
+            await town.pass_time(_TIME_JUMPS[name])
         elif name == "comes back":
-            await town.come(who)
-            self._tell(*lost(who, self._left[who], await person.sees(town.now_ms())))
+            await town.come(user)
+            self._tell(*lost(user, self._last_snapshots[user], await person.sees(town.now_ms())))
         else:
-            self._left[who] = await person.sees(town.now_ms())
-            await town.go(who, killed=name == "is killed")
+            self._last_snapshots[user] = await person.sees(town.now_ms())
+            await town.go(user, killed=name == "is killed")
 
     def _by_key(self, author: str) -> RandomPerson | None:
-        """Return who has this key, if they are there."""
-        there = (one for one in self.town.people.values() if self.town.is_up(one.name))
-        return next((one for one in there if one.author == author), None)
+        """Return the user with this device key, or None if their node is not running."""
+        online = (person for person in self.town.people.values() if self.town.is_up(person.name))
+        return next((person for person in online if person.author == author), None)
 
-    async def _do(self, person: RandomPerson, deed: PossibleStep) -> None:
-        body = dict(deed.body)
-        if deed.words is not None:
-            other = self._by_key(deed.words.author)
-            code = await other.says(deed.words, person.author) if other else None
+    async def _perform(self, person: RandomPerson, action: PossibleStep) -> None:
+        body = dict(action.body)
+        if action.words is not None:
+            other = self._by_key(action.words.author)
+            code = await other.says(action.words, person.author) if other else None
             if code is None:
-                return  # they have not heard of it yet, and meet later
+                return  # the other party has no code yet
             body["code"] = code
         try:
-            answer = await person.ask("POST", deed.path, body)
+            response = await person.ask("POST", action.path, body)
         except LocalError as error:
             if error.exit_code is Exit.DONE:
-                return  # done here; another's node has yet to do its part
-            if deed.is_offered or error.message == BROKEN:
-                told = "is told to" if deed.is_offered else "wants to"
-                self._tell(f"{person.name} {told} {deed.name}, and refused: {error.message}")
+                return  # accepted, but waiting for a peer
+            if action.is_offered or error.message == BROKEN:
+                phrase = "is told to" if action.is_offered else "wants to"
+                self._tell(f"{person.name} {phrase} {action.name}, and refused: {error.message}")
             self.refused[error.message] = self.refused.get(error.message, 0) + 1
             return
-        for one in answer.get("results", ()):
-            if "error" in one:
-                self._tell(f"{person.name} cannot {deed.name}: {one['error']['message']}")
+        for result in response.get("results", ()):
+            if "error" in result:
+                self._tell(f"{person.name} cannot {action.name}: {result['error']['message']}")
 
     def _tell(self, *found: str) -> None:
-        for what in self._new(found):
-            self._note(f"  FOUND {what}")
-            self.found.append(Disagreement(what, tuple(self.moves)))
+        for problem in self._new_failures(found):
+            self._note(f"  FOUND {problem}")
+            self.found.append(Disagreement(problem, tuple(self.moves)))
 
-    def _new(self, found: Iterable[str]) -> list[str]:
-        """Return the first of each kind that was not told yet."""
-        told = {one.kind for one in self.found}
+    def _new_failures(self, problems: Iterable[str]) -> list[str]:
+        """Return the first description of each kind of failure that has not been recorded yet."""
+        recorded_kinds = {failure.kind for failure in self.found}
         kinds: dict[str, str] = {}
-        for what in found:
-            kinds.setdefault(kind_of(what), what)
-        return [what for kind, what in kinds.items() if kind not in told]
+        for problem in problems:
+            kinds.setdefault(kind_of(problem), problem)
+        return [problem for kind, problem in kinds.items() if kind not in recorded_kinds]
 
-    async def _look(self) -> None:
-        """Wait until all is quiet, and tell what does not fit then."""
+    async def _settle_and_check(self) -> None:
+        """Wait for the network to settle, and record any inconsistencies that remain."""
         if self.moves:
             self.moves[-1] = self.moves[-1]._replace(pause=True)
         self._tell(*await self.town.settle(self._judge))
 
     async def _judge(self) -> list[str]:
-        seen: dict[str, SeenMarket] = {}
+        snapshots: dict[str, SeenMarket] = {}
         for name, person in self.town.people.items():
             if self.town.is_up(name):
-                seen[name] = await person.sees(self.town.now_ms())
-        self.trades = len({trade["id"] for one in seen.values() for trade in one.trades})
-        return self._new(disagreements(seen))
+                snapshots[name] = await person.sees(self.town.now_ms())
+        self.trades = len(
+            {trade["id"] for snapshot in snapshots.values() for trade in snapshot.trades}
+        )
+        return self._new_failures(disagreements(snapshots))
 
     async def _end(self) -> None:
-        """Have everybody back, and all that nobody goes on with come to its end."""
+        """Restart all stopped nodes and check them, then check again 40 days later."""
         for name in self.town.people:
             if not self.town.is_up(name):
                 await self.town.come(name)
-        await self._look()
+        await self._settle_and_check()
         await self.town.pass_time(40 * DAY_MS)
-        await self._look()
+        await self._settle_and_check()

@@ -1,6 +1,7 @@
-"""A thing that somebody offers or asks for: what is left, what it costs when you come, who has it.
+"""The page of someone else's listing: its stock, price over time and author, and its forms.
 
-One's own is shown by `own_thing`; here it is seen as by a stranger, if one wants to.
+The user's own listings are rendered by `own_lot.py`, unless the user asks to view one as a stranger
+would.
 """
 
 from __future__ import annotations
@@ -39,69 +40,73 @@ from passby.protocol.i18n import gettext as _
 
 
 async def thing(visit: RequestContext) -> Response:
-    """Show a thing."""
+    """Render a listing's page, using the owner's view for the user's own listings."""
     try:
         lot = visit.node.lots.lot(visit.part("id"))
     except LocalError as error:
-        return await _gone(visit, error)
+        return await _render_ended(visit, error)
     is_stranger = not visit.is_owner or visit.query.get("as") == "stranger"
     if (lot["own"] or lot["other_device"]) and not is_stranger:
         return await own_lot.shown(visit, lot)
-    return await _shown(visit, lot)
+    return await _render_listing(visit, lot)
 
 
-async def _gone(visit: RequestContext, error: LocalError) -> Response:
-    """Say that a thing has ended, and what to do instead; one's own can be offered again."""
+async def _render_ended(visit: RequestContext, error: LocalError) -> Response:
+    """Render the 410 page for an ended listing. The user's own listing can be relisted there."""
     if error.exit_code != Exit.REFUSED:
         raise error
-    found = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
-    own = next((one for one in found if one["id"].startswith(visit.part("id").lower())), None)
-    lamp = None if own else await _warning(visit)
-    return await visit.page("gone", 410, own=own, lamp=lamp)
+    ended = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
+    own = next(
+        (listing for listing in ended if listing["id"].startswith(visit.part("id").lower())), None
+    )
+    indicator = None if own else await _fraud_warning(visit)
+    return await visit.page("gone", 410, own=own, lamp=indicator)
 
 
-async def _warning(visit: RequestContext) -> WitnessIndicator | None:
-    """Return the lamp of who had it, if it is gone since they are proven to have cheated."""
+async def _fraud_warning(visit: RequestContext) -> WitnessIndicator | None:
+    """Return the witness indicator for an ended listing if its author is proven to have cheated."""
     try:
         entry = visit.node.entries.entry(visit.part("id"))
     except LocalError:
-        return None  # nobody here has ever heard of it
-    known = visit.node.people.reputation(author=entry["author"])
-    if not known["frozen"]:
+        return None  # this node has never seen the listing
+    reputation = visit.node.people.reputation(author=entry["author"])
+    if not reputation["frozen"]:
         return None
-    name = known["name"] or _("a neighbour")
+    name = reputation["name"] or _("a neighbour")
     return await lamp_for(visit, entry["id"], entry["author"], name)
 
 
 async def ask(visit: RequestContext) -> Response:
-    """Ask for it: at its price now; or name the price of the time at which one would come."""
+    """Propose a trade at the current price, or bid the price for a chosen later pickup time."""
     lot = visit.node.lots.lot(visit.part("id"))
-    amount, shown = _amount(visit, lot), lot_in(visit.form)
-    seen = {} if shown is None else {"seen": shown.seen(_typed_amount(visit))}
+    amount, snapshot = _validated_amount(visit, lot), lot_in(visit.form)
+    seen = {} if snapshot is None else {"seen": snapshot.seen(_typed_amount(visit))}
     text = visit.form.get("text", "").strip() or None
-    come = visit.form.get("come", "")
-    come_ms = int(come) if re.fullmatch(r"[0-9]{1,15}", come) else 0
-    if come_ms > visit.now_ms:  # what was later when the page came may be now
-        at = formatting.moment(come_ms, visit.now_ms, visit.zone)
-        told = _("I would come {day}.", day=at)
+    pickup = visit.form.get("come", "")
+    pickup_ms = int(pickup) if re.fullmatch(r"[0-9]{1,15}", pickup) else 0
+    if (
+        pickup_ms > visit.now_ms
+    ):  # a time that was in the future when the page loaded may have passed
+        pickup_text = formatting.moment(pickup_ms, visit.now_ms, visit.zone)
+        pickup_note = _("I would come {day}.", day=pickup_text)
         bid = {
             "lot": lot["id"],
             "amount": amount,
-            "total_minor": total_at(lot if shown is None else shown.lot(), amount, come_ms),
-            "text": f"{told} {text or ''}".strip(),
+            "total_minor": total_at(lot if snapshot is None else snapshot.lot(), amount, pickup_ms),
+            "text": f"{pickup_note} {text or ''}".strip(),
             **seen,
         }
         await visit.do(visit.node.talking.bid, **bid)
         return visit.go(f"/thing/{lot['id']}?said=price")
     body: dict[str, Any] = {"lot": lot["id"], "amount": amount, "text": text, **seen}
     if when := visit.form.get("when", "").strip():
-        body["handover_until_ms"] = _until(visit, when)
+        body["handover_until_ms"] = _parse_deadline(visit, when)
     trade = await visit.do(visit.node.trading.begin, **body)
     return visit.go(f"/trade/{trade['id']}")
 
 
 async def question(visit: RequestContext) -> Response:
-    """Ask something about it, without wanting it yet."""
+    """Send a question to the author of a listing without proposing a trade."""
     lot = visit.node.lots.lot(visit.part("id"))
     body = {"lot": lot["id"], "text": visit.form.get("question", "")}
     thread = await visit.do(visit.node.threads.ask, **body)
@@ -109,54 +114,60 @@ async def question(visit: RequestContext) -> Response:
 
 
 async def take(visit: RequestContext) -> Response:
-    """Take it at the price to which its owner has said yes."""
+    """Propose a trade at the price that the seller has quoted."""
     body = {"quote": visit.form.get("quote", "")}
     trade = await visit.do(visit.node.trading.begin, **body)
     return visit.go(f"/trade/{trade['id']}")
 
 
-def _amount(visit: RequestContext, lot: dict[str, Any]) -> int:
-    if (much := how_much(lot)) is None:
+def _validated_amount(visit: RequestContext, lot: dict[str, Any]) -> int:
+    if (limits := how_much(lot)) is None:
         return int(lot["remaining"])
-    typed = _typed_amount(visit, str(much.usual))
-    if not typed.isascii() or not typed.isdigit() or not much.least <= int(typed[:16]) <= much.most:
-        least, most = (formatting.amount(each, lot["unit"]) for each in (much.least, much.most))
-        raise UsageError(_("You can have {least} to {most} of it.", least=least, most=most))
+    typed = _typed_amount(visit, str(limits.usual))
+    if (
+        not typed.isascii()
+        or not typed.isdigit()
+        or not limits.least <= int(typed[:16]) <= limits.most
+    ):
+        min_text, max_text = (
+            formatting.amount(bound, lot["unit"]) for bound in (limits.least, limits.most)
+        )
+        raise UsageError(_("You can have {least} to {most} of it.", least=min_text, most=max_text))
     return int(typed)
 
 
 def _typed_amount(visit: RequestContext, otherwise: str = "") -> str:
-    """Return the amount in the form, in the lot's own unit: "1500" for 1.5 kg."""
+    """Return the quantity entered in the form, in the listing's own unit: "1500" for 1.5 kg."""
     if "thousands" not in visit.form:
         return visit.form.get("amount", otherwise).strip()
-    found = re.fullmatch(r"([0-9]{0,12})(?:\.([0-9]{0,3}))?", visit.form["thousands"].strip())
-    return f"{found[1]}{found[2] or '':0<3}" if found else ""
+    number = re.fullmatch(r"([0-9]{0,12})(?:\.([0-9]{0,3}))?", visit.form["thousands"].strip())
+    return f"{number[1]}{number[2] or '':0<3}" if number else ""
 
 
-def _until(visit: RequestContext, typed: str) -> int:
+def _parse_deadline(visit: RequestContext, typed: str) -> int:
     return parse_until(typed, visit.now_ms, visit.zone)
 
 
-async def _beside(visit: RequestContext, lot: dict[str, Any]) -> list[ThingView]:
-    """Return what else there is in the same patch, for whoever goes there anyway."""
-    found = await visit.node.lots.book(own=False, cell=lot["cell"], limit=SHOWN_NEW + 1)
-    others = [one for one in found["lots"] if one["id"] != lot["id"]]
+async def _same_cell_listings(visit: RequestContext, lot: dict[str, Any]) -> list[ThingView]:
+    """Return other listings in the same cell, which a buyer could collect on the same trip."""
+    book = await visit.node.lots.book(own=False, cell=lot["cell"], limit=SHOWN_NEW + 1)
+    others = [other for other in book["lots"] if other["id"] != lot["id"]]
     return await with_stars(visit, others[:SHOWN_NEW])
 
 
-def _takes(trade: dict[str, Any], lot: dict[str, Any]) -> bool:
-    """Tell whether this person has asked for a lot in a trade."""
+def _is_buyer_of(trade: dict[str, Any], lot: dict[str, Any]) -> bool:
+    """Return whether the user is the buyer of `lot` in `trade`."""
     return trade["role"] == "taker" and any(leg["first"] == lot["id"] for leg in trade["legs"])
 
 
-async def _shown(visit: RequestContext, lot: dict[str, Any]) -> Response:
+async def _render_listing(visit: RequestContext, lot: dict[str, Any]) -> Response:
     view = thing_view(lot, visit.now_ms, visit.zone)
-    known = visit.node.people.reputation(author=lot["author"])
-    me = visit.node.health.identity()
+    reputation = visit.node.people.reputation(author=lot["author"])
+    identity = visit.node.health.identity()
     quotes = visit.node.talking.quotes()["quotes"] if not view.is_own else []
     minor = lot["price"]["minor"]
     trades = visit.node.trading.trades(state="open")["trades"]
-    owner = known["name"] or _("a neighbour")
+    owner = reputation["name"] or _("a neighbour")
     is_buying = not view.is_own and not view.is_wanted
     return await visit.page(
         "thing",
@@ -178,20 +189,25 @@ async def _shown(visit: RequestContext, lot: dict[str, Any]) -> Response:
         facts=list(facts_of(lot, visit.now_ms, visit.zone)),
         until=formatting.until(lot["until_ms"], visit.now_ms, visit.zone),
         where=where_of(lot),
-        houses=trust_of(known, me["author"]),
-        judged=judged(known),
+        houses=trust_of(reputation, identity["author"]),
+        judged=judged(reputation),
         quotes=[
-            own_lot.named_price(one, one["unit"])
-            for one in quotes
-            if one["lot"] in {lot["id"], lot["entry"]}
+            own_lot.named_price(quote, quote["unit"])
+            for quote in quotes
+            if quote["lot"] in {lot["id"], lot["entry"]}
         ],
         asked=next(
-            (trade_view(one, visit.now_ms, visit.zone) for one in trades if _takes(one, lot)), None
+            (
+                trade_view(trade, visit.now_ms, visit.zone)
+                for trade in trades
+                if _is_buyer_of(trade, lot)
+            ),
+            None,
         ),
         lives=list(filter(None, await visit.collect_slot("offer", lot=lot, owner=owner))),
         warnings=await visit.render_slot("offer-warnings", lot=lot),
         below=await visit.render_slot("offer-end", thing=view),
-        beside=await _beside(visit, lot),
+        beside=await _same_cell_listings(visit, lot),
         seen="" if view.is_wanted else shown_lot(lot, visit.now_ms),
         said=visit.query.get("said", ""),
     )

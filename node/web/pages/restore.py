@@ -1,4 +1,4 @@
-"""Bring a copy back; then block the computer that it is of, and go on with what that has left."""
+"""Pages for restoring a backup, revoking the lost device and taking over its listings."""
 
 from __future__ import annotations
 
@@ -24,52 +24,55 @@ from passby.protocol.keys import SigningKey, root_from_words
 from passby.protocol.root_statements import Revocation
 
 NEWEST_AWAITED_S: Final = 8
-"""For so long a page waits to hear from a neighbour what a lost device did last."""
-_LOOK_EVERY_S: Final = 0.1
-_RESTORING: Final = trio.Lock()
+"""Seconds that the lost-device page waits for that device's latest entries to sync from a peer."""
+_POLL_INTERVAL_S: Final = 0.1
+_RESTORE_LOCK: Final = trio.Lock()
 
 
 async def ask_for_copy(visit: RequestContext) -> Response:
-    """Ask for a copy and its words, and say what becomes of this home."""
+    """Render the restore form, which asks for a backup file and the recovery phrase."""
     _refuse_for_guests(visit)
-    return _not_kept(await visit.page("restore", has_words=bool(_kept_words(visit))))
+    return _no_store(await visit.page("restore", has_words=bool(_stored_phrase(visit))))
 
 
 async def restore(visit: RequestContext) -> Response:
-    """Have the node begin anew as the home of a copy, and let this browser in there."""
+    """Restore the uploaded backup, restart the node with it, and keep this browser signed in."""
     _refuse_for_guests(visit)
-    brought = await opened(visit.copy, visit.form, _kept_words(visit))
-    home, back = Home(visit.node.home), brought.told(visit.now_ms)
-    if is_same := _is_left_here(visit, brought):
-        back["device"] = visit.node.health.identity()["author"]
-    # Made first: a home that is prepared takes this one's place at whichever start comes next.
-    response = await visit.page("restored", back=back, is_same=is_same)
-    # The copy may be older than every neighbour.
-    backup = replace(brought.backup, peers=(*brought.backup.peers, *to_call(home)))
-    async with _RESTORING:
-        new = await trio.to_thread.run_sync(
-            prepare, home, backup, brought.root, visit.now_ms, brought.unwritten
+    uploaded = await opened(visit.copy, visit.form, _stored_phrase(visit))
+    home, summary = Home(visit.node.home), uploaded.told(visit.now_ms)
+    if is_same := _takes_over_this_device(visit, uploaded):
+        summary["device"] = visit.node.health.identity()["author"]
+    # Render the page first: once the new data directory is prepared, it replaces this one at the
+    # next start, whatever causes that start.
+    response = await visit.page("restored", back=summary, is_same=is_same)
+    # Add the currently known peers, because the backup may predate all of them.
+    backup = replace(uploaded.backup, peers=(*uploaded.backup.peers, *to_call(home)))
+    async with _RESTORE_LOCK:
+        new_home = await trio.to_thread.run_sync(
+            prepare, home, backup, uploaded.root, visit.now_ms, uploaded.unwritten
         )
         visit.node.start_again()
-        given = BrowserSessions(new.passes_path, machine_clock).give(
+        token = BrowserSessions(new_home.passes_path, machine_clock).give(
             name=visit.holder.name, user=visit.holder.user
         )
         is_secure = visit.request.scope["scheme"] == "https"
-        keep_pass(response, new.ledger_key().public, given, is_secure=is_secure)
-    return _not_kept(response)
+        keep_pass(response, new_home.ledger_key().public, token, is_secure=is_secure)
+    return _no_store(response)
 
 
-def _is_left_here(visit: RequestContext, brought: UploadedBackup) -> bool:
-    """Tell whether offers and trades stay behind on this device, and not on that of the copy."""
-    node, of = visit.node.participant, brought.backup.device
-    if brought.root.public.hex() != visit.node.health.identity()["root"]:
+def _takes_over_this_device(visit: RequestContext, uploaded: UploadedBackup) -> bool:
+    """Return whether the offers and trades to take over are on this device, not the backup's."""
+    node, backup_device = visit.node.participant, uploaded.backup.device
+    if uploaded.root.public.hex() != visit.node.health.identity()["root"]:
         return False
-    is_busy = bool(node.market.own(*Side) or node.desk.open_trades())
-    return of == node.chains.author or of in node.chains.sealed or is_busy
+    has_activity = bool(node.market.own(*Side) or node.desk.open_trades())
+    return (
+        backup_device == node.chains.author or backup_device in node.chains.sealed or has_activity
+    )
 
 
 def _refuse_if_hosted(visit: RequestContext) -> None:
-    """Ask no guest for the 24 words in a form: their host would read them."""
+    """Reject hosted guests, whose host could read a recovery phrase that is sent in a form."""
     if visit.is_hosted:
         raise UsageError(_("There is no such page here."))
 
@@ -84,63 +87,70 @@ def _refuse_for_guests(visit: RequestContext) -> None:
 
 
 async def lost(visit: RequestContext) -> Response:
-    """Show what another device of this person has left, and ask whether it is lost.
+    """Render the open listings and trades of another of the user's devices, and ask if it's lost.
 
-    Who has just restored a copy brings the words along, in the form alone.
+    Straight after a restore, the recovery phrase is passed along in the form and is not stored.
     """
     _refuse_if_hosted(visit)
     device = visit.part("device")
     with trio.move_on_after(NEWEST_AWAITED_S if visit.refused is None else 0):
-        while _may_hear_more(visit, device):  # noqa: ASYNC110 - many parts have a say in it
-            await trio.sleep(_LOOK_EVERY_S)
-    left = visit.node.losses.left(device)
-    words = "" if visit.refused is not None else visit.form.get("words", "")
-    asks = not (words or left["sealed"] or _kept_words(visit))
-    return _not_kept(await visit.page("lost", left=left, words=words, asks_for_words=asks))
+        # depends on several components, so poll
+        while _is_sync_pending(visit, device):  # noqa: ASYNC110
+            await trio.sleep(_POLL_INTERVAL_S)
+    remains = visit.node.losses.left(device)
+    phrase = "" if visit.refused is not None else visit.form.get("words", "")
+    needs_phrase = not (phrase or remains["sealed"] or _stored_phrase(visit))
+    return _no_store(
+        await visit.page("lost", left=remains, words=phrase, asks_for_words=needs_phrase)
+    )
 
 
-def _may_hear_more(visit: RequestContext, device: str) -> bool:
-    left = visit.node.losses.left(device)
-    knows_anybody = visit.node.settings.bootstrap or visit.node.health.status()["peers"]
-    return bool(knows_anybody) and not (left["newest"] or left["sealed"])
+def _is_sync_pending(visit: RequestContext, device: str) -> bool:
+    remains = visit.node.losses.left(device)
+    has_peers = visit.node.settings.bootstrap or visit.node.health.status()["peers"]
+    return bool(has_peers) and not (remains["newest"] or remains["sealed"])
 
 
 async def take_over(visit: RequestContext) -> Response:
-    """Block a lost device as it was shown, and list again what it had on offer."""
+    """Revoke a lost device at the chain head shown to the user, and relist its open offers."""
     _refuse_if_hosted(visit)
-    left = visit.node.losses.left(visit.part("device"))
-    if not left["sealed"]:
-        root = _own_root(visit)
-        if visit.form.get("entries") != str(left["entries"]):
+    remains = visit.node.losses.left(visit.part("device"))
+    if not remains["sealed"]:
+        root = _verified_root_key(visit)
+        if visit.form.get("entries") != str(remains["entries"]):
             raise RefusedError(
                 _("That computer has done more than this page showed."),
                 _("Look at it again: is it really lost?"),
             )
-        last = visit.node.entries.log(author=left["device"], limit=1)["entries"]
+        last = visit.node.entries.log(author=remains["device"], limit=1)["entries"]
         if not last:
             raise RefusedError("That device has written nothing.", "There is nothing to take over.")
         seq, entry = last[0]["seq"], bytes.fromhex(last[0]["id"])
-        seal = Revocation.issue(root, bytes.fromhex(left["device"]), seq, entry, visit.now_ms)
-        await visit.ask(visit.node.entries.state, statement=seal.raw.hex())
-    done = await visit.ask(visit.node.losses.take_over, left["device"])
-    return await visit.page("taken_over", done=done)
+        revocation = Revocation.issue(
+            root, bytes.fromhex(remains["device"]), seq, entry, visit.now_ms
+        )
+        await visit.ask(visit.node.entries.state, statement=revocation.raw.hex())
+    result = await visit.ask(visit.node.losses.take_over, remains["device"])
+    return await visit.page("taken_over", done=result)
 
 
-def _own_root(visit: RequestContext) -> SigningKey:
-    root = root_from_words(typed_words(visit.form.get("words", "").strip() or _kept_words(visit)))
+def _verified_root_key(visit: RequestContext) -> SigningKey:
+    root = root_from_words(
+        typed_words(visit.form.get("words", "").strip() or _stored_phrase(visit))
+    )
     if root.public.hex() != visit.node.health.identity()["root"]:
         raise UsageError("These words are of another person than this device.")
     return root
 
 
-def _kept_words(visit: RequestContext) -> str:
-    """Return the 24 words if they are not on paper yet, and so are here; else ""."""
-    own = visit.node.own_home
-    return " ".join(own.show_words()["words"]) if own.words()["kept"] else ""
+def _stored_phrase(visit: RequestContext) -> str:
+    """Return the recovery phrase if it is still stored because it is not on paper yet, or ""."""
+    home_api = visit.node.own_home
+    return " ".join(home_api.show_words()["words"]) if home_api.words()["kept"] else ""
 
 
-def _not_kept(response: Response) -> Response:
-    """Have no browser keep a page in which the 24 words may stand."""
+def _no_store(response: Response) -> Response:
+    """Forbid caching of a response that may contain the recovery phrase."""
     response.headers["Cache-Control"] = "no-store"
     return response
 

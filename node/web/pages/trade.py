@@ -1,4 +1,4 @@
-"""A trade, to its end: the answer, the door, the money, the stars; and what is said beside it."""
+"""The trade page and its forms: acceptance, handover, payment, rating and chat."""
 
 from __future__ import annotations
 
@@ -28,9 +28,9 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 DAYS_SHOWN: Final = 6
-"""Days to choose from for another hand-over: of each the name alone says which it is."""
+"""Number of upcoming days offered for rescheduling a handover, so each weekday name is unique."""
 
-_DONE: Final = {
+_FORM_STEPS: Final = {
     "yes": ("accept", ()),
     "no": ("cancel", ()),
     "in-line": ("queue", ()),
@@ -45,96 +45,108 @@ _DONE: Final = {
     "rate": ("rate", ("stars", "text")),
     "place": ("place", ()),
 }
-"""What a form does, by the end of its path: the step of the local API, and its fields."""
-_SAVED_SCALE: Final = 10
-"""Pixels for a square of a saved code: a gallery's scaling leaves it sharp."""
+"""Maps the last path segment of each trade form to its API step and the form fields to pass."""
+_PNG_SCALE: Final = 10
+"""Pixels per module in a downloadable QR code, so that it stays sharp when a gallery scales it."""
 _DIGITS_MAX: Final = 15
-"""No amount has more."""
+"""Maximum number of digits in a valid amount."""
 
 
 async def trade(visit: RequestContext) -> Response:
-    """Show a trade."""
-    found = await visit.node.trading.agreed_trade(visit.part("id"))
-    view = _view(visit, found)
-    places = [one for one in found["talk"] if one["kind"] == "place"]
-    mine = [one for one in found["ratings"] if one["author"] not in view.other_keys]
-    hands = hands_of(found, visit.now_ms, visit.zone)
-    # Nobody can come before they know where. A carrier comes to who gives it, and to who gets it.
-    lacks_place = found["state"] in {"RESERVED", "CONFIRMED"} and not places
-    lacks_place = lacks_place and (len(found["legs"]) == 1 or hands is not None)
-    is_at_home = view.is_giver if hands is None else found["role"] != "carrier"
-    has_come = hands is None and all(leg["received"] and not leg["lent_s"] for leg in found["legs"])
+    """Render the page of a trade, with the user's next step, the chat and any payment details."""
+    trade_json = await visit.node.trading.agreed_trade(visit.part("id"))
+    view = _view(visit, trade_json)
+    places = [message for message in trade_json["talk"] if message["kind"] == "place"]
+    own_ratings = [
+        rating for rating in trade_json["ratings"] if rating["author"] not in view.other_keys
+    ]
+    custody = hands_of(trade_json, visit.now_ms, visit.zone)
+    # A handover needs an address. A carrier needs the addresses of both the seller and the buyer.
+    lacks_place = trade_json["state"] in {"RESERVED", "CONFIRMED"} and not places
+    lacks_place = lacks_place and (len(trade_json["legs"]) == 1 or custody is not None)
+    is_at_own_address = view.is_giver if custody is None else trade_json["role"] != "carrier"
+    has_arrived = custody is None and all(
+        leg["received"] and not leg["lent_s"] for leg in trade_json["legs"]
+    )
     return await visit.page(
         "trade",
         here=view.path,
         trade=view,
-        got=await visit.render_slot("trade", trade=found),
-        lamp=await _lamp(visit, found, view),
-        talk=await talk_of(visit, await talk_in(visit, found, view)),
-        doors=_doors(found, places) if view.is_out or (view.is_open and not has_come) else [],
-        hands=hands,
-        is_told_where=lacks_place and not is_at_home,
-        tells_where=lacks_place and is_at_home and not visit.own_place(),
+        got=await visit.render_slot("trade", trade=trade_json),
+        lamp=await _witness_indicator(visit, trade_json, view),
+        talk=await talk_of(visit, await talk_in(visit, trade_json, view)),
+        doors=_addresses(trade_json, places)
+        if view.is_out or (view.is_open and not has_arrived)
+        else [],
+        hands=custody,
+        is_told_where=lacks_place and not is_at_own_address,
+        tells_where=lacks_place and is_at_own_address and not visit.own_place(),
         asks_place=view.turn is not None
         and view.turn.kind == "answer"
-        and is_at_home
+        and is_at_own_address
         and not visit.own_place(),
-        days=_days(visit) if found["can_ask_later"] else [],
-        can_ask_later=found["can_ask_later"],
+        days=_day_options(visit) if trade_json["can_ask_later"] else [],
+        can_ask_later=trade_json["can_ask_later"],
         is_day_open=visit.query.get("ask") == "day",
-        transfers=[_transfer(one, found["id"]) for one in found["payments"]],
+        transfers=[_transfer(payment, trade_json["id"]) for payment in trade_json["payments"]],
         lacks_account=view.turn is not None
         and view.turn.kind == "paid"
-        and not any(one["kind"] == "payment" for one in found["talk"]),
-        brought=await visit.render_slot("trade-end", trade=found),
-        can_rate=found["fulfilled"] and not mine,
-        mine=mine[0] if mine else None,
-        theirs=[one for one in found["ratings"] if one["author"] in view.other_keys],
+        and not any(message["kind"] == "payment" for message in trade_json["talk"]),
+        brought=await visit.render_slot("trade-end", trade=trade_json),
+        can_rate=trade_json["fulfilled"] and not own_ratings,
+        mine=own_ratings[0] if own_ratings else None,
+        theirs=[rating for rating in trade_json["ratings"] if rating["author"] in view.other_keys],
     )
 
 
 async def words_page(visit: RequestContext) -> Response:
-    """Show the four words of the door: only while the button is held, or to who has no script."""
-    found = await visit.node.trading.agreed_trade(visit.part("id"))
+    """Render the four-word handover code, or the return code of a loan.
+
+    The trade page fetches this only while its button is held down. Without JavaScript, it is a
+    separate page.
+    """
+    trade_json = await visit.node.trading.agreed_trade(visit.part("id"))
     code = (
-        found["return_code"] if visit.request.url.path.endswith("/return-words") else found["code"]
+        trade_json["return_code"]
+        if visit.request.url.path.endswith("/return-words")
+        else trade_json["code"]
     )
-    shown = (code or "").split()
-    return await visit.page("trade_words", shown=shown, trade=_view(visit, found))
+    code_words = (code or "").split()
+    return await visit.page("trade_words", shown=code_words, trade=_view(visit, trade_json))
 
 
 async def step(visit: RequestContext) -> Response:
-    """Do what a form of the trade's page asks for, and show how it stands."""
-    if visit.part("step") not in _DONE:
+    """Perform the trade step that a form submits, then redirect to the trade's page."""
+    if visit.part("step") not in _FORM_STEPS:
         raise UsageError(_("There is no such page here."))
-    taken, fields = _DONE[visit.part("step")]
+    api_step, fields = _FORM_STEPS[visit.part("step")]
     body: dict[str, Any] = {key: visit.form[key] for key in fields if visit.form.get(key)}
     trade_id = visit.part("id")
-    if taken in COMPARED:
+    if api_step in COMPARED:
         body |= trade_in(visit.form)
     for key in {"stars", "amount", "amount_minor"} & body.keys():
-        body[key] = _whole(body[key])
-    if taken in {"accept", "place"}:
+        body[key] = _parse_int(body[key])
+    if api_step in {"accept", "place"}:
         await visit.tell_place()
-    if taken == "place":
+    if api_step == "place":
         return visit.go(f"/trade/{trade_id}")
-    if taken == "later":
-        await _another_day(visit, trade_id)
+    if api_step == "later":
+        await _reschedule(visit, trade_id)
     else:
-        after = await visit.do(visit.node.trading.step, trade_id, taken, **body)
-        trade_id = after["id"]  # a yes at a lower price makes another trade
+        updated = await visit.do(visit.node.trading.step, trade_id, api_step, **body)
+        trade_id = updated["id"]  # accepting at a lower price creates a new trade
     return visit.go(f"/trade/{trade_id}")
 
 
 class Transfer(NamedTuple):
-    """How to pay somebody through a bank.
+    """The details needed to pay a party to a trade by bank transfer.
 
     Attributes:
-        name, amount, text: who gets how much, and what they say about it.
-        fields: what a bank's form asks for, to be copied: a label and a value each.
-        link: opens a banking app that knows `payto` (RFC 8905); "" without an account.
-        code, picture: what a banking app reads (EPC069-12), drawn and as a PNG in an address; the
-            standard has none but for euros.
+        name, amount, text: the payee, the formatted amount and the payee's note.
+        fields: (label, value) pairs to copy into a bank's transfer form.
+        link: a `payto` URI (RFC 8905) that opens a banking app, or "" if there is no account.
+        code, picture: the payment QR code (EPC069-12), as an SVG path and as a PNG data URI. The
+        standard supports only euros.
     """
 
     name: str
@@ -146,86 +158,108 @@ class Transfer(NamedTuple):
     picture: str = ""
 
 
-def _transfer(told: dict[str, Any], trade_id: str) -> Transfer:
-    """Return what a page shows of one of a trade's `payments`."""
-    name, iban, money = told["name"], told["iban"], (told["total_minor"], told["currency"])
-    found = Transfer(name, formatting.money(*money), told["text"] or "")
+def _transfer(payment: dict[str, Any], trade_id: str) -> Transfer:
+    """Build the bank transfer details for one element of a trade's `payments`."""
+    name, iban, money = (
+        payment["name"],
+        payment["iban"],
+        (payment["total_minor"], payment["currency"]),
+    )
+    transfer = Transfer(name, formatting.money(*money), payment["text"] or "")
     if not iban:
-        return found
+        return transfer
     reference = f"passby {trade_id[:12]}"
-    amount = f"{told['currency']}:{formatting.plain_money(*money, point='.')}"
-    asked = urlencode({"receiver-name": name, "message": reference}, quote_via=quote)
-    found = found._replace(
+    amount = f"{payment['currency']}:{formatting.plain_money(*money, point='.')}"
+    query = urlencode({"receiver-name": name, "message": reference}, quote_via=quote)
+    transfer = transfer._replace(
         fields=(
             (_("Account"), iban),
             (_("Sum"), formatting.plain_money(*money)),
             (_("Name"), name),
             (_("Reference"), reference),
         ),
-        link=f"payto://iban/{iban}?amount={amount}&{asked}",
+        link=f"payto://iban/{iban}?amount={amount}&{query}",
     )
-    if not told["epc"]:
-        return found
-    picture = epc_picture(told["epc"]).png_data_uri(scale=_SAVED_SCALE)
-    return found._replace(code=qr_code.drawn(told["epc"]), picture=picture)
+    if not payment["epc"]:
+        return transfer
+    picture = epc_picture(payment["epc"]).png_data_uri(scale=_PNG_SCALE)
+    return transfer._replace(code=qr_code.drawn(payment["epc"]), picture=picture)
 
 
-def _whole(typed: str) -> int:
-    """Return a number that a form has sent."""
+def _parse_int(typed: str) -> int:
+    """Parse a non-negative integer from a form field, raising `UsageError` if it is invalid."""
     if not (typed.isascii() and typed.isdecimal() and len(typed) <= _DIGITS_MAX):
         raise UsageError(_("“{typed}” is no whole number.", typed=typed))
     return int(typed)
 
 
-async def _another_day(visit: RequestContext, trade_id: str) -> None:
-    """Ask for the moment that was typed, or say yes to the one that is asked for."""
+async def _reschedule(visit: RequestContext, trade_id: str) -> None:
+    """Propose the new handover time in the form, or agree to the other party's if it is empty."""
     body = trade_in(visit.form)
     if typed := visit.form.get("when", "").strip():
         body["until_ms"] = parse_until(typed, visit.now_ms, visit.zone)
     await visit.do(visit.node.trading.step, trade_id, "later", **body)
 
 
-def _doors(found: dict[str, Any], places: list[dict[str, Any]]) -> list[dict[str, str]]:
-    """Return where to come, or who comes where: of each place the newest word, while it counts."""
-    is_brought, hands = is_carried(found), [one.author for one in parties_of(found)]
-    newest = {(one["state"] == "in", one["other"]): one for one in places}
-    shown = []
-    for (is_heard, other), one in newest.items():
-        if is_brought and one["author"] in hands[: holder_at(found)]:
-            continue  # the thing has left this place
-        who = one["other_name"] or _("a neighbour")
-        if not is_heard:
-            says = _("{who} comes to:", who=who)
-        elif not is_brought:
-            says = _("Come to:")
-        elif other == found["taker"]:
-            says = _("Bring it to {who}:", who=who)
+def _addresses(trade_json: dict[str, Any], places: list[dict[str, Any]]) -> list[dict[str, str]]:
+    """Return the newest pickup or delivery address per party, each with a caption."""
+    has_carrier, party_keys = (
+        is_carried(trade_json),
+        [message.author for message in parties_of(trade_json)],
+    )
+    newest = {(party["state"] == "in", party["other"]): party for party in places}
+    addresses = []
+    for (is_incoming, other), message in newest.items():
+        if has_carrier and message["author"] in party_keys[: holder_at(trade_json)]:
+            continue  # the goods have already left this address
+        name = message["other_name"] or _("a neighbour")
+        if not is_incoming:
+            caption = _("{who} comes to:", who=name)
+        elif not has_carrier:
+            caption = _("Come to:")
+        elif other == trade_json["taker"]:
+            caption = _("Bring it to {who}:", who=name)
         else:
-            says = _("Fetch it from {who}:", who=who)
-        shown.append({"says": says, "text": one["text"]})
-    return shown
+            caption = _("Fetch it from {who}:", who=name)
+        addresses.append({"says": caption, "text": message["text"]})
+    return addresses
 
 
-async def _lamp(
-    visit: RequestContext, found: dict[str, Any], view: TradeView
+async def _witness_indicator(
+    visit: RequestContext, trade_json: dict[str, Any], view: TradeView
 ) -> WitnessIndicator | None:
-    """Return the lamp for whoever still has to pay, or deals with somebody who has cheated."""
-    goods = found["legs"][0]
-    is_to_pay = bool(goods["total_minor"]) and not goods["paid"]
-    if found["role"] != "taker" or not view.is_open or not (is_to_pay or found["warnings"]):
+    """Return the witness indicator for a buyer who has yet to pay or has been warned, or None."""
+    goods = trade_json["legs"][0]
+    is_unpaid = bool(goods["total_minor"]) and not goods["paid"]
+    if (
+        trade_json["role"] != "taker"
+        or not view.is_open
+        or not (is_unpaid or trade_json["warnings"])
+    ):
         return None
     name = goods["lister_name"] or _("a neighbour")
-    return await lamp_for(visit, found["id"], goods["lister"], name)
+    return await lamp_for(visit, trade_json["id"], goods["lister"], name)
 
 
 async def talk_in(visit: RequestContext, found: dict[str, Any], view: TradeView) -> dict[str, Any]:
-    """Return all that both have said about the thing, which is read then."""
+    """Return the conversation with the other party about a trade's listing, marking it as read.
+
+    `found` is the trade's API JSON.
+    """
     lot = found["legs"][0]["first"]
     threads = visit.node.threads.all(text=lot, limit=SHOWN_THREADS)["threads"]
-    ours = (one for one in threads if view.other_key == one["other"] or found["id"] == one["trade"])
-    if (thread := next(ours, None)) is not None:
-        said = visit.node.threads
-        return await said.read(thread["id"]) if thread["unread"] else said.one(thread["id"])
+    matching = (
+        candidate
+        for candidate in threads
+        if view.other_key == candidate["other"] or found["id"] == candidate["trade"]
+    )
+    if (thread := next(matching, None)) is not None:
+        threads_api = visit.node.threads
+        return (
+            await threads_api.read(thread["id"])
+            if thread["unread"]
+            else threads_api.one(thread["id"])
+        )
     return {
         "messages": found["talk"],
         "other_name": view.other,
@@ -234,8 +268,8 @@ async def talk_in(visit: RequestContext, found: dict[str, Any], view: TradeView)
     }
 
 
-def _days(visit: RequestContext) -> list[dict[str, str]]:
-    """Return the next days, to choose another one by a tap."""
+def _day_options(visit: RequestContext) -> list[dict[str, str]]:
+    """Return the value and label of each upcoming day offered for rescheduling a handover."""
     now = datetime.fromtimestamp(visit.now_ms / 1000, visit.zone)
     days = [now + timedelta(days=number) for number in range(1, DAYS_SHOWN + 1)]
     return [{"value": f"{day:%Y-%m-%d}", "name": formatting.day(day, now)} for day in days]
