@@ -28,14 +28,8 @@ from passby.geo.lexicon.classify import SURE, ThingNames, shipped_names
 from passby.geo.lexicon.name_index import ThingLine, read_lines
 from passby.geo.limits import WAY_LENGTH_MAX
 from passby.geo.order_book import Book
-from passby.geo.product_kinds import (
-    UNKNOWN,
-    AskedCategory,
-    is_unknown,
-    kind_of,
-    way_kind,
-    without_destination,
-)
+from passby.geo.product_kinds import UNKNOWN, AskedCategory, is_unknown, kind_of
+from passby.geo.ride_matching import way_kind, without_destination
 from passby.ledger.lot_views import said_in
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.node.home.atomic_files import PrivateFile
@@ -266,7 +260,7 @@ def _key(name: str) -> str:
 def _shipped_digest() -> bytes:
     """Return a hash of the built-in lexicon's data and of the code that interprets it."""
     digest = hashlib.blake2b(bytes([FOLDING]))
-    for part in ("product_kinds.py", "lexicon"):
+    for part in ("product_kinds.py", "ride_matching.py", "lexicon"):
         for file in _walk_files(files("passby.geo") / part):
             digest.update(file.read_bytes())
     return digest.digest()

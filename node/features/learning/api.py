@@ -55,7 +55,7 @@ class LearningFeature(NodeFeature):
         """Return the demand forecasts, and each model's evaluation against simple baselines."""
         import msgspec
 
-        from passby.geo.product_kinds import is_way
+        from passby.geo.ride_matching import is_way
 
         learned, components = self._parts.learner.learned, self._parts
         evaluations = (*learned.judged, components.next_places.judged)
@@ -193,7 +193,7 @@ class LearningFeature(NodeFeature):
         Only the nearest offer of each product type is included.
         """
         from passby.geo.book_lots import Side
-        from passby.geo.product_kinds import is_way
+        from passby.geo.ride_matching import is_way
         from passby.node.features.learning.report_text import kind_words
 
         owned_kinds = self._parts.kinds_at_home()
