@@ -72,9 +72,9 @@ class Severity(StrEnum):
 class Finding(msgspec.Struct, frozen=True):
     """One problem or notice reported by an audit.
 
-    `author` is the accused if the severity is PROVEN, and otherwise the author of the affected
-    chain. `seqs` and `entries` are the sequence numbers and ids of the affected entries, where
-    known.
+    `author` is the accused if the severity is PROVEN. Otherwise it is the author concerned, or None
+    if the finding is not about a single author. `seqs` and `entries` are the sequence numbers and
+    ids of the affected entries, where known.
     """
 
     severity: Severity
@@ -249,7 +249,8 @@ class ChainAudit:
         self.statements: dict[int, Statement] = {}
         """The root statements carried by the chain's entries, by seq."""
         self.ids: list[bytes | None] = []
-        """The id of each entry in chain order, or None for an entry that could not be read."""
+        """The id of each entry in chain order, or None for a pruned, missing or unreadable entry.
+        """
         self.skipped: set[int] = set()
         """The last seq of each pruned block."""
         self.pruned_to_ms = 0
@@ -279,7 +280,7 @@ class ChainAudit:
 
     @property
     def whole(self) -> bool:
-        """Whether no entry of the chain is missing, unreadable or unauthenticated."""
+        """Whether no entry is missing, unreadable or unauthenticated, apart from pruned blocks."""
         return not self._damaged_to
 
     def id_row(self, start: int, end: int) -> list[bytes]:

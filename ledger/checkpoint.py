@@ -169,7 +169,7 @@ def check_signed(note: SignedNote, key: VerifierKey) -> None:
 
 
 def read_text(data: bytes) -> str:
-    """Decode UTF-8 text that may contain no control characters other than newlines.
+    """Decode UTF-8 text that may contain no character below U+0020 other than newlines.
 
     Raises:
         RemoteError: `data` is not such a text.

@@ -328,7 +328,11 @@ def _evidence(source: _DamagedDatabase) -> Iterator[Evidence]:
 
 
 class Rechecked(msgspec.Struct, frozen=True):
-    """The result of `recheck`: whether all signatures are now checked, and how many failed."""
+    """The result of one call of `recheck`.
+
+    `done` is whether no unchecked signatures remain in the store. `garbled` is the number of
+    invalid signatures that this call found.
+    """
 
     done: bool
     garbled: int

@@ -58,7 +58,8 @@ _parse_certificate = lru_cache(maxsize=CERTIFICATES_READ_MAX)(Certificate.parse)
 class Device(msgspec.Struct, frozen=True):
     """One of a person's devices: its key, its certificate's date and its revocation, if any.
 
-    `begun` is false if the device is certified but no entry of its chain is stored.
+    `begun` is false if the device is certified but no entry of its chain is stored. `seal` is then
+    always None.
     """
 
     key: bytes

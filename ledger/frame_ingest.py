@@ -46,7 +46,7 @@ class Places(msgspec.Struct):
     statements: list[bytes] = []
     """The root statements carried by the new entries, in wire format."""
     begun: list[bytes] = []
-    """Authors whose genesis entry is new."""
+    """Authors whose genesis entry is new or has just received its payload."""
 
 
 class Digest(msgspec.Struct):
@@ -56,7 +56,7 @@ class Digest(msgspec.Struct):
     repeated: int = 0
     """Number of records that were already stored."""
     heads: dict[bytes, Head] = {}
-    """The resulting head of each author in the frames, whether or not it changed."""
+    """The resulting head of each author in the frames that has one, even if it is unchanged."""
     astray: dict[bytes, int] = {}
     """For each author whose entries did not link to the local head, the first seq needed."""
     stopped: list[bytes] = []

@@ -282,7 +282,11 @@ class Proof(msgspec.Struct, frozen=True):
 
 
 class Verified(msgspec.Struct, frozen=True):
-    """The result of a valid proof: `author` broke `rule` with the entry at `seq`."""
+    """The result of a valid proof: `author` broke `rule` with the entry at `seq`.
+
+    For two conflicting Merkle roots, `seq` is the size of the trees, and the fork is at or before
+    it.
+    """
 
     author: bytes
     seq: int

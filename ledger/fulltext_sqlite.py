@@ -79,7 +79,10 @@ def _words_match(first: str, second: str) -> bool:
 _SERIAL_BITS: Final = 32
 _SERIAL_MASK: Final = 2**_SERIAL_BITS - 1
 _VERSION: Final = FOLDING
-"""Format version of the index file. Increase it when the tables change."""
+"""Format version of the index file, which is rebuilt if its version differs.
+
+It follows the version of text folding, and must also increase when the tables change.
+"""
 _WEIGHTS: Final = "8, 4, 2, 1"
 """BM25 weights of the name, brand, category and description columns."""
 _TABLES: Final = ("words0", "words1")
@@ -248,7 +251,10 @@ class TextIndex:
             return b"".join(row[0] for row in self._db.execute("SELECT id FROM lots"))
 
     def find(self, side: int, typed: str, most: int) -> Hits:
-        """Return up to `most` listings of `side` that match every word of `typed`, unsorted."""
+        """Return up to `most` listings that match every word of `typed`, unsorted.
+
+        `typed` is the user's search text. `side` is 0 for offers and 1 for requests.
+        """
         query = full_text_query(typed)
         if query is None:
             return Hits([], [], [], is_cut=False)
@@ -268,11 +274,14 @@ class TextIndex:
         )
 
     def cells(self) -> Sequence[int]:
-        """Return every cell that has or once had an indexed listing."""
+        """Return every cell that has had a listing since the index was created or cleared."""
         return self._cells
 
     def find_at(self, side: int, typed: str, cell: int, most: int) -> list[int]:
-        """Return the row numbers of up to `most` listings in `cell` that match all of `typed`."""
+        """Return the row numbers of up to `most` listings in `cell` that match all of `typed`.
+
+        `typed` is the user's search text. `side` is 0 for offers and 1 for requests.
+        """
         query, number = full_text_query(typed), self._cell_numbers.get(cell)
         if query is None or number is None:
             return []

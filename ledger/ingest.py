@@ -2,20 +2,24 @@
 
 `ingest` checks one entry against the stored state. The first matching row gives the verdict:
 
-    an entry is already stored at its seq              Fork, or Duplicate
+    its seq is at or below the head                    Fork, or Duplicate
     its author is frozen, or its device is revoked     Frozen
     it does not link to the head                       Missing
     it is dated before the head                        Breach
     its stock does not follow from the offer's         Breach
     none of these                                      Append
 
+A frozen author may still finish open trades, and a revoked entry is accepted if another person
+relies on it (see `ledger.device_status`).
+
 `admit` takes the records that a peer sent, checks their format, keys and signatures, and validates
 each against the stored state and the preceding records. It returns a `Batch`. Nothing is written
 until a store commits the batch in one transaction.
 
 Each entry contains the hash of its predecessor, so an entry is authentic if it or any later entry
-has a valid signature. A run is a sequence of consecutive, linked entries by one author. Only the
-last signature of a run is verified, and every stored run ends in a verified signature.
+has a valid signature. A run is a sequence of consecutive, linked entries by one author. During sync
+(`SignatureCheck.RUNS`), only the last signature of a run is verified. Every stored run ends in a
+verified signature.
 """
 
 from __future__ import annotations
@@ -140,7 +144,10 @@ class SignatureCheck(Enum):
     """Selects which signatures `admit` verifies."""
 
     EACH = auto()
-    """Verify every signature, for unsolicited or single records. Only bad records are rejected."""
+    """Verify the signature of each record that is not a duplicate, and reject only bad records.
+
+    Used for unsolicited or single records.
+    """
     OWN = auto()
     """Verify no signatures, for records that this node has just signed."""
     DONE = auto()
