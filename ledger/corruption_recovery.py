@@ -207,7 +207,7 @@ class _ChainImporter:
     def __init__(self, store: SqliteStore) -> None:
         self._store = store
         self._number = 0
-        self._waiting: list[Record] = []
+        self._buffered: list[Record] = []
         self._broken = False
         self.entries = 0
 
@@ -218,7 +218,7 @@ class _ChainImporter:
         if self._broken:
             return
         entry = record.entry
-        last = self._waiting[-1].entry if self._waiting else None
+        last = self._buffered[-1].entry if self._buffered else None
         if last is None:
             head = self._store.head(entry.author)
             expected_seq, prev = (head.seq + 1, head.id) if head is not None else (1, None)
@@ -227,18 +227,18 @@ class _ChainImporter:
         if entry.seq != expected_seq or entry.body.prev != prev:
             self._broken = True
             return
-        self._waiting.append(record)
-        if len(self._waiting) == RUN_MAX:
+        self._buffered.append(record)
+        if len(self._buffered) == RUN_MAX:
             self._admit()
 
     def end(self) -> None:
         """Validate and store the buffered records."""
-        if self._waiting:
+        if self._buffered:
             self._admit()
 
     def _admit(self) -> None:
         # Verify every signature. An invalid one is damage here, and a peer has the valid one.
-        run, self._waiting = self._waiting, []
+        run, self._buffered = self._buffered, []
         batch = admit(self._store.view(run), run, SignatureCheck.EACH)
         self._broken = len(batch.appended) < len(run)
         self._store.commit([batch], durable=False)
@@ -282,13 +282,15 @@ def _first_stored_times(source: _DamagedDatabase) -> dict[bytes, int]:
     }
 
 
-def _imported_rows(wreck: _DamagedDatabase) -> dict[RowKey, ListedRow]:
+def _imported_rows(damaged_db: _DamagedDatabase) -> dict[RowKey, ListedRow]:
     """Return the readable records of which imported file rows became which listings."""
     listed_rows: dict[RowKey, ListedRow] = {}
-    if b"listed" not in wreck.column("sqlite_schema", "name"):
+    if b"listed" not in damaged_db.column("sqlite_schema", "name"):
         return listed_rows  # written by an older version of passby
     columns = "source, key, lot, digest, amount, until_ms"
-    for _, source, key, lot, digest, amount, until_ms in wreck.rows("listed", "number", columns):
+    for _, source, key, lot, digest, amount, until_ms in damaged_db.rows(
+        "listed", "number", columns
+    ):
         with suppress(AttributeError, UnicodeDecodeError, msgspec.ValidationError):
             row = ListedRow(lot, digest.decode(), amount, until_ms)
             row_fields = msgspec.structs.asdict(row)

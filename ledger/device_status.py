@@ -340,7 +340,7 @@ class Roots:
             return FREE
         status = self._standing.get(author)
         if status is None:
-            status = self._standing[author] = self._judge(author)
+            status = self._standing[author] = self._compute_standing(author)
         return status
 
     def root_of(self, author: bytes) -> bytes | None:
@@ -357,7 +357,7 @@ class Roots:
         """Return the author's root key, or the author's own key if the owner is unknown."""
         return self.root_of(author) or author
 
-    def _judge(self, author: bytes) -> ChainStanding:
+    def _compute_standing(self, author: bytes) -> ChainStanding:
         root = self.root_of(author)
         if root is None:
             return FREE

@@ -101,7 +101,7 @@ class Frames:
             overlay.absorb(batch)
             _add(combined, batch)
             for record, outcome in zip(records, batch.outcomes, strict=True):
-                _note(digest, record, outcome)
+                _record_outcome(digest, record, outcome)
         for author in {record.entry.author: None for record in self.records}:
             head = overlay.head(author)
             if head is not None:
@@ -124,7 +124,7 @@ def _add(whole: Batch, batch: Batch) -> None:
     whole.statements += batch.statements
 
 
-def _note(digest: Digest, record: Record, outcome: Outcome) -> None:
+def _record_outcome(digest: Digest, record: Record, outcome: Outcome) -> None:
     match outcome:
         case Append():
             digest.appended += 1

@@ -402,7 +402,7 @@ def _admit_run(
     for record in run:
         check_form(record.entry.body)
     head = overlay.head(last.author)
-    if head is None or head.seq < last.seq or not _holds(overlay, last):
+    if head is None or head.seq < last.seq or not _is_stored(overlay, last):
         _check_key(overlay, first)
         _check_signature(last, known)
     appended: list[Record] = []
@@ -521,7 +521,7 @@ def _collect_statement(record: Record, batch: Batch) -> None:
         batch.statements.append(statement)
 
 
-def _holds(view: View, entry: Entry) -> bool:
+def _is_stored(view: View, entry: Entry) -> bool:
     stored = view.record_at(entry.author, entry.seq)
     return stored is not None and stored.entry.id == entry.id
 
