@@ -65,7 +65,8 @@ class Bidder(NamedTuple):
 def share(capacity: Needs, bids: Iterable[Bidder]) -> list[Bidder]:
     """Return the most valuable subset of `bids` that fits into `capacity`, sorted by bidder.
 
-    If two subsets have the same total value, the one that uses less of the first dimension wins.
+    Bids without a positive value are ignored. If two subsets have the same total value, the one
+    that uses less of the first dimension wins.
     """
     best = _knapsack(capacity, bids)
     used = min(best, key=lambda used: (-best[used][0], used))

@@ -104,7 +104,10 @@ class Queue:
 
 
 class FirstCome(Queue):
-    """A bid queue that allocates stock first come, first served, regardless of bid value."""
+    """A bid queue that allocates stock first come, first served, regardless of bid value.
+
+    Only the stock limits the number of winning bids: `places_max` is ignored.
+    """
 
     def bid(self, who: bytes, amount: int, worth: int) -> list[bytes]:
         """Accept a valid bid if enough stock is free, and return `[who]` if it is rejected.
@@ -243,8 +246,9 @@ def amounts_of(minimum: int, step: int, most: int) -> list[int]:
     """Return the quantities of an offer that can be bid for, in ascending order.
 
     These are all valid quantities from `minimum` to `most`. If there are more than `AMOUNTS_ALL`,
-    `most` is instead halved repeatedly down to the minimum. Seller and buyers both use this
-    function, so the seller quotes floors for the quantities that buyers evaluate.
+    `most` is instead halved repeatedly while it is at least `minimum`, and each value is rounded
+    down to a valid quantity. Seller and buyers both use this function, so the seller quotes floors
+    for the quantities that buyers evaluate.
     """
     if most < minimum:
         return []
@@ -355,7 +359,11 @@ class QueueKeeper:
         return self._status_messages([who, *(loser for loser in beaten if loser != who)])
 
     def left(self, who: bytes, now_ms: int) -> list[QueueAnswer]:
-        """Withdraw a bidder's bid or invitation, and return status messages for the losers."""
+        """Withdraw a bidder's bid or invitation, and return status messages for the other bidders.
+
+        Withdrawing a winning bid notifies the losing bidders. Withdrawing an invitation returns its
+        quantity to the auction (see `free`). If `who` has neither, the list is empty.
+        """
         invitation = self.promised.pop(who, None)
         if invitation is not None:
             return self.free(invitation.bid.needs[0], now_ms)

@@ -204,9 +204,10 @@ def amount_to_take(offer: BookLot, request: BookLot) -> int:
 def handover_window(offer: BookLot, request: BookLot, at_ms: int) -> Window | Mismatch:
     """Return the time window, from `at_ms` on, in which the goods can be handed over.
 
-    A listing without a window is available for as long as it is open. The handover must leave the
-    requester `margin_s` seconds to use the goods before their best-before time. If no time suits,
-    returns `Mismatch.WINDOW` or `Mismatch.BEST_BEFORE`.
+    A listing without a window is available for as long as it is open. The handover must take place
+    by the request's `needed_until_ms`, if any, and leave the requester `margin_s` seconds to use
+    the goods before their best-before time. If no time suits, returns `Mismatch.WINDOW` or
+    `Mismatch.BEST_BEFORE`.
     """
     start_ms, until_ms = at_ms, request.needed_until_ms
     for lot in (offer, request):
@@ -246,8 +247,8 @@ def matches_for_request(
 ) -> list[Match]:
     """Return up to `limit` of the best matches for `request` in an offer book, best first.
 
-    Ties are broken by offer ID, so nodes with the same book, trust values and time get the same
-    list.
+    `limit` is capped at `MATCHES_MAX`. Ties are broken by offer ID, so nodes with the same book,
+    trust values and time get the same list.
     """
     assert request.side == Side.REQUEST
     return _Search(book, request, now_ms, trust, substitutes).matches(limit)
@@ -264,7 +265,7 @@ def matches_for_offer(
 ) -> list[Match]:
     """Return up to `limit` of the best matches for `offer` in a request book, best first.
 
-    Ties are broken by request ID.
+    `limit` is capped at `MATCHES_MAX`. Ties are broken by request ID.
     """
     assert offer.side == Side.OFFER
     return _Search(book, offer, now_ms, trust, substitutes).matches(limit)
@@ -331,7 +332,11 @@ class _Search(NamedTuple):
         return [match for match in results if isinstance(match, Match)]
 
     def products(self) -> list[str]:
-        """Return the listing's GTIN and its substitutes, or an empty list if it has no GTIN."""
+        """Return the GTINs that a counterpart may have, or an empty list if the listing has none.
+
+        Besides the listing's own GTIN, these are a request's accepted substitutes, or the requested
+        GTINs for which an offer is an accepted substitute.
+        """
         gtin = self.lot.gtin
         if gtin is None:
             return []

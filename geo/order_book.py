@@ -263,11 +263,12 @@ class Book:
     # --- Snapshots -----------------------------------------------------------------------
 
     def copied(self, step: int) -> Iterator[dict[str, NDArray[np.uint8]]]:
-        """Yield a snapshot of the book for `unpack`, as named byte arrays of `step` slots each.
+        """Yield a snapshot of the book for `unpack`, in chunks of named byte arrays.
 
-        The book may change between chunks. Listings added or removed in the meantime are left out
-        of the snapshot, and a remaining quantity is as of the time its chunk was copied. Only one
-        snapshot may be in progress at a time.
+        Each chunk covers up to `step` slots, and a final chunk has the metadata. The book may
+        change between chunks. Listings added or removed in the meantime are left out of the
+        snapshot, and a remaining quantity is as of the time its chunk was copied. Only one snapshot
+        may be in progress at a time.
         """
         assert self._touched is None, "the book is being copied"
         self._touched = set()

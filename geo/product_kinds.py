@@ -110,7 +110,7 @@ def wholes_over(kind: str, category: str) -> list[str]:
 
     Membership of a lexicon category follows from the listing's `kind`. The `category` that its
     author chose counts only for categories outside the lexicon, and for names that are not in the
-    lexicon.
+    lexicon. The list is empty for a ride or a transport of goods.
     """
     if is_way(kind):
         return []  # a request without a destination matches no ride

@@ -83,6 +83,8 @@ def taken(offer: BookLot, request: BookLot) -> Taken:
     """Return the largest quantity that suits both listings, or `NOTHING` if there is none.
 
     A valid quantity is the offer's minimum plus a whole number of steps, up to its remaining stock.
+    If one side counts pieces and the other measures, the portion rule in the module docstring
+    applies. The units must be compatible (see `can_compare`).
     """
     minimum, served = offer.minimum, 0
     by_number = is_by_number(offer, request)

@@ -226,7 +226,11 @@ class ListedWays:
         return key in self._number
 
     def is_composing(self, key: str) -> bool:
-        """Return whether the stemmed name `key` is German or Dutch, which form compound words."""
+        """Return whether the stemmed name `key` is German or Dutch, which form compound words.
+
+        Raises:
+            KeyError: `key` is not in the lexicon.
+        """
         number = self._number[key]
         name_indices = self._order[self._starts[number] : self._starts[number + 1]]
         return bool(np.isin(self._language[name_indices], _COMPOUNDING_LANGUAGES).any())
@@ -274,7 +278,11 @@ class ListedWays:
         return owners
 
     def spellings(self, key: str) -> set[str]:
-        """Return the lexicon's unstemmed spellings, without spaces, of the stemmed name `key`."""
+        """Return the lexicon's unstemmed spellings, without spaces, of the stemmed name `key`.
+
+        Raises:
+            KeyError: `key` is not in the lexicon.
+        """
         number = self._number[key]
         name_indices = self._order[self._starts[number] : self._starts[number + 1]]
         return {self._spellings[name_index] for name_index in name_indices}

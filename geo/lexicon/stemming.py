@@ -24,7 +24,7 @@ from passby.protocol.text_folding import folded, lowered
 _ELIDED: Final = ("c'", "d'", "j'", "l'", "m'", "n'", "s'", "t'", "qu'")
 """French elisions, which are removed with their apostrophe: "l'eau" becomes "eau".
 
-In other words, such as "men's", only the apostrophe is removed.
+Elsewhere, as in "men's", only the apostrophe is removed.
 """
 _NON_WORD: Final = re.compile(r"[\W_]+")
 _STOP_WORDS: Final = frozenset(

@@ -53,7 +53,10 @@ class AdvertWord(Protocol):
 
 
 class Made(NamedTuple):
-    """The product that a brand name in a listing title implies, with a confidence (`sure`)."""
+    """The product that a brand name in a listing title implies, with a confidence (`sure`).
+
+    `thing` is the product's index in `ListedWays.things`.
+    """
 
     thing: int
     sure: float
@@ -276,7 +279,7 @@ class Adverts:
         return Found(self.things(name), *self._guess_category(name))
 
     def things(self, name: str) -> dict[str, float]:
-        """Map each product ID that the title `name` may refer to to a confidence, highest first."""
+        """Return the candidate product IDs for the title `name` with their confidences, best first."""
         listed = self._listed
         name_words = words(name)
         key, written = "".join(map(stem, name_words)), "".join(name_words)

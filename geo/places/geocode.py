@@ -84,7 +84,10 @@ def code_and_rest(text: str) -> tuple[str, str] | None:
 
 
 def countries_with(text: str) -> list[str]:
-    """Return the codes of all countries whose data has exactly the postcode `text`."""
+    """Return the codes of all countries whose data has exactly the postcode `text`.
+
+    `text` must satisfy `is_postcode`. A country prefix is ignored.
+    """
     parsed = _CODE.fullmatch(text.strip().upper())
     assert parsed is not None
     code = _strip_separators(parsed["code"])
@@ -95,8 +98,8 @@ def countries_with(text: str) -> list[str]:
 def countries_of(text: str, home: Point | None) -> list[str]:
     """Return the codes of the countries in which to look up the postcode `text`.
 
-    A country prefix decides first, then a format unique to one country, then the user's location
-    `home`. The list is empty if none of these applies.
+    `text` must satisfy `is_postcode`. A country prefix decides first, then a format unique to one
+    country, then the user's location `home`. The list is empty if none of these applies.
     """
     parsed = _CODE.fullmatch(text.strip().upper())
     assert parsed is not None
@@ -110,8 +113,8 @@ def countries_of(text: str, home: Point | None) -> list[str]:
 def place_of_code(text: str, country: str) -> Place | None:
     """Look up the postcode `text` in a country, or return None if it cannot be resolved.
 
-    A full-length numeric code that is not in the data resolves to the numerically closest one, and
-    the result's `note` says so.
+    `text` must satisfy `is_postcode`. A full-length numeric code that is not in the data resolves
+    to the numerically closest one, and the result's `note` says so.
     """
     parsed = _CODE.fullmatch(text.strip().upper())
     assert parsed is not None
@@ -191,7 +194,10 @@ def country_called(text: str) -> str:
 
 
 def country_name(code: str) -> str:
-    """Return a country's name in German if that is the current language, or else in English."""
+    """Return a country's name in German if that is the current language, or else in English.
+
+    An unknown country code is returned unchanged.
+    """
     names = _country_names().get(code, [code])
     return names[min(len(names) - 1, current_language().startswith("de"))]
 
