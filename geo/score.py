@@ -125,12 +125,12 @@ def explain(features: Features) -> list[ScoreReason]:
     """Return one explanation per score component. Their points add up to the total score."""
     reasons = []
     for part in ScorePart:
-        value, words = _told(part, features)
+        value, words = _describe_part(part, features)
         reasons.append(ScoreReason(part, value, WEIGHTS[part], points_of(part, features), words))
     return reasons
 
 
-def _told(part: ScorePart, features: Features) -> tuple[int, str]:
+def _describe_part(part: ScorePart, features: Features) -> tuple[int, str]:
     """Return a score component's input value (see `ScoreReason`) and a translated description."""
     match part:
         case ScorePart.SURPLUS:
