@@ -104,7 +104,10 @@ def claim_of(history: ThingHistory, checked: CheckedHistory) -> Claim:
 
 
 def are_rivals(one: Claim, other: Claim) -> bool:
-    """Return whether two claims by different people are claims to the same item."""
+    """Return whether two claims refer to the same item.
+
+    The caller must ensure that the claims are by different people.
+    """
     if (one.root, one.first_owner) == (other.root, other.first_owner):
         return one.thing == other.thing  # different ids are separate portions of one item
     if one.root == other.root or one.copy_of == other.thing or other.copy_of == one.thing:

@@ -55,7 +55,10 @@ _DELETE_ITEM: Final = (
 
 
 class KeptLife(msgspec.Struct, frozen=True):
-    """A stored item: its row number, its current state (`life`) and the owner's notes."""
+    """A stored item: its row number, its current state (`life`) and the owner's notes.
+
+    `source` is the key by which a repeated import recognises the item, or "" if it has none.
+    """
 
     number: int
     life: Life
@@ -80,10 +83,12 @@ class LifeChange(msgspec.Struct, frozen=True, kw_only=True):
         number: the item's row number, or 0 to create a new item.
         life: the item's state after the change.
         steps: the events to append.
-        notes, source, published: new values for the fields of `KeptLife`. None leaves a field
-        unchanged.
-        shown, openings: for a new item, the entries that prove its provenance and the certificate
-        openings for them (see `ledger.item_provenance`).
+        notes: the new value of `KeptLife.notes`, or None to leave it unchanged.
+        source: the new value of `KeptLife.source`, or None to leave it unchanged.
+        published: the new value of `KeptLife.published`, or None to leave it unchanged.
+        shown: for a new item, the entries that prove its provenance.
+        openings: for a new item, the device certificates needed to verify `shown` (see
+            `ledger.item_provenance`).
     """
 
     number: int = 0

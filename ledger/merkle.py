@@ -73,8 +73,8 @@ def node_hash(left: bytes, right: bytes) -> bytes:
 def grow(edge: Edge, leaves: Sequence[bytes]) -> tuple[Edge, list[SubtreeRoot]]:
     """Append `leaves`, and return the new edge and the completed subtree roots to store.
 
-    Only roots at multiples of `KEPT_EVERY` levels are returned. Costs one hash per leaf, or about
-    half a second for a million leaves.
+    Only roots at levels that are a positive multiple of `KEPT_EVERY` are returned. Costs one hash
+    per leaf, or about half a second for a million leaves.
     """
     size = edge.size
     edge_nodes = list(edge.nodes)

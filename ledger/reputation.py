@@ -147,11 +147,11 @@ class Reputation(msgspec.Struct, frozen=True):
     Attributes:
         trust: from 0 to `WHOLE`. It is 0 if the author has no completed trade or is unreachable.
         steps: the distance in hops, which is 1 for a direct contact, or None if unreachable.
-        through: the user's direct contacts through which the trust arrived.
+        through: up to two of the user's direct contacts through which the trust arrived.
         partners: the author's trading partners, most trusted first.
         ratings: the ratings that those partners gave the author, in the same order.
         stars_milli: the trust-weighted mean of each partner's average rating, in thousandths of a
-            star, or None if no trusted partner has rated the author.
+            star, or None if no rating has any weight (see `reputation`).
     """
 
     author: bytes
@@ -228,7 +228,10 @@ class Dealings:
         return {trade: stars for trade, stars in ratings if stars is not None}
 
     def regard(self, rater: bytes, rated: bytes) -> int:
-        """Return the share of trust, in thousandths, that `rater`'s ratings let pass to `rated`."""
+        """Return the share of trust, in thousandths, that `rater`'s ratings let pass to `rated`.
+
+        The share is 1000 if there are no such ratings.
+        """
         stars = self.said(rater, rated).values()
         if not stars:
             return _FULL_REGARD
@@ -248,11 +251,13 @@ def _both_directions(dealing: Dealing) -> tuple[tuple[bytes, bytes], tuple[bytes
 class TrustView(msgspec.Struct, frozen=True):
     """The trust scores that one node has computed.
 
+    It covers up to `REPUTED_MAX` authors within `REPUTATION_DEPTH` hops, nearest first.
+
     Attributes:
         trust: each author's trust, from 0 to `WHOLE`. Only authors with a completed trade are
             included.
-        steps: the distance in hops of every reachable author.
-        through: for each reachable author, up to two direct contacts through which it is reached.
+        steps: each author's distance in hops.
+        through: for each author, up to two direct contacts through which it is reached.
     """
 
     trust: Mapping[bytes, int] = {}
@@ -388,7 +393,8 @@ def reputation(
 def of_person(devices: Sequence[Reputation], person_of: Callable[[bytes], bytes]) -> Reputation:
     """Combine the reputations of a person's devices into one.
 
-    The trades of all devices count, and all devices of a partner count as one partner.
+    Trust and distance are those of the most trusted device. The trades of all devices count, and
+    all devices of a partner count as one partner.
 
     Args:
         devices: the reputations of one or more devices. The result uses the key of the first.

@@ -144,8 +144,9 @@ class Retention:
     def blocks(self, author: bytes, size: int) -> dict[int, int]:
         """Return the prunable blocks within the first `size` entries, as last seq -> bytes.
 
-        The caller decides whether to trust the checkpoint of that size, and whether this author's
-        chain may be pruned at all. Raises DamagedError if the ledger is corrupt.
+        The result is empty if there is a misbehaviour proof against the author. The caller decides
+        whether to trust the checkpoint of that size, and whether this author's chain may be pruned
+        at all. Raises DamagedError if the ledger is corrupt.
         """
         head = self._reader.head(author)
         if head is None or self._reader.evidence(author):
@@ -206,7 +207,8 @@ class Retention:
     def _is_over(self, propose_id: bytes) -> bool:
         """Return whether a trade has ended without a dispute or a breach.
 
-        A trade whose propose entry is not stored cannot be evaluated, and counts as ended.
+        A delivered but unsettled trade counts as ended once all its entries are older than the
+        cutoff. A trade whose propose entry is not stored cannot be evaluated, and counts as ended.
         """
         is_over = self._is_over_cache.get(propose_id)
         if is_over is None:

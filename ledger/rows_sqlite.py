@@ -436,7 +436,10 @@ def cut_chain(db: Connection, number: int, after_seq: int, why: str) -> None:
 
 
 def forget_chain(db: Connection, number: int) -> None:
-    """Delete all data about an author except its number and the ids of erased payloads."""
+    """Delete an author's chain with its derived rows, checkpoints and misbehaviour proof.
+
+    The author's number, the ids of erased payloads, root statements and witness state remain.
+    """
     chain = (number << SEQ_BITS, number << SEQ_BITS | SEQ_MASK)
     for table in ("entries", "blocks", "quarantine"):
         # Only constants are interpolated into the SQL.

@@ -395,8 +395,9 @@ def open_reader(path: Path) -> Connection:
     """Open the ledger database at `path` read-only. A writer may have it open too.
 
     Raises:
-        DamagedError, ConfigError, LocalError: as for `open_writer`. Also ConfigError if the schema
-        is unfinished or too old, and LocalError if the file does not exist.
+        DamagedError: the file is not a database, or has corrupt pages.
+        ConfigError: the database is not a ledger, or its schema is unfinished, too old or too new.
+        LocalError: the file does not exist or cannot be opened.
     """
     with faults(path):
         connection = connect_read_only(path)

@@ -67,7 +67,10 @@ class KeptPosition(NamedTuple):
 
 
 class Sum(NamedTuple):
-    """Aggregate of the trusted readings in the time span starting at `at_s` (Unix seconds)."""
+    """Aggregate of the trusted readings in the time span starting at `at_s` (Unix seconds).
+
+    `number` is the count of those readings.
+    """
 
     at_s: int
     number: int
@@ -129,7 +132,10 @@ class SeriesStore:
             )
 
     def add(self, readings: Sequence[KeptReading]) -> None:
-        """Store readings and update the aggregates, skipping duplicates. Durable on return."""
+        """Store readings, and add the trusted ones to the aggregates. Durable on return.
+
+        A reading is skipped if its sensor already has one at the same time.
+        """
         with faults(self._path):
             self._db.execute("BEGIN IMMEDIATE")
             try:
@@ -228,9 +234,10 @@ class SeriesStore:
             )
 
     def shrink(self, most_bytes: int) -> None:
-        """Erase individual readings until the database uses at most `most_bytes`.
+        """Erase individual readings until the database uses at most `most_bytes` or none are left.
 
-        Each round erases the older half of the readings of the sensor that has the most.
+        Each round erases the older half of the readings of the sensor that has the most. Aggregates
+        and positions are not erased.
         """
         with faults(self._path):
             while self._used_bytes() > most_bytes:
