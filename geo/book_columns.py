@@ -62,7 +62,7 @@ REST: Final = np.dtype(
         ("gtin", np.int64),
         ("category", np.uint32),
         ("brand", np.uint32),
-        ("radius_m", np.int32),  # 1 if unspecified
+        ("radius_m", np.int32),  # set to -1 if unspecified
         ("unit", np.uint32),
         ("kind", np.uint32),  # 0 if the name has not been classified yet
         ("letters", np.uint64, (2,)),  # trigram signature, see `product_kinds.letters_of`

@@ -41,7 +41,11 @@ class EndedLot(NamedTuple):
 
 
 def ended(chains: Chains, now_ms: int) -> Iterator[EndedLot]:
-    """Yield this device's recently ended offers and requests, newest first."""
+    """Yield this device's recently ended offers and requests, newest first.
+
+    Only the latest `ENTRIES_READ_MAX` entries are scanned. Versions that were replaced by an edit,
+    and listings whose payload has been erased, are skipped.
+    """
     seen: set[bytes] = set()
     for record in _own_listing_records(chains):
         first = first_of(record) or record.entry.id

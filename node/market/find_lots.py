@@ -124,7 +124,10 @@ def _by_age(book: Book, slots: Slots) -> Iterator[BookLot]:
 
 
 def _ascending(slots: Slots, sort_keys: NDArray[np.float64]) -> Iterator[int]:
-    """Yield `slots` in ascending order of `by`, sorting beyond `SORTED_FIRST` only on demand."""
+    """Yield `slots` in ascending order of `sort_keys`.
+
+    Slots beyond the first `SORTED_FIRST` are sorted only on demand.
+    """
     threshold = (
         np.partition(sort_keys, SORTED_FIRST)[SORTED_FIRST]
         if len(sort_keys) > SORTED_FIRST
@@ -163,9 +166,10 @@ async def lots_by_words(
 
 
 def is_in_reach(lot: BookLot, away_m: int, query: LotQuery, home: int) -> bool:
-    """Return whether a listing `away_m` metres away is within the user's or its author's radius.
+    """Return whether a listing `away_m` metres from the cell `home` is near enough for `query`.
 
-    The location uncertainty of both cells is added to the radius, but not to `query.within_m`.
+    The listing must be within `query.radius_m` or its author's travel radius, plus the location
+    uncertainty of both cells. If `query.within_m` is set, the distance must not exceed that either.
     """
     if query.within_m is not None and away_m > query.within_m:
         return False

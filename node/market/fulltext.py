@@ -138,7 +138,8 @@ class WordSearch:
     ) -> list[tuple[int, int]]:
         """Return (index row, distance in metres) of listings with all words in `typed`.
 
-        The best come first, with text relevance and closeness to `home` weighted equally. The
+        The best come first, with text relevance and closeness to `home` weighted equally. If there
+        are more than `TEXT_MATCHES_MAX` hits, that many of the nearest are returned instead. The
         result may include listings that have just been removed. Use `ids` to convert rows to
         listing IDs.
         """
@@ -271,7 +272,7 @@ def _nearest(index: TextIndex, side: Side, typed: str, home: int) -> list[tuple[
 
 
 def _differences(index_ids: bytes, book_ids: list[bytes]) -> tuple[list[bytes], list[bytes]]:
-    """Compare two sets of concatenated IDs, and return those only in the first and the second."""
+    """Return the IDs that are only in the index, and the IDs that are only in the order books."""
     in_index = np.frombuffer(index_ids, f"S{_ID_BYTES}")
     in_books = np.frombuffer(b"".join(book_ids), f"S{_ID_BYTES}")
     return _restore_padding(np.setdiff1d(in_index, in_books)), _restore_padding(

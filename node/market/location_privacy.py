@@ -42,7 +42,11 @@ class LocationPrivacy:
         self.topics = topics_around(market.home, wide=wide)
 
     def told(self, cell: int) -> Coarsened | None:
-        """Return the coarser cell to publish instead of `cell`, or None if `cell` can be used."""
+        """Return the coarser cell to publish instead of `cell`, or None if `cell` can be used.
+
+        If no cell has `crowd` trusted authors, the result is the topic cell, which is the coarsest
+        allowed.
+        """
         if self._crowd <= 1:
             return None
         counts = {

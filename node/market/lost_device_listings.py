@@ -122,7 +122,8 @@ async def list_again(
 ) -> dict[bytes, Record]:
     """Relist a lost device's listings, and map each old version's ID to the new record.
 
-    A listing that is no longer valid is logged and skipped.
+    An offer with no quantity to relist is skipped. A listing that is no longer valid is logged and
+    skipped.
 
     Args:
         node: the node that publishes the new listings.

@@ -191,7 +191,10 @@ class NameClassifier:
                 self.category(name)
 
     def category(self, name: str) -> str:
-        """Return a name's category, preferring the user's correction, or `OTHER` if unknown."""
+        """Return a name's category, preferring the user's correction.
+
+        Returns `OTHER` if the category is unknown or ambiguous.
+        """
         return (
             self._corrections.categories.get(_key(name))
             or self.names.meaning(name).category
@@ -221,7 +224,10 @@ class _Corrections(NamedTuple):
 
 
 def _thing_lines(name: str, category: str) -> list[ThingLine]:
-    """Return a lexicon line that defines `name` in `category`, or none if it would be invalid."""
+    """Return a list with the lexicon line that defines `name` in `category`.
+
+    The list is empty if that line would be invalid.
+    """
     # Treat a whole title as one name, regardless of its commas and its length.
     alias = " ".join(_SEPARATORS.sub(" ", name).split())[:WAY_LENGTH_MAX]
     try:
@@ -248,7 +254,7 @@ def _cache_key(payload: Offer | Request) -> tuple[Side, str, str]:
 
 
 def category_of_name(name: str) -> str:
-    """Return the category of a name according to the built-in lexicon, or `OTHER` if unknown."""
+    """Return a name's category in the built-in lexicon, or `OTHER` if unknown or ambiguous."""
     return listed_names().meaning(name).category or OTHER
 
 
@@ -337,7 +343,8 @@ class Naming:
     def later(self, lot_id: bytes, *, tell: bool) -> None:
         """Schedule background classification of a listing that is already in its order book.
 
-        With `tell`, the notification callback is called once the listing is classified.
+        With `tell`, the notification callback is called once the listing is classified, unless
+        `NAMES_UNTOLD_MAX` notifications are already pending.
         """
         if tell and len(self._pending_notifications) < NAMES_UNTOLD_MAX:
             self._pending_notifications.add(lot_id)
@@ -376,7 +383,10 @@ class Naming:
                 self._is_ready = True
 
     async def run(self, books: Callable[[], Sequence[Book]]) -> None:
-        """Classify unclassified and outdated listings in batches, until cancelled."""
+        """Classify unclassified and outdated listings in batches, until cancelled.
+
+        Returns at once if all names are classified inline (`is_alone`).
+        """
         if self._is_inline:
             return
         await self.prepare()

@@ -53,7 +53,11 @@ def first_id(chains: Chains, lot: bytes) -> bytes:
 
 
 def newest_id(chains: Chains, market: Market, lot: bytes) -> bytes:
-    """Return the ID of the current version of the listing `lot`, or `lot` if none is newer."""
+    """Return the ID of the current version of the listing `lot`, or `lot` if none is newer.
+
+    Only versions in the order books are found. A listing that is in a book and has a quantity left
+    counts as current.
+    """
     books = (market.offers, market.requests)
     if any((book_lot := book.get(lot)) is not None and book_lot.remaining for book in books):
         return lot
@@ -124,7 +128,7 @@ def listed_twice(chains: Chains, lots: Iterable[bytes], others: Collection[bytes
 
 
 def _first_claim(chains: Chains, author: bytes, first: bytes) -> Record | None:
-    """Return the earliest entry by `author` for the listing originally known as `first`."""
+    """Return the earliest entry by `author` for the listing with original ID `first`, or None."""
     before_seq, earliest = chains.head_seq(author) + 1, None
     while before_seq > 1:
         records = chains.reader.log(author, before_seq, LOAD_SLICE)
@@ -304,7 +308,7 @@ def taken_off(old: Entry, stock: LotStock | None, *, is_asked: bool) -> list[Dra
 
     A request (`stock` is None) is withdrawn. An offer is closed, unless it has reserved stock or a
     pending proposal (`is_asked`). Its available quantity is then set to 0 instead, because nothing
-    can be reserved on a closed offer.
+    can be reserved on a closed offer. If that quantity is 0 already, the list is empty.
     """
     if stock is None:
         return [Draft(EntryType.WITHDRAW, (old.id,), (old.seq,))]

@@ -115,7 +115,8 @@ class OwnOffers:
                 the available quantity, excluding reserved stock.
 
         Raises:
-            RefusedError: the listing is not this device's, has ended, or is fully reserved.
+            RefusedError: the listing is not this device's or is a closed offer, or the replacement
+                offer would have no available stock.
             UsageError: the edited listing is invalid.
         """
         async with self._chains.moving_stock:
@@ -199,7 +200,9 @@ class OwnOffers:
 
         A paused offer has no available stock, but existing reservations are unaffected. The pause
         ends at `until_ms`, or at `resume` if that is 0. Pausing again replaces the end time. A
-        `from_ms` in the future schedules the pause to start then.
+        `from_ms` in the future schedules the pause to start then. If the current pause lasts until
+        `from_ms` or later, its end time is replaced instead, but an indefinite pause is left
+        unchanged.
 
         Raises:
             RefusedError: the listing is not an offer of this device, or `PAUSED_MAX` offers are
@@ -420,7 +423,10 @@ class OwnOffers:
         return put_by(self._chains, self._chains.author, stock)
 
     async def _bring_back(self, old: bytes, new: bytes) -> None:
-        """Move released stock from a replaced offer to its newest version, closing it when done."""
+        """Move released stock from the replaced offer `old` to its newest version.
+
+        Closes `old` once it has no reservations or pending proposals.
+        """
         stock = self._chains.reader.lot(old)
         if stock is None or stock.closed or not self._is_mine(old):
             self._forget(replaced=old)
@@ -521,7 +527,7 @@ class OwnOffers:
             self._due.set()
 
     def _replacement_with_reservations(self, record: Record) -> tuple[str, str] | None:
-        """Return (old ID, new ID) in hex if `opened` replaces an offer with reserved stock."""
+        """Return (old ID, new ID) in hex if `record` replaces an offer with reserved stock."""
         payload = said_in(record) if record.entry.body.type == EntryType.OFFER else None
         stock = self._chains.reader.lot(payload.replaces) if payload and payload.replaces else None
         if stock is None or not stock.reserved:

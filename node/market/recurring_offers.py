@@ -77,7 +77,8 @@ class Repeats:
     def start(self, lot: bytes, every_s: int) -> bytes:
         """Make an offer recur every `every_s` seconds, and return its original ID.
 
-        An interval that stands for whole months follows the calendar (see `parsing.months`).
+        Each occurrence has the quantity that the offer has now, including reserved stock. An
+        interval that stands for whole months follows the calendar (see `parsing.months`).
 
         Raises:
             UsageError: the interval is shorter than `REPEAT_MIN_S` or longer than a year.
@@ -136,7 +137,11 @@ class Repeats:
                 await self._wakeup.wait()
 
     async def look(self) -> int | None:
-        """Relist the expired recurring offers, and return the next expiry time, if there is one."""
+        """Relist the expired recurring offers, and return the next expiry time, if there is one.
+
+        The schedules of closed offers are removed. An offer that cannot be relisted is logged and
+        skipped.
+        """
         expiries = []
         for first, repeat in self.held().items():
             record = self._chains.reader.record(self._offers.newest(first))

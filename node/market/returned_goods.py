@@ -69,8 +69,9 @@ class BackOnOffer:
     def is_done(self, leg: Leg) -> bool:
         """Return whether a trade leg of the user's has no returned goods left to relist.
 
-        That is the case if nothing was returned, if the goods are on offer again, or if they never
-        will be: the offer was closed, was a ride, or is past its best-before date.
+        That is the case if nothing was returned or the goods are on offer again. If the original
+        offer is no longer current, it is also the case if they never will be: the newest version is
+        closed, is a ride or transport, or is past its best-before date.
         """
         if leg.put_back is not None or leg.returned is None:
             return True
