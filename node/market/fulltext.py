@@ -76,7 +76,7 @@ class WordSearch:
     def put(self, lot: BookLot, said: Offer | Request) -> None:
         """Queue a listing that was added to an order book for indexing. `said` is its payload."""
         if self._has_room(lot.id):
-            self._pending[lot.id] = _words(lot.id, lot.side, lot.cell, said)
+            self._pending[lot.id] = _lot_text(lot.id, lot.side, lot.cell, said)
 
     def drop(self, lot_id: bytes) -> None:
         """Queue a listing that has left its order book for removal from the index."""
@@ -296,8 +296,10 @@ def _read_texts(reader: SqliteReader, ids: list[bytes]) -> Iterator[LotText]:
         payload = said_in(reader.record(lot_id))
         if payload is not None:
             side = Side.OFFER if isinstance(payload, Offer) else Side.REQUEST
-            yield _words(lot_id, side, payload.cell, payload)
+            yield _lot_text(lot_id, side, payload.cell, payload)
 
 
-def _words(lot_id: bytes, side: Side, cell: int, said: Offer | Request) -> LotText:
-    return LotText(lot_id, side, cell, said.name, said.brand or "", said.category, said.text or "")
+def _lot_text(lot_id: bytes, side: Side, cell: int, payload: Offer | Request) -> LotText:
+    return LotText(
+        lot_id, side, cell, payload.name, payload.brand or "", payload.category, payload.text or ""
+    )

@@ -315,7 +315,7 @@ class Naming:
         self._is_ready = is_alone
         """Whether the lexicon has been loaded, which takes up to a second."""
         self._load_lock = trio.Lock()
-        self._left = NAMES_AT_ONCE
+        self._inline_budget = NAMES_AT_ONCE
         """Number of names that may still be classified inline before the time `_budget_reset_s`."""
         self._budget_reset_s = 0.0
         self._pending_notifications: set[bytes] = set()
@@ -334,10 +334,10 @@ class Naming:
             return self._meanings.kind(said)
         now_s = trio.current_time()
         if now_s >= self._budget_reset_s:
-            self._left, self._budget_reset_s = NAMES_AT_ONCE, now_s + NAMES_EVERY_S
-        if not self._is_ready or self._left <= 0:
+            self._inline_budget, self._budget_reset_s = NAMES_AT_ONCE, now_s + NAMES_EVERY_S
+        if not self._is_ready or self._inline_budget <= 0:
             return None
-        self._left -= 1
+        self._inline_budget -= 1
         return self._meanings.kind(said)
 
     def later(self, lot_id: bytes, *, tell: bool) -> None:

@@ -26,7 +26,7 @@ class BackOnOffer:
     """Relists returned goods whose original offer can no longer take them back."""
 
     def __init__(self, own_offers: OwnOffers, lister: Lister) -> None:
-        self._own = own_offers
+        self._own_offers = own_offers
         self._node = lister
         self._chains = lister.chains
 
@@ -47,7 +47,7 @@ class BackOnOffer:
         """
         if self._is_current(lot):
             return False
-        record = self._chains.reader.record(self._own.newest(lot))
+        record = self._chains.reader.record(self._own_offers.newest(lot))
         assert record is not None
         me, now_ms = self._chains.author, self._node.clock()
         is_mine = record.entry.author == me
@@ -63,7 +63,7 @@ class BackOnOffer:
         if stock is None:
             await self._node.say([replacement])
         else:
-            await self._own.replace(record, stock, replacement)
+            await self._own_offers.replace(record, stock, replacement)
         return True
 
     def is_done(self, leg: Leg) -> bool:
@@ -77,7 +77,7 @@ class BackOnOffer:
             return True
         if self._is_current(leg.lot):
             return False
-        reader, newest = self._chains.reader, self._own.newest(leg.lot)
+        reader, newest = self._chains.reader, self._own_offers.newest(leg.lot)
         payload, stock = said_in(reader.record(newest)), reader.lot(newest)
         if not isinstance(payload, Offer) or stock is None or stock.closed or payload.carriage:
             return True
@@ -89,7 +89,7 @@ class BackOnOffer:
 
         This works for any seller's offer, not only the user's.
         """
-        newest = self._own.newest(leg.lot)
+        newest = self._own_offers.newest(leg.lot)
         stock = self._chains.reader.lot(newest)
         is_available = stock is not None and stock.remaining > 0 and not self._is_expired(newest)
         return is_available and (
@@ -106,7 +106,7 @@ class BackOnOffer:
             and stock is not None
             and not stock.closed
             and not self._is_expired(lot)
-            and self._own.newest(lot) == lot
+            and self._own_offers.newest(lot) == lot
         )
 
     def _is_expired(self, lot: bytes) -> bool:
