@@ -30,8 +30,8 @@ Stored: TypeAlias = tuple[int, bytes, bytes | None, int, int]
 """A raw, unverified row of the `entries` table: (seq, raw, carried, id8, checked).
 
 `carried` is the salt and payload, None if never received, or empty if erased. `id8` is the prefix
-of the entry's id at the time it was stored. `checked` records whether the entry's own signature was
-verified. On a corrupt disk, any field may have any type.
+of the entry's id at the time it was stored. `checked` is the status of the entry's own signature: 0
+for unchecked, 1 for valid and 2 for invalid. On a corrupt disk, any field may have any type.
 """
 UNTIL_MAX: Final = 2**63 - 1
 """The latest expiry time of a listing that can be stored, which is SQLite's largest integer."""
@@ -51,7 +51,7 @@ class HeldLot(msgspec.Struct, frozen=True, gc=False):
 
 
 class OpenPlace(NamedTuple):
-    """The position and id of an open listing. `remaining` is None for a request."""
+    """The author, seq and id of an open listing. `remaining` is None for a request."""
 
     author: bytes
     seq: int

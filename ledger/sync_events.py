@@ -232,7 +232,10 @@ class NamedHeads:
                 self._announced_set.add(head.author)
 
     def has_named(self, author: bytes) -> bool:
-        """Return whether this side has announced a head of the author in this session."""
+        """Return whether this side has announced a head of the author in this session.
+
+        Only the first `PEER_HEADS_MAX` announcements are remembered.
+        """
         return author in self._announced_set
 
     def heard(self, heads: Iterable[NamedHead]) -> None:

@@ -361,7 +361,10 @@ class Asking:
 
     @property
     def can_await(self) -> bool:
-        """Whether another AWAIT may be opened. Idle unknown authors get at most half the slots."""
+        """Whether another AWAIT may be opened: fewer than half of the request slots are in use.
+
+        An AWAIT stays open while its author is idle, so AWAITs must not take all the slots.
+        """
         return len(self._asked) < WANTS_OPEN_MAX // 2
 
     def want(self, author: bytes, from_seq: int, to_seq: int, *, waits: bool = False) -> None:

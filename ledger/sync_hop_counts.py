@@ -29,7 +29,7 @@ class SessionHops:
         self._is_dirty = False
 
     def tell(self, ours: Mapping[bytes, int]) -> None:
-        """Set all of our known hop counts. Those that changed are sent to the peer."""
+        """Set all of our known hop counts. Changes are sent for authors that both scopes list."""
         self._ours, self._is_dirty = ours, True
 
     def rescoped(self) -> None:

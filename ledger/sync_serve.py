@@ -133,7 +133,11 @@ class SessionScopes:
         return ours.authors & theirs.authors if ours and theirs else frozenset()
 
     def takes_in(self, author: bytes) -> bool:
-        """Return whether an author is in the peer's scope, so that its head may be announced."""
+        """Return whether the author's head may be announced to the peer.
+
+        That is the case if the author is in the peer's scope or is our own device, or if the peer
+        has sent no scope.
+        """
         return (
             self.theirs is None
             or (self._ours is not None and author == self._ours.own)

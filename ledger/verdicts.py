@@ -34,7 +34,11 @@ class Append(msgspec.Struct, frozen=True, gc=False):
 
 
 class Duplicate(msgspec.Struct, frozen=True, gc=False):
-    """Verdict: the entry is already stored. `completed` means it supplied a missing payload."""
+    """Verdict: the entry is not new. `completed` means that it supplied a missing payload.
+
+    The entry is already stored, its seq was pruned, or it is on a branch abandoned by a fork
+    resolution.
+    """
 
     completed: bool = False
 
@@ -75,7 +79,10 @@ class Breach(msgspec.Struct, frozen=True, gc=False):
 
 
 class Frozen(msgspec.Struct, frozen=True, gc=False):
-    """Verdict: the chain accepts no entries from `from_seq` on, as it is frozen or revoked."""
+    """Verdict: the entry is refused because its chain is frozen or revoked from `from_seq` on.
+
+    Also given for the first entry of a branch abandoned by a fork resolution.
+    """
 
     author: bytes
     from_seq: int

@@ -60,7 +60,7 @@ def decode(data: bytes, max_bytes: int) -> Value:
         raise RemoteError(Code.MALFORMED, f"not canonical msgpack: {error}") from None
     if reencoded != data:
         raise RemoteError(Code.NOT_CANONICAL, "msgpack with a second encoding")
-    return value  # type: ignore[no-any-return]  # _check validated every member
+    return value  # type: ignore[no-any-return]  # members validated above
 
 
 def _check_members(members: Iterable[object], depth: int) -> None:

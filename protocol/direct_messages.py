@@ -315,6 +315,8 @@ def encode_status(status: Status, receipt: bytes = b"") -> bytes:
 def parse_status(answer: bytes, message: Message) -> Status:
     """Parse the recipient's response to `message` and return the delivery status.
 
+    `answer` is the response without its length prefix.
+
     Raises:
         RemoteError: the response is malformed, or reports TAKEN or REFUSED without the message's
             receipt, which only the real recipient can know.

@@ -1,7 +1,7 @@
 """Entry types, and the stateless validation of entries.
 
-`SHAPES` lists the refs, stock and facts that each type must have. Apart from canonical encoding, it
-is everything that a reader may require of an entry without looking at other entries. Entries of
+`SHAPES` lists the refs, stock and facts that each type must have. `check_form` applies it, and is
+all that the ledger requires of a single entry's fields apart from canonical encoding. Entries of
 unknown types are stored and forwarded, so that later versions can add types.
 
 See docs/reference/protocol/entries.md.
