@@ -58,7 +58,7 @@ def peer_in(address: str) -> str | None:
     return None if match is None else match[1]
 
 
-def _told(members: object, most: int) -> tuple[str, ...]:
+def _parse_addresses(members: object, most: int) -> tuple[str, ...]:
     """Validate a list of multiaddrs from a peer and return those in the supported form."""
     if not isinstance(members, list) or len(members) > most:
         raise RemoteError(Code.BAD_FIELD, "no list of addresses")
@@ -95,7 +95,7 @@ def parse_peers_asked(packed: bytes) -> PeersAsked:
     """Parse a peer exchange request, skipping addresses in an unsupported form."""
     match decode(packed, EXCHANGE_MAX):
         case [int(cell), own] if 0 <= cell < 2**64 and not isinstance(cell, bool):
-            return PeersAsked(cell, _told(own, EXCHANGE_OWN_MAX))
+            return PeersAsked(cell, _parse_addresses(own, EXCHANGE_OWN_MAX))
         case _:
             raise RemoteError(Code.BAD_FIELD, "no question for peers")
 
@@ -107,7 +107,7 @@ def encode_peers_told(addresses: Sequence[str]) -> bytes:
 
 def parse_peers_told(packed: bytes) -> tuple[str, ...]:
     """Parse a peer exchange response, skipping addresses in an unsupported form."""
-    return _told(decode(packed, EXCHANGE_MAX), EXCHANGE_TOLD_MAX)
+    return _parse_addresses(decode(packed, EXCHANGE_MAX), EXCHANGE_TOLD_MAX)
 
 
 # --- distributed hash table (DHT) --------------------------------------------------------
@@ -168,7 +168,7 @@ def parse_table_asked(packed: bytes) -> TableAsked:
         case [int(kind), bytes(key), own] if (
             kind in tuple(TableKind) and not isinstance(kind, bool) and len(key) == KEY_BYTES
         ):
-            return TableAsked(TableKind(kind), key, _told(own, EXCHANGE_OWN_MAX))
+            return TableAsked(TableKind(kind), key, _parse_addresses(own, EXCHANGE_OWN_MAX))
         case _:
             raise RemoteError(Code.BAD_FIELD, "no question to the table")
 
@@ -187,7 +187,9 @@ def parse_table_told(packed: bytes) -> TableTold:
     """Parse a DHT response, skipping addresses in an unsupported form."""
     match decode(packed, TABLE_ANSWER_MAX):
         case [providers, nodes]:
-            return TableTold(_told(providers, TABLE_TOLD_MAX), _told(nodes, TABLE_TOLD_MAX))
+            return TableTold(
+                _parse_addresses(providers, TABLE_TOLD_MAX), _parse_addresses(nodes, TABLE_TOLD_MAX)
+            )
         case _:
             raise RemoteError(Code.BAD_FIELD, "no answer of the table")
 

@@ -221,7 +221,7 @@ def _valid_vouch_facts(facts: Facts, _refs: int) -> bool:
     )
 
 
-def _thing(facts: Facts, _refs: int) -> bool:
+def _valid_item_facts(facts: Facts, _refs: int) -> bool:
     return (
         len(facts) == 3
         and _all_hashes(facts[:2])
@@ -268,7 +268,7 @@ SHAPES: Final[dict[int, Shape]] = {
     EntryType.NAME: Shape(1, 1, _NO_STOCK, _no_facts),
     EntryType.RATING: Shape(1, 1, _NO_STOCK, _valid_rating_facts),
     EntryType.FLAG: Shape(1, 1, _NO_STOCK, _single_uint),
-    EntryType.THING: Shape(0, 1, _NO_STOCK, _thing),
+    EntryType.THING: Shape(0, 1, _NO_STOCK, _valid_item_facts),
     EntryType.MINT: Shape(0, 0, _NO_STOCK, _valid_mint_facts),
     EntryType.MAKER_NOTICE: Shape(0, REFS_MAX, _NO_STOCK, _single_uint),
     EntryType.VOUCH: Shape(0, 0, _NO_STOCK, _valid_vouch_facts),
