@@ -15,10 +15,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from operator import le
 from typing import Final, NamedTuple
 
-from passby.geo.book_columns import is_by_number
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.match import Match, fit, matches_in_steps
 from passby.geo.order_book import Book
+from passby.geo.quantity_rules import is_by_number
 from passby.geo.score import ScorePart, points_of
 
 SUGGEST_ROUNDS_MAX: Final = 24
@@ -65,7 +65,8 @@ class Bidder(NamedTuple):
 def share(capacity: Needs, bids: Iterable[Bidder]) -> list[Bidder]:
     """Return the most valuable subset of `bids` that fits into `capacity`, sorted by bidder.
 
-    If two subsets have the same total value, the one that uses less of the first dimension wins.
+    Bids without a positive value are ignored. If two subsets have the same total value, the one
+    that uses less of the first dimension wins.
     """
     best = _knapsack(capacity, bids)
     used = min(best, key=lambda used: (-best[used][0], used))

@@ -58,7 +58,8 @@ _parse_certificate = lru_cache(maxsize=CERTIFICATES_READ_MAX)(Certificate.parse)
 class Device(msgspec.Struct, frozen=True):
     """One of a person's devices: its key, its certificate's date and its revocation, if any.
 
-    `begun` is false if the device is certified but no entry of its chain is stored.
+    `begun` is false if the device is certified but no entry of its chain is stored. `seal` is then
+    always None.
     """
 
     key: bytes
@@ -339,7 +340,7 @@ class Roots:
             return FREE
         status = self._standing.get(author)
         if status is None:
-            status = self._standing[author] = self._judge(author)
+            status = self._standing[author] = self._compute_standing(author)
         return status
 
     def root_of(self, author: bytes) -> bytes | None:
@@ -356,7 +357,7 @@ class Roots:
         """Return the author's root key, or the author's own key if the owner is unknown."""
         return self.root_of(author) or author
 
-    def _judge(self, author: bytes) -> ChainStanding:
+    def _compute_standing(self, author: bytes) -> ChainStanding:
         root = self.root_of(author)
         if root is None:
             return FREE

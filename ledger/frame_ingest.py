@@ -46,7 +46,7 @@ class Places(msgspec.Struct):
     statements: list[bytes] = []
     """The root statements carried by the new entries, in wire format."""
     begun: list[bytes] = []
-    """Authors whose genesis entry is new."""
+    """Authors whose genesis entry is new or has just received its payload."""
 
 
 class Digest(msgspec.Struct):
@@ -56,7 +56,7 @@ class Digest(msgspec.Struct):
     repeated: int = 0
     """Number of records that were already stored."""
     heads: dict[bytes, Head] = {}
-    """The resulting head of each author in the frames, whether or not it changed."""
+    """The resulting head of each author in the frames that has one, even if it is unchanged."""
     astray: dict[bytes, int] = {}
     """For each author whose entries did not link to the local head, the first seq needed."""
     stopped: list[bytes] = []
@@ -101,7 +101,7 @@ class Frames:
             overlay.absorb(batch)
             _add(combined, batch)
             for record, outcome in zip(records, batch.outcomes, strict=True):
-                _note(digest, record, outcome)
+                _record_outcome(digest, record, outcome)
         for author in {record.entry.author: None for record in self.records}:
             head = overlay.head(author)
             if head is not None:
@@ -124,7 +124,7 @@ def _add(whole: Batch, batch: Batch) -> None:
     whole.statements += batch.statements
 
 
-def _note(digest: Digest, record: Record, outcome: Outcome) -> None:
+def _record_outcome(digest: Digest, record: Record, outcome: Outcome) -> None:
     match outcome:
         case Append():
             digest.appended += 1

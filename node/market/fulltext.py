@@ -76,7 +76,7 @@ class WordSearch:
     def put(self, lot: BookLot, said: Offer | Request) -> None:
         """Queue a listing that was added to an order book for indexing. `said` is its payload."""
         if self._has_room(lot.id):
-            self._pending[lot.id] = _words(lot.id, lot.side, lot.cell, said)
+            self._pending[lot.id] = _lot_text(lot.id, lot.side, lot.cell, said)
 
     def drop(self, lot_id: bytes) -> None:
         """Queue a listing that has left its order book for removal from the index."""
@@ -138,7 +138,8 @@ class WordSearch:
     ) -> list[tuple[int, int]]:
         """Return (index row, distance in metres) of listings with all words in `typed`.
 
-        The best come first, with text relevance and closeness to `home` weighted equally. The
+        The best come first, with text relevance and closeness to `home` weighted equally. If there
+        are more than `TEXT_MATCHES_MAX` hits, that many of the nearest are returned instead. The
         result may include listings that have just been removed. Use `ids` to convert rows to
         listing IDs.
         """
@@ -271,7 +272,7 @@ def _nearest(index: TextIndex, side: Side, typed: str, home: int) -> list[tuple[
 
 
 def _differences(index_ids: bytes, book_ids: list[bytes]) -> tuple[list[bytes], list[bytes]]:
-    """Compare two sets of concatenated IDs, and return those only in the first and the second."""
+    """Return the IDs that are only in the index, and the IDs that are only in the order books."""
     in_index = np.frombuffer(index_ids, f"S{_ID_BYTES}")
     in_books = np.frombuffer(b"".join(book_ids), f"S{_ID_BYTES}")
     return _restore_padding(np.setdiff1d(in_index, in_books)), _restore_padding(
@@ -295,8 +296,10 @@ def _read_texts(reader: SqliteReader, ids: list[bytes]) -> Iterator[LotText]:
         payload = said_in(reader.record(lot_id))
         if payload is not None:
             side = Side.OFFER if isinstance(payload, Offer) else Side.REQUEST
-            yield _words(lot_id, side, payload.cell, payload)
+            yield _lot_text(lot_id, side, payload.cell, payload)
 
 
-def _words(lot_id: bytes, side: Side, cell: int, said: Offer | Request) -> LotText:
-    return LotText(lot_id, side, cell, said.name, said.brand or "", said.category, said.text or "")
+def _lot_text(lot_id: bytes, side: Side, cell: int, payload: Offer | Request) -> LotText:
+    return LotText(
+        lot_id, side, cell, payload.name, payload.brand or "", payload.category, payload.text or ""
+    )

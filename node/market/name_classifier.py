@@ -28,14 +28,8 @@ from passby.geo.lexicon.classify import SURE, ThingNames, shipped_names
 from passby.geo.lexicon.name_index import ThingLine, read_lines
 from passby.geo.limits import WAY_LENGTH_MAX
 from passby.geo.order_book import Book
-from passby.geo.product_kinds import (
-    UNKNOWN,
-    AskedCategory,
-    is_unknown,
-    kind_of,
-    way_kind,
-    without_destination,
-)
+from passby.geo.product_kinds import UNKNOWN, AskedCategory, is_unknown, kind_of
+from passby.geo.ride_matching import way_kind, without_destination
 from passby.ledger.lot_views import said_in
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.node.home.atomic_files import PrivateFile
@@ -197,7 +191,10 @@ class NameClassifier:
                 self.category(name)
 
     def category(self, name: str) -> str:
-        """Return a name's category, preferring the user's correction, or `OTHER` if unknown."""
+        """Return a name's category, preferring the user's correction.
+
+        Returns `OTHER` if the category is unknown or ambiguous.
+        """
         return (
             self._corrections.categories.get(_key(name))
             or self.names.meaning(name).category
@@ -227,7 +224,10 @@ class _Corrections(NamedTuple):
 
 
 def _thing_lines(name: str, category: str) -> list[ThingLine]:
-    """Return a lexicon line that defines `name` in `category`, or none if it would be invalid."""
+    """Return a list with the lexicon line that defines `name` in `category`.
+
+    The list is empty if that line would be invalid.
+    """
     # Treat a whole title as one name, regardless of its commas and its length.
     alias = " ".join(_SEPARATORS.sub(" ", name).split())[:WAY_LENGTH_MAX]
     try:
@@ -254,7 +254,7 @@ def _cache_key(payload: Offer | Request) -> tuple[Side, str, str]:
 
 
 def category_of_name(name: str) -> str:
-    """Return the category of a name according to the built-in lexicon, or `OTHER` if unknown."""
+    """Return a name's category in the built-in lexicon, or `OTHER` if unknown or ambiguous."""
     return listed_names().meaning(name).category or OTHER
 
 
@@ -266,7 +266,7 @@ def _key(name: str) -> str:
 def _shipped_digest() -> bytes:
     """Return a hash of the built-in lexicon's data and of the code that interprets it."""
     digest = hashlib.blake2b(bytes([FOLDING]))
-    for part in ("product_kinds.py", "lexicon"):
+    for part in ("product_kinds.py", "ride_matching.py", "lexicon"):
         for file in _walk_files(files("passby.geo") / part):
             digest.update(file.read_bytes())
     return digest.digest()
@@ -315,7 +315,7 @@ class Naming:
         self._is_ready = is_alone
         """Whether the lexicon has been loaded, which takes up to a second."""
         self._load_lock = trio.Lock()
-        self._left = NAMES_AT_ONCE
+        self._inline_budget = NAMES_AT_ONCE
         """Number of names that may still be classified inline before the time `_budget_reset_s`."""
         self._budget_reset_s = 0.0
         self._pending_notifications: set[bytes] = set()
@@ -334,16 +334,17 @@ class Naming:
             return self._meanings.kind(said)
         now_s = trio.current_time()
         if now_s >= self._budget_reset_s:
-            self._left, self._budget_reset_s = NAMES_AT_ONCE, now_s + NAMES_EVERY_S
-        if not self._is_ready or self._left <= 0:
+            self._inline_budget, self._budget_reset_s = NAMES_AT_ONCE, now_s + NAMES_EVERY_S
+        if not self._is_ready or self._inline_budget <= 0:
             return None
-        self._left -= 1
+        self._inline_budget -= 1
         return self._meanings.kind(said)
 
     def later(self, lot_id: bytes, *, tell: bool) -> None:
         """Schedule background classification of a listing that is already in its order book.
 
-        With `tell`, the notification callback is called once the listing is classified.
+        With `tell`, the notification callback is called once the listing is classified, unless
+        `NAMES_UNTOLD_MAX` notifications are already pending.
         """
         if tell and len(self._pending_notifications) < NAMES_UNTOLD_MAX:
             self._pending_notifications.add(lot_id)
@@ -382,7 +383,10 @@ class Naming:
                 self._is_ready = True
 
     async def run(self, books: Callable[[], Sequence[Book]]) -> None:
-        """Classify unclassified and outdated listings in batches, until cancelled."""
+        """Classify unclassified and outdated listings in batches, until cancelled.
+
+        Returns at once if all names are classified inline (`is_alone`).
+        """
         if self._is_inline:
             return
         await self.prepare()

@@ -10,9 +10,9 @@ from tests.node.features.rides.test_ride_planner import EPOCH_MS, HOUR_MS, Passe
 from tests.node.networks import eventually
 
 from passby.node.features.rides.ride_planner import Rides
-from passby.node.features.sensors.components import LearntWays
+from passby.node.features.sensors.commute_learning import LearntWays
+from passby.node.features.sensors.reading_types import PositionFix
 from passby.node.features.sensors.registry import Sensors, SensorSaid
-from passby.node.features.sensors.value_parsing import PositionFix
 
 DAY_MS = 24 * HOUR_MS
 PHONE = "owntracks/lotte/phone"
