@@ -1,7 +1,7 @@
 """The root `passby` command group, which loads and runs a command and reports its errors.
 
 A command's module is imported when the command is called. `passby status` must start quickly, so
-nothing here may import the network, numpy or the database. tests/test_project_layout.py checks this.
+nothing here may import the network, numpy or the database (see tests/test_project_layout.py).
 """
 
 from __future__ import annotations

@@ -282,7 +282,7 @@ TARGETS = [
         "node.parsing.datetime_grammar.read_moment",
         "node.parsing.datetime_grammar.read_length",
         "node.parsing.datetime_grammar.read_when",
-        "node.parsing.day_phrases.read_clock",
+        "node.parsing.clock_phrases.read_clock",
         "node.parsing.day_phrases.read_days",
     ),
     _typed("until", lambda text: parse_until(text, NOW_MS, UTC), "node.parsing.times.parse_until"),
@@ -325,7 +325,7 @@ TARGETS = [
     _typed("peer", read_peer, "node.net_libp2p.addresses.read_peer"),
     _typed("subnet", read_subnet, "node.network.subnets.read_subnet"),
     _typed("gtin", parse_gtin, "node.parsing.gtin.parse_gtin"),
-    _typed("iban", parse_iban, "node.parsing.gtin.parse_iban"),
+    _typed("iban", parse_iban, "node.parsing.bank_transfer.parse_iban"),
     _typed("words", root_from_words),
     _typed("invite", Invite.parse, "node.trust.invite_link.parse"),
     Target(

@@ -570,14 +570,14 @@ TARGETS = [
         lambda data: parse_mail(data, HOLDER),
         None,
         mail(),
-        ("protocol.direct_messages.parse_request",),
+        ("protocol.mailbox_requests.parse_request",),
     ),
     Target(
         "mailbox-answer",
         lambda data: parse_answer(data, SPOKEN.receipt),
         None,
         tuple(encode_answer(one)[1:] for one in MailStatus if one >= MailStatus.HELD),
-        ("protocol.direct_messages.parse_answer",),
+        ("protocol.mailbox_requests.parse_answer",),
     ),
     Target(
         "keeper-request",

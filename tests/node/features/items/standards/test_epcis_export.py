@@ -11,7 +11,7 @@ from hypothesis import given
 from tests.ledger.owners import Owner, give
 from tests.node.features.items.standards.epcis_form import check_document
 from tests.node.features.items.standards.lives import lives
-from tests.node.features.items.standards.test_epcis_export_event_ids import WORKSHOP
+from tests.node.features.items.standards.test_epcis_event_hash import WORKSHOP
 
 from passby.ledger.item_provenance import check, read_history
 from passby.node.features.items.standards.epcis_export import epcis_document

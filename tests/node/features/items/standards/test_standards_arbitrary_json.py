@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.node.features.items.standards.test_epcis_export_event_ids import WORKSHOP
+from tests.node.features.items.standards.test_epcis_event_hash import WORKSHOP
 from tests.node.features.items.standards.test_product_passport import BIKE, ISSUER, KEY, NOW_MS
 
 from passby.node.features.items.standards.data_integrity import canonical_json, prove, proven_by
