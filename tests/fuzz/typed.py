@@ -415,7 +415,7 @@ TARGETS = [
         (_FEED,),
         ".xml",
         "node.features.imports.readers.merchant_feed.read_merchant_feed",
-        "node.parsing.html_text.read_records",
+        "node.parsing.xml_records.read_records",
     ),
     _filed("track", read_trips, (_TRACK.encode(), *_WAYS), ".csv"),
     _filed("track-gz", read_trips, (gzip.compress(_TRACK.encode(), mtime=0),), ".csv.gz"),
