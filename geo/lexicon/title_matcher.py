@@ -279,7 +279,7 @@ class Adverts:
         return Found(self.things(name), *self._guess_category(name))
 
     def things(self, name: str) -> dict[str, float]:
-        """Return the candidate product IDs for the title `name` with their confidences, best first."""
+        """Map the candidate product IDs for the title `name` to confidences, highest first."""
         listed = self._listed
         name_words = words(name)
         key, written = "".join(map(stem, name_words)), "".join(name_words)

@@ -107,7 +107,7 @@ class Market:
         self.is_shunned: Callable[[bytes], bool] = lambda _author: False
         """Returns whether an author is blocked. Call `shun` after the result has changed."""
         self.left_out: frozenset[bytes] = frozenset()
-        """The original IDs (from before any edits) of the listings to hide."""
+        """The original IDs (from before any edits) of listings that are not added to the books."""
         self.own_devices: Callable[[], frozenset[bytes]] = lambda: frozenset({chains.author})
         """Returns the keys of the user's devices, whose listings must not match each other."""
         self._fulltext = WordSearch(words_path, chains)
@@ -120,7 +120,10 @@ class Market:
         self._missing_from_snapshot: tuple[list[LotPlace], list[LotPlace]] | None = None
         """The chain positions of the open offers and requests that the adopted snapshot lacks."""
         self.on_lot = Callbacks[Callable[[BookLot], None]]()
-        """Callbacks for each listing that is newly added to an order book."""
+        """Callbacks for listings that are added to an order book.
+
+        They are not called for listings that arrive by bulk sync or are loaded with a snapshot.
+        """
         self.changed = ChangedLots()
         """Notifies subscribers when a listing in a book changes its quantity or is removed."""
         chains.on_records(self._on_records)
@@ -436,9 +439,10 @@ class Market:
     ) -> list[FoundLot]:
         """Return nearby listings with their distances in metres, nearest or newest first.
 
-        A listing is nearby if it is within `radius_m` of the user or within its author's own travel
-        radius. `within_m` is a hard limit on the distance, and `cell` selects the listings shown in
-        that map cell. At most `SHOWN_SCAN_MAX` listings are examined. See `LotQuery` for the other
+        The result covers listings within `radius_m` of the user or within their author's own travel
+        radius, and may include some that are farther away. `within_m` is a hard limit on the
+        distance. `radius_m` is ignored if `own` is True, or if `cell` selects the listings shown in
+        one map cell. At most `SHOWN_SCAN_MAX` listings are examined. See `LotQuery` for the other
         filters.
         """
         category_filter = self.meanings.asked(category) if category else None
@@ -461,7 +465,8 @@ class Market:
     ) -> list[FoundLot]:
         """Search nearby listings for `text`, and return them with their distances, best first.
 
-        The filters are those of `near`. Results come in this order:
+        The filters are those of `near`, except that the travel radius is checked exactly and also
+        applies with `own` or `cell`. Results come in this order:
 
         1. Listings with all the words in their name, brand, category or description, in any order.
            The last word may be a prefix. Relevance and closeness are weighted equally.
@@ -516,13 +521,22 @@ class Market:
         return lot
 
     def own(self, *sides: Side) -> list[BookLot]:
-        """Return this device's listings that have a quantity left, requests first, then by ID."""
+        """Return this device's listings on the given `sides` that have a quantity left.
+
+        Requests come before offers, and each group is sorted by ID.
+        """
         author = self._chains.author
         own_lots = (lot for side in sides for lot in self._books[side].by(author) if lot.remaining)
         return sorted(own_lots, key=lambda lot: (lot.side is Side.OFFER, lot.id))
 
     def matches(self, lot_id: bytes | None, limit: int) -> list[Match]:
-        """Return the best matches of a listing, or of all own listings if `lot_id` is None."""
+        """Return up to `limit` of the best matches of a listing.
+
+        If `lot_id` is None, returns the best matches across all of this device's listings.
+
+        Raises:
+            RefusedError: `lot_id` is not in either order book.
+        """
         return best_matches([*self.each_matches(lot_id, limit)], limit)
 
     def each_matches(self, lot_id: bytes | None, limit: int) -> Iterator[list[Match]]:
@@ -562,8 +576,8 @@ class Market:
     def suggested(self, lot_id: bytes | None) -> dict[tuple[bytes, bytes], int]:
         """Suggest how to split contested offers, as a quantity per (offer ID, request ID).
 
-        Covers the listing `lot_id` and its competitors, or all of this device's listings and their
-        competitors if it is None.
+        Covers the listing `lot_id` and its competitors. If `lot_id` is None, covers up to
+        `SUGGEST_OWN_MAX` of this device's listings and their competitors.
         """
         return shared_out(self.rivals(lot_id))
 

@@ -42,7 +42,7 @@ def epc_code(name: str, iban: str, cents: int, words: str) -> str | None:
     """Return the QR code payload for a SEPA credit transfer (EPC069-12, version 002, UTF-8).
 
     Args:
-        name: the payee's name, truncated to 70 characters.
+        name: the payee's name, truncated to at most 70 characters.
         iban: the payee's account.
         cents: the amount in euro cents.
         words: the payment reference, truncated to at most 140 characters.

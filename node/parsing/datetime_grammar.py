@@ -113,9 +113,10 @@ class Span(NamedTuple):
 def read_moment(plain: str, now: Now) -> int | None:
     """Parse a point in time and return it in Unix milliseconds, or None if not recognised.
 
-    A day or other range resolves to its last millisecond. With "before", as in "before saturday",
-    it resolves to the last millisecond before the range starts. A duration such as "5 weeks" is
-    counted from `now`.
+    A day or other range resolves to its end, which for a day is its last millisecond. With
+    "before", as in "before saturday", it resolves to the last millisecond before the range starts.
+    A duration such as "5 weeks" is counted from `now`. Errors from `read_days` and `span_of`
+    propagate.
     """
     is_before = plain.startswith("before ")
     until = _UNTIL.fullmatch(plain)

@@ -85,6 +85,7 @@ def read_days(text: str, today: date, *, month_first: bool | None = None) -> Day
             is still to come.
         UsageError: the weekday does not match the date, as in "monday 25 December" when that is a
             Friday.
+        ValueError: an ISO date or a date with a month name does not exist, such as "31 february".
     """
     if re.fullmatch(r"[0-9]{4}-[0-9]{2}-[0-9]{2}", text):
         return _single_day(date.fromisoformat(text))

@@ -97,9 +97,10 @@ def parse_gtin(text: str, *, padded: bool = False) -> str:
 
 
 def _expand_upc_e(digits: str) -> str | None:
-    """Expand a UPC-E code to the first 11 digits of its UPC-A form, or return None if not UPC-E.
+    """Expand a UPC-E code to the first 11 digits of its UPC-A form.
 
-    A UPC-E code starts with 0, which a GTIN-8 never does. Its last digit is the check digit of the
+    Returns None if `digits` has eight or more significant digits: a UPC-E code starts with 0, which
+    a GTIN-8 never does. The caller must verify the last digit, which is the check digit of the
     expanded form (sections 2.1.3.3 and 7.10).
     """
     significant = digits.lstrip("0")

@@ -17,7 +17,7 @@ Longitude = Annotated[float, Meta(ge=-180, le=180)]
 
 
 def plain(value: Any) -> Any:
-    """Return a JSON-serialisable copy of `value`, recursively converting bytes to hex."""
+    """Return `value` with bytes converted to hex for JSON, recursing into lists and dicts."""
     match value:
         case bytes():
             return value.hex()

@@ -61,7 +61,10 @@ FIELDS: Final = (
     LotField("radius_m", "distance", "radius", "radius_m"),
     LotField("text", "text", "text", "text", label="text"),
 )
-"""All the fields of a listing except name, amount and price, which are handled together."""
+"""The fields of a listing that are imported, exported and displayed generically.
+
+The name, amount, unit and price are handled separately, as are the photos and the linked item.
+"""
 COLUMNS: Final = tuple(dict.fromkeys(field.column for field in FIELDS if field.column))
 MOMENTS: Final = tuple(field.name for field in FIELDS if field.kind == "moment")
 

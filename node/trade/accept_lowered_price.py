@@ -89,8 +89,9 @@ class LoweredPriceAcceptor:
     async def prepare(self, trade: Trade) -> None:
         """Prepare to accept a proposal, or send a quote instead if the price has been lowered.
 
-        If the price is not lower, `OwnOffers.give_back` moves stock back to the offer version that
-        the proposal references.
+        A quote is sent only for a single-lot trade whose edited offer has enough stock left.
+        Otherwise `OwnOffers.give_back` moves stock back to the offer version that the proposal
+        references.
 
         Raises:
             LoweredPriceError: the offer is cheaper now, and the lower price has been quoted.

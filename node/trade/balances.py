@@ -71,7 +71,10 @@ def debts_in(
     is_put_off: bool = False,
     refunds: Mapping[bytes, int] = MappingProxyType({}),
 ) -> Iterator[Debt]:
-    """Yield the unconfirmed payments and the refunds owed in a trade, unless it is disputed.
+    """Yield the unconfirmed payments and the refunds owed in a trade.
+
+    Yields nothing unless the trade is CONFIRMED, is in one of the `COUNTED` states, or `is_put_off`
+    is set. A payment is included once its goods have been committed or handed over.
 
     Args:
         trade: the current state of the trade.
