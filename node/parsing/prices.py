@@ -115,7 +115,7 @@ def parse_price(
     money = find_money(plain)
     if money is None:
         raise UsageError(_('"{text}" is not a price', text=shown(text)), _FORMAT_HINT)
-    per = _for_what(plain, money, measure)
+    per = _parse_price_quantity(plain, money, measure)
     is_zero = not money.number.strip("0.,")
     currency = _currency(money, default_currency or ("EUR" if is_zero else None))
     if mark is None and isinstance(per, TypedAmount) and per.unit not in (Unit.PIECE, Unit.SEAT):
@@ -123,7 +123,7 @@ def parse_price(
     return TypedPrice(_minor_units(money, currency, mark), currency, per)
 
 
-def _for_what(
+def _parse_price_quantity(
     plain: str, money: Money, measure: Measure | None
 ) -> TypedAmount | Literal["all"] | None:
     """Parse the quantity that a price is for from the words around the sum, as in "per l".

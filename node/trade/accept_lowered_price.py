@@ -105,14 +105,15 @@ class LoweredPriceAcceptor:
 
         Returns False if too little stock is left. A valid quote for that price is not repeated.
         """
-        proposed, now_ms = self._asked(trade), self._clock()
+        proposed, now_ms = self._single_lot_terms(trade), self._clock()
         total = None if proposed is None else self.now_minor(proposed)
         if proposed is None or total is None or total >= proposed.total_minor:
             return False
         lot, proposal = (
-            self._chains.reader.record(entry_id) for entry_id in (self._now(trade), trade.id)
+            self._chains.reader.record(entry_id)
+            for entry_id in (self._latest_offer_id(trade), trade.id)
         )
-        stock = self._chains.reader.lot(self._now(trade))
+        stock = self._chains.reader.lot(self._latest_offer_id(trade))
         if lot is None or proposal is None or stock is None or stock.remaining < proposed.amount:
             return False
         sent_quotes = self._lower_quotes(trade)
@@ -177,7 +178,7 @@ class LoweredPriceAcceptor:
         if proposal is None or proposal.entry.body.type != EntryType.PROPOSE:
             return
         old_trade = self._trade_service.trade(message.about)
-        old_terms, leg = self._asked(old_trade), old_trade.legs[0]
+        old_terms, leg = self._single_lot_terms(old_trade), old_trade.legs[0]
         old_offer, new_offer = (
             self._chains.reader.record(lot_id) for lot_id in (leg.lot, quote.lot)
         )
@@ -234,12 +235,12 @@ class LoweredPriceAcceptor:
             and message.body.text is None
         ]
 
-    def _asked(self, trade: Trade) -> LotTerms | None:
+    def _single_lot_terms(self, trade: Trade) -> LotTerms | None:
         terms = terms_in(self._chains, trade)
         is_single = terms is not None and len(trade.legs) == len(terms.lots) == 1
         return terms.lots[0] if terms is not None and is_single else None
 
-    def _now(self, trade: Trade) -> bytes:
+    def _latest_offer_id(self, trade: Trade) -> bytes:
         """Return the id of the latest version of the offer that `trade` references."""
         return self._offers.newest(trade.legs[0].lot)
 

@@ -250,9 +250,9 @@ class Rules:
             signature = None  # `read_rules` below handles the cause
         if signature is None or signature != self._file_signature:
             try:
-                self._keep(read_rules(self._path), None)
+                self._set_rules(read_rules(self._path), None)
             except ConfigError as error:
-                self._keep(RulesText(), error)
+                self._set_rules(RulesText(), error)
         self._file_signature = signature
         return self._rules
 
@@ -261,11 +261,11 @@ class Rules:
         self.all()
         return self._error
 
-    def _keep(self, rules: RulesText, wrong: ConfigError | None) -> None:
+    def _set_rules(self, rules: RulesText, error: ConfigError | None) -> None:
         # Log each error once, not on every evaluation of the rules.
-        if wrong is not None and str(wrong) != str(self._error):
-            log.warning("none of your rules counts now: %s %s", wrong.message, wrong.hint)
-        self._rules, self._error = rules, wrong
+        if error is not None and str(error) != str(self._error):
+            log.warning("none of your rules counts now: %s %s", error.message, error.hint)
+        self._rules, self._error = rules, error
 
     def accepts(self, trade: Trade) -> bool:
         """Return whether each of our lots in a proposal matches some `[[accept]]` rule.

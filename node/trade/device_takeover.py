@@ -186,28 +186,28 @@ class DeviceTakeover:
             await self._wakeup.wait()
 
     async def _take_quotes(self) -> None:
-        for quote, old_trade in list(self._renewed()):
+        for quote, old_trade in list(self._takeover_quotes()):
             try:
                 await self._take_quote(quote, old_trade)
             except RefusedError as error:
                 # One unavailable offer must not block the replacement of other trades.
                 log.info("trade %s is not agreed anew: %s", old_trade.id.hex()[:12], error)
 
-    async def _take_quote(self, quote: Quote, before: Trade) -> None:
-        new_trade = self._find_own_proposal(quote.lot, before.propose.at_ms)
+    async def _take_quote(self, quote: Quote, old_trade: Trade) -> None:
+        new_trade = self._find_own_proposal(quote.lot, old_trade.propose.at_ms)
         if new_trade is None:
             new_trade = await self._trade_service.propose(
                 quote.lot,
                 quote.amount,
-                handover_until_ms=before.legs[0].handover_until_ms,
+                handover_until_ms=old_trade.legs[0].handover_until_ms,
                 quoted_minor=quote.total_minor,
             )
-            if (request := self._fulfilled_requests.request_of(before.id)) is not None:
+            if (request := self._fulfilled_requests.request_of(old_trade.id)) is not None:
                 self._fulfilled_requests.note(request, new_trade.id, 1)
-        elif TradeState.CONFIRMED is before.state is new_trade.state:
-            await self._trade_service.cancel(before.id)
+        elif TradeState.CONFIRMED is old_trade.state is new_trade.state:
+            await self._trade_service.cancel(old_trade.id)
 
-    def _renewed(self) -> Iterator[tuple[Quote, Trade]]:
+    def _takeover_quotes(self) -> Iterator[tuple[Quote, Trade]]:
         """Yield each received quote that repeats a trade with a revoked seller, and that trade."""
         now_ms = self._clock()
         for message in self._messenger.heard(MessageKind.QUOTE):
