@@ -73,8 +73,9 @@ class ProposalAcceptor:
     def refusal(
         self, trade: Trade, *, if_freed: bool = False, if_vouched: bool = False
     ) -> RefusedError | None:
-        """Return the error that accepting `trade` would raise now, or None if it would succeed.
+        """Return the error that the checks for accepting `trade` would raise now, or None.
 
+        Whether it is this device's turn is not checked, and the `prepare` hook is not run.
         `if_freed` assumes that all stock reserved for other buyers has been released, and
         `if_vouched` assumes that the buyer is trusted. For a trade of another of the user's
         devices, only the amounts are checked.
@@ -121,8 +122,9 @@ class ProposalAcceptor:
         The stock comes from the exact offer versions that the proposal references.
 
         Raises:
-            RefusedError: it is not this device's turn, the terms do not match the offers, or too
-                little stock is left.
+            RefusedError: it is not this device's turn, the response deadline has passed, the terms
+                do not match the offers, too little stock is left, or the buyer would exceed a
+                per-person limit.
         """
         leg_numbers = [step.number for step in self._handovers.mine(trade, EntryType.RESERVE)]
         if not leg_numbers:

@@ -301,7 +301,10 @@ class Endings:
         self._moved.set()
 
     def _unavailable_ending(self, trade: Trade) -> Ending | None:
-        """Return a "gone" failure if a seller no longer has the requested amount, or else None."""
+        """Return a "gone" failure if a seller no longer has the requested amount, or else None.
+
+        Our own offers, and offers that were replaced by an edited version, are skipped.
+        """
         for leg in trade.legs:
             stock = self._chains.reader.lot(leg.lot)
             if leg.lister in (None, self._chains.author) or stock is None:

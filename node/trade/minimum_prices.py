@@ -1,9 +1,10 @@
 """Reserve prices: the secret minimum that the user would accept for one of their offers.
 
-If a bid reaches the minimum, the node automatically answers with a quote at the bid price, and
-the buyer can then propose at that price. It does this only for each bidder's first bid on an
-offer, and only for bidders whom the user knows directly. Otherwise someone could discover the
-minimum by bidding repeatedly or with many keys. All other bids wait for the user.
+If a bid reaches the minimum, the node automatically answers with a quote at the bid price, or at
+the asking price if that is lower. The buyer can then propose at that price. The node does this only
+for each bidder's first bid on an offer, and only for bidders whom the user knows directly.
+Otherwise someone could discover the minimum by bidding repeatedly or with many keys. All other bids
+wait for the user.
 """
 
 from __future__ import annotations
@@ -43,9 +44,12 @@ A larger number may be an attempt to discover the minimum price.
 
 
 class LowestPrice(msgspec.Struct, frozen=True):
-    """The secret minimum price of an offer: `minor` currency units per `per_amount` of goods.
+    """The secret minimum price of an offer.
 
     Attributes:
+        lot: the id of the offer.
+        minor: the price in minor currency units, such as cents.
+        per_amount: the quantity that the price is for, in the offer's unit.
         bidders: the devices that have already bid. Their further bids are left for the user to
             answer.
     """
@@ -88,7 +92,7 @@ class LowestPrices:
         talk.on_heard(self._on_message)
 
     def keep(self, lot: bytes, minor: int, per_amount: int) -> None:
-        """Set the minimum price of our offer `lot` to `minor` currency units per `per_amount`.
+        """Set the minimum price of our offer `lot`, in minor units per `per_amount` of goods.
 
         Raises:
             RefusedError: the offer is not ours, or too many offers have a minimum price.

@@ -64,7 +64,10 @@ class PendingRatings:
         self._file.write(dict(list(ratings.items())[-RATINGS_KEPT_MAX:]))
 
     def shown(self, trade: Trade) -> Json | None:
-        """Return the unpublished rating for a trade as API JSON, or None if there is none."""
+        """Return the stored rating for a trade as API JSON while it waits to be published.
+
+        Returns None if no rating is stored, or if the trade no longer makes it wait.
+        """
         rating = self._file.read().get(trade.id.hex())
         return (
             {"stars": rating[0], "text": rating[1]} if rating and self._must_wait(trade) else None

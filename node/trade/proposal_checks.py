@@ -55,6 +55,8 @@ _DECLINE_HINT: Final = "Decline with `passby cancel`."
 def check_amount(offer: Offer, amount: int, remaining: int) -> None:
     """Check that `amount` can be taken from an offer that has `remaining` units left.
 
+    Taking all of the remaining stock is exempt from the minimum and the step size.
+
     Raises:
         RefusedError: the amount exceeds the stock or the per-person limit, is below the minimum, or
             does not fit the offer's step size.
@@ -146,7 +148,11 @@ def check_terms(
 
 
 def check_left(chains: Chains, trade: Trade, free: Callable[[bytes], int]) -> None:
-    """Raise `RefusedError` if the amount of any unreserved lot, of any seller, is unavailable."""
+    """Apply `check_amount` to each unreserved lot of a trade, whoever its seller is.
+
+    `free` returns the available quantity of an offer. Offers that have not been synced yet are
+    skipped.
+    """
     for leg in trade.legs:
         record = chains.reader.record(leg.lot)
         if record is not None and not leg.reserves:

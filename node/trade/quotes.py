@@ -174,8 +174,9 @@ class Quotes:
     def follow(self, old: bytes, new: bytes) -> None:
         """After an offer is edited, quote its `new` version to buyers with proposals for `old`.
 
-        Each buyer with an unanswered proposal is quoted the proposed amount at the current price.
-        At most `ASKED_TOLD_MAX` buyers are sent a quote.
+        Up to `ASKED_TOLD_MAX` unanswered proposals are quoted their amount at the current price. A
+        proposal is skipped if it has several lots, or if the new version has another unit, is
+        swap-only, excludes that buyer or does not allow the amount.
         """
         lot, now_ms = self._chains.reader.record(new), self._clock()
         if lot is None or lot.entry.body.type != EntryType.OFFER:
@@ -286,7 +287,7 @@ class Quotes:
         }
 
     def unanswered(self) -> list[Message]:
-        """Return the received bids that were neither rejected nor answered by a later quote."""
+        """Return those of `bids` that were neither rejected nor answered by a later quote."""
         last_quote_ms: dict[tuple[bytes, bytes], int] = {}
         for message in self._messenger.said(MessageKind.QUOTE):
             if isinstance(message.body, Quote):

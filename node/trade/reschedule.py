@@ -116,7 +116,7 @@ class Rescheduler:
         return None if newest[1] == self.agreed_until_ms(trade) else newest
 
     def agreed_until_ms(self, trade: Trade) -> int | None:
-        """Return the latest deadline on which all parties agreed (Unix ms), or None if none.
+        """Return the deadline that all parties most recently agreed on (Unix ms), or None.
 
         An agreed deadline stays in force until all parties agree on another.
         """

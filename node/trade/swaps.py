@@ -107,9 +107,10 @@ def swaps(chains: Chains, market: Market, limit: int) -> list[Swap]:
 
 
 def each_swaps(chains: Chains, market: Market) -> Iterator[list[Swap]]:
-    """Yield the possible swaps in batches, one for each swap wish of each of the user's offers.
+    """Yield the possible swaps in batches, one per `swap` element of this device's offers.
 
-    Pass the batches to `nearest_swaps` to merge and rank them.
+    At most `SWAPS_LOOKED_AT` of the user's offers are examined. Pass the batches to `nearest_swaps`
+    to merge and rank them.
     """
     own_offers = market.near(Side.OFFER, own=True, radius_m=DEFAULT_RADIUS_M, limit=SWAPS_LOOKED_AT)
     for own_offer in (lot for lot, _ in own_offers if lot.author == chains.author):

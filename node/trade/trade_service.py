@@ -126,15 +126,17 @@ class TradeService:
     def on_back(self, again: OfferAgain, is_offered_again: Callable[[Leg], bool]) -> None:
         """Set the callbacks for relisting returned goods.
 
-        `again` relists goods whose original offer has ended, and `is_offered_again` returns whether
-        a leg's returned goods have been dealt with.
+        `again` relists goods whose original offer has ended or been replaced, and
+        `is_offered_again` returns whether a leg's returned goods have been dealt with.
         """
         self._relist, self._steps.is_offered_again = again, is_offered_again
 
     def on_asked(self, accepts: Callable[[Trade], bool]) -> None:
         """Register a predicate that selects proposals to accept without prompting the user.
 
-        A proposal is accepted if any registered predicate returns True.
+        A proposal is accepted if any registered predicate returns True, provided that it passes the
+        usual checks and none of our offers in it is restricted to other buyers (see
+        `is_kept_from`).
         """
         self._auto_accept_checks.append(accepts)
 
@@ -417,7 +419,7 @@ class TradeService:
     async def receive(
         self, trade_id: bytes, amount: int | None, check: TradeCheck | None = None
     ) -> Trade:
-        """Write the receipt for the goods: for all that was handed over, or for `amount`."""
+        """Write goods receipts for everything handed over, or for `amount` of the first lot."""
         return await self._run_step(
             trade_id,
             lambda trade: self._handovers_for_receipts(trade).receive(trade, amount),
@@ -427,7 +429,7 @@ class TradeService:
     async def paid(
         self, trade_id: bytes, amount_minor: int | None, check: TradeCheck | None = None
     ) -> Trade:
-        """Write the receipt for the payment: for the full price, or for `amount_minor`."""
+        """Write money receipts for the full price, or for `amount_minor` on the first lot."""
         return await self._run_step(
             trade_id,
             lambda trade: self._handovers_for_receipts(trade).paid(trade, amount_minor),
@@ -440,9 +442,12 @@ class TradeService:
         """Leave a trade by withdrawing, declining, releasing the stock or calling it off.
 
         Calling off a trade after committing to it is not a breach, but it leaves a public mark.
+        Does nothing if this device has already written a cancel entry and has nothing left to
+        release.
 
         Raises:
-            RefusedError: the goods have been handed over, or may have been.
+            RefusedError: the trade has otherwise ended, or the goods have been handed over or may
+                have been.
         """
         return await self._run_step(trade_id, lambda trade: self._leave(trade, text), check)
 
