@@ -102,7 +102,7 @@ class Endings:
         self._events = events
         self._ended: dict[bytes, Ending] = {}
         """The recent failures by trade id, in the order in which they were detected."""
-        self._asked: dict[bytes, _PendingProposal] = {}
+        self._pending_proposals: dict[bytes, _PendingProposal] = {}
         self.on_ended = Callbacks[Callable[[Ending], None]]()
         """Callbacks for each failure as it is detected, including old ones after a restart."""
         self._moved = trio.Event()
@@ -126,7 +126,7 @@ class Endings:
         selected = sorted(ranked, key=lambda row: row[:2])[:ENDINGS_SHOWN_MAX]
         return [ending for _, _, ending in sorted(selected, key=lambda row: row[1])]
 
-    def _tell(self, ending: Ending) -> None:
+    def _report(self, ending: Ending) -> None:
         previous = self._ended.pop(ending.trade, None)
         if previous is not None and not self._is_new_information(ending, previous):
             self._ended[ending.trade] = previous
@@ -169,17 +169,17 @@ class Endings:
             previous = self._ended.get(trade.id)
             if previous is not None and previous.why == "unanswered":
                 del self._ended[trade.id]  # it only seemed expired because the clock was fast
-            if trade.taker == self._chains.author and trade.id not in self._asked:
-                self._asked[trade.id] = _PendingProposal(
+            if trade.taker == self._chains.author and trade.id not in self._pending_proposals:
+                self._pending_proposals[trade.id] = _PendingProposal(
                     trade, self._unavailable_ending(trade) is None
                 )
-                while len(self._asked) > TRADES_WATCHED_MAX:
-                    del self._asked[next(iter(self._asked))]
+                while len(self._pending_proposals) > TRADES_WATCHED_MAX:
+                    del self._pending_proposals[next(iter(self._pending_proposals))]
             return
-        self._asked.pop(trade.id, None)
+        self._pending_proposals.pop(trade.id, None)
         ending = self._ending(trade)
         if ending is not None:
-            self._tell(ending)
+            self._report(ending)
         elif trade.state in OPEN_STATES:
             # The goods were reported as gone, but the trade is going ahead after all.
             self._ended.pop(trade.id, None)
@@ -280,7 +280,7 @@ class Endings:
             await self._moved.wait()
             await trio.sleep(LOT_SETTLES_S)
             self._moved = trio.Event()
-            for trade_id, pending in list(self._asked.items()):
+            for trade_id, pending in list(self._pending_proposals.items()):
                 # The missing stock may have been reserved for this very trade. On a slow machine,
                 # the trade service reports the acceptance only seconds later, after computing the
                 # handover codes.
@@ -290,11 +290,11 @@ class Endings:
                 if ending is None:
                     self._ended.pop(trade_id, None)
                 elif pending.was_there:
-                    self._tell(ending)
+                    self._report(ending)
                 pending.was_there = ending is None
 
     def _on_records(self, records: Sequence[Record]) -> None:
-        if self._asked and any(record.entry.body.stock for record in records):
+        if self._pending_proposals and any(record.entry.body.stock for record in records):
             self._moved.set()
 
     async def _on_bulk_ingest(self, _places: Places) -> None:

@@ -53,7 +53,7 @@ class FulfilledRequests:
         self._market = market
         self._clock = clock
         self._close_lock = trio.Lock()
-        self._moved: set[bytes] = set()
+        self._trades_to_check: set[bytes] = set()
         """Ids of trades that may have completed their request and need to be checked."""
         self._wakeup = trio.Event()
 
@@ -64,7 +64,7 @@ class FulfilledRequests:
         closed.
         """
         if any(leg.goods_receipt for leg in trade.legs) and self.request_of(trade.id) is not None:
-            self._moved.add(trade.id)
+            self._trades_to_check.add(trade.id)
             self._wakeup.set()
 
     async def run(self) -> None:
@@ -73,14 +73,14 @@ class FulfilledRequests:
             await trio.sleep(BOOKS_REST_S)
         while True:
             self._wakeup = trio.Event()
-            for trade in sorted(self._moved):
+            for trade in sorted(self._trades_to_check):
                 try:
                     await self.see_goods(trade)
                 except LocalError as error:
                     log.warning("a fulfilled request stays open for now: %s", error)
                     break
-                self._moved.discard(trade)
-            with trio.move_on_after(FULFILLED_AGAIN_S if self._moved else float("inf")):
+                self._trades_to_check.discard(trade)
+            with trio.move_on_after(FULFILLED_AGAIN_S if self._trades_to_check else float("inf")):
                 await self._wakeup.wait()
 
     def own(self, request: bytes) -> BookLot | None:

@@ -44,7 +44,7 @@ class PendingRatings:
         self._file = PrivateFile[_StoredRatings](path, _StoredRatings, {})
         self._chains = chains
         self._clock = clock
-        self._moved = trio.Event()
+        self._wakeup = trio.Event()
 
     async def give(self, trade_id: bytes, stars: int, text: str | None) -> None:
         """Publish a rating for a trade, or store it for later if the trade is still finishing.
@@ -75,7 +75,7 @@ class PendingRatings:
 
     def see_trade(self, trade: Trade) -> None:
         if trade.id.hex() in self._file.read():
-            self._moved.set()
+            self._wakeup.set()
 
     async def run(self) -> None:
         """Publish stored ratings as their trades finish, until cancelled.
@@ -83,17 +83,17 @@ class PendingRatings:
         A rating is dropped if its trade can no longer be rated, for example because of a dispute.
         """
         while True:
-            self._moved, wait_s = trio.Event(), float("inf")
+            self._wakeup, wait_s = trio.Event(), float("inf")
             try:
                 for trade_id in list(self._file.read()):
-                    await self._look(trade_id)
+                    await self._publish_if_ready(trade_id)
             except LocalError as error:
                 log.warning("a rating stays at home for now: %s", error)
                 wait_s = RATINGS_AGAIN_S
             with trio.move_on_after(wait_s):
-                await self._moved.wait()
+                await self._wakeup.wait()
 
-    async def _look(self, trade_id: str) -> None:
+    async def _publish_if_ready(self, trade_id: str) -> None:
         try:
             trade = fold_of(self._chains, bytes.fromhex(trade_id), self._clock())
             if self._must_wait(trade) or trade_id not in self._file.read():

@@ -133,14 +133,14 @@ def check_terms(
     if terms is None:
         raise RefusedError("What they ask for has not arrived, or is not theirs.")
     promised = quoted or {}
-    available = free or partial(_left, chains)
+    available = free or partial(_remaining_stock, chains)
     offers = [
         (leg.lot, _checked_offer(chains, trade, leg, promised, available), leg.amount)
         for leg in trade.legs
     ]
     totals = {**swap_totals(chains, trade), **promised}
     expected = at_quoted(terms_of(offers, trade.propose.at_ms, None), totals)
-    if not _agree(trade, chains.author, terms, expected):
+    if not _terms_match(trade, chains.author, terms, expected):
         raise RefusedError(
             "The terms differ from what the offer says.",
             "Decline with `passby cancel`, and offer anew if the price has changed.",
@@ -178,7 +178,7 @@ def _check_times_and_parties(chains: Chains, trade: Trade, now_ms: int) -> None:
         )
 
 
-def _left(chains: Chains, lot: bytes) -> int:
+def _remaining_stock(chains: Chains, lot: bytes) -> int:
     stock = chains.reader.lot(lot)
     return stock.remaining if stock else 0
 
@@ -219,16 +219,16 @@ def _checked_offer(
     return offer
 
 
-def _agree(trade: Trade, me: bytes, terms: Terms, asked: Terms) -> bool:
+def _terms_match(trade: Trade, me: bytes, terms: Terms, expected: Terms) -> bool:
     """Return whether `terms` equal `asked`, ignoring the prices of other sellers' lots."""
-    if len(terms.lots) != len(asked.lots):
+    if len(terms.lots) != len(expected.lots):
         return False
     return all(
         proposed == required
         if leg.lister == me
         else (proposed.lot, proposed.amount, proposed.unit)
         == (required.lot, required.amount, required.unit)
-        for leg, proposed, required in zip(trade.legs, terms.lots, asked.lots, strict=True)
+        for leg, proposed, required in zip(trade.legs, terms.lots, expected.lots, strict=True)
     )
 
 

@@ -140,7 +140,7 @@ class TradeService:
         """
         self._auto_accept_checks.append(accepts)
 
-    def _tell(self, trade: Trade) -> None:
+    def _notify_trade(self, trade: Trade) -> None:
         for callback in self.on_trade:
             callback(trade)
 
@@ -495,7 +495,7 @@ class TradeService:
     async def run(self) -> None:
         """Take automatic trade steps as entries arrive and deadlines pass, until cancelled."""
         for trade in reversed(self.trades()):
-            self._tell(trade)
+            self._notify_trade(trade)
             self._open.take_up(trade)
         while True:
             for trade_id in self._open.due():
@@ -520,7 +520,7 @@ class TradeService:
                 log.exception("a bug in trade %s", trade_id.hex())
                 self._open.forget(trade_id)
                 return
-        self._tell(trade)
+        self._notify_trade(trade)
         self._open.looked_at(trade, self._held_until_ms(trade))
 
     async def _take_automatic_step(self, trade: Trade) -> bool:
