@@ -120,7 +120,7 @@ class LifeStep(msgspec.Struct, frozen=True):
 
     @property
     def said(self) -> Product | Detail | None:
-        """The event's decoded payload, or None if the payload is withheld."""
+        """The event's decoded payload, or None if withheld. Raises RemoteError if it is invalid."""
         if self.payload is None:
             return None
         if self.event.kind in DESCRIBING:

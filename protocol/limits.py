@@ -93,7 +93,7 @@ LIFE_EVENT_MAX: Final = 256
 Four refs and two hashes take 204 bytes.
 """
 LIFE_STEPS_MAX: Final = 4096
-"""Maximum number of events in an item's history: one per day for eleven years."""
+"""Maximum number of events in an item history from a peer: one per day for eleven years."""
 THING_HISTORY_MAX: Final = 2 * 2**20
 """Maximum size in bytes of an item's history as a peer sends it.
 
@@ -277,7 +277,7 @@ Each takes 200 bytes of memory, or 3 MiB in total.
 PEER_HEADS_MAX: Final = 65_536
 """Maximum number of a peer's chain heads that are tracked and can be referenced by position.
 
-Further authors are ignored until some are forgotten.
+Heads of further authors are compared with ours when they arrive, but are not remembered.
 """
 SCOPES_MAX: Final = 256
 """Maximum number of SCOPE frames that a peer may send in one sync session.
@@ -339,7 +339,7 @@ C2SP requires room for 16 signatures, which may take 5 kB each.
 NOTE_SIGNATURES_MAX: Final = 64
 """Maximum number of signature lines in a signed note. Each from a known key must be verified."""
 KEY_NAME_MAX: Final = 255
-"""Maximum length of a key name in a signed note.
+"""Maximum length in bytes of a key name in a signed note.
 
 C2SP's newer cosignature formats store the length in one byte.
 """

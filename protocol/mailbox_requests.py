@@ -149,6 +149,8 @@ def encode_fetch(owner: bytes) -> bytes:
 def parse_request(data: bytes, holder: str) -> MailRequest:
     """Parse a mailbox request received by the node with the peer id `holder`.
 
+    `data` is the request without its length prefix.
+
     Raises:
         RemoteError: the request is malformed, or contains an invalid key or signature.
     """
@@ -202,6 +204,8 @@ def encode_answer(status: MailStatus, receipt: bytes = b"") -> bytes:
 
 def parse_answer(answer: bytes, receipt: bytes) -> MailStatus:
     """Parse a mailbox's response about the message whose receipt is `receipt`.
+
+    `answer` is the response without its length prefix.
 
     Raises:
         RemoteError: the response is malformed, or reports TAKEN or REFUSED without that receipt.

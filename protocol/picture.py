@@ -168,10 +168,10 @@ def _check_frame(segment: bytes, side_max: int) -> None:
 
 
 def plain_jpeg(data: bytes) -> bytes:
-    """Strip a JPEG of all metadata, such as location, time, camera and comments.
+    """Strip a baseline JPEG of all metadata, such as location, time, camera and comments.
 
     Raises:
-        RemoteError: the JPEG is malformed.
+        RemoteError: the JPEG is malformed, has several scans, or has data after its end marker.
     """
     image_markers = (_SOF0, *_TABLES, _SOS)
     return b"".join(

@@ -242,13 +242,15 @@ def joined(data: bytes, chosen: Sequence[RecordPlace]) -> bytes:
 #     STATEMENT = (uvarint length ‖ statement) x 1..64     root statements outside any chain
 #     ASK       = id b32 x 1..256                          entries that are stored only in part
 #     PAYLOAD   = (id b32 ‖ signature b64 ‖ uvarint m ‖ (salt b16 ‖ payload)[m]) x 1..32
-#                                                          in the order of the ASK, with m = 0 for
-#                                                          no
-#                                                          payload and zeros for an unknown entry
-#     PROOF     = part u8 ‖ parts u8 ‖ bytes               part of a proof, see `ledger.fraud_proof`
+#     PROOF     = part u8 ‖ parts u8 ‖ bytes               part of a proof (`ledger.fraud_proof`)
+#     HOPS      = (author b32 ‖ hops u8) x 1..1024         the sender's distance from authors
+#     AWAIT     = (author b32 ‖ from u32 ‖ to u32) x 1..1024        a WANT for future entries
 #
-# A node sends them only if both peers have set the bit. The parsers here do not verify statements
-# or check payloads against their entries.
+# PAYLOAD answers in the order of the ASK, with m = 0 for a missing payload and a signature of zeros
+# for an unknown entry.
+#
+# A node sends these messages only if both peers have set the bit. The parsers here do not verify
+# statements or check payloads against their entries.
 
 
 class Feature(IntFlag):
@@ -484,7 +486,8 @@ class Wants(msgspec.Struct, frozen=True):
 class Awaits(msgspec.Struct, frozen=True):
     """Sync message that requests ranges of entries which may not exist yet.
 
-    Each request stays open until its last entry exists and has been sent.
+    A request stays open until its last entry has been sent. The peer may end it early with END if
+    entries that were written together extend past the range.
     """
 
     wants: tuple[Want, ...]
@@ -554,7 +557,7 @@ class Done(msgspec.Struct, frozen=True):
 
 
 class Unknown(msgspec.Struct, frozen=True):
-    """A sync frame of a kind that this version does not support."""
+    """A sync frame of a kind that this version does not support or that was not negotiated."""
 
     kind: int
     size: int

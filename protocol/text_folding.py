@@ -31,7 +31,10 @@ Marks in other scripts are kept because they change the word: ガス is gas, and
 
 
 def lowered(text: str) -> str:
-    """Fold `text` like `folded` but keep its accents, for cases where they distinguish words."""
+    """Fold the case of `text` and simplify special letters such as "ł", but keep its accents.
+
+    Use this instead of `folded` where accents distinguish words. Character widths are kept too.
+    """
     if text.isascii():
         return text.lower()
     text = unicodedata.normalize("NFC", text.casefold())

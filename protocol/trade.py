@@ -13,9 +13,9 @@ within one author's chain, where it is objective, for example whether a release 
 or a cancel precedes a reserve or confirm. There are two kinds of result:
 
 - The state depends on the entries and the time, and can change when a delayed entry arrives.
-- A fault (a breach of the rules) rests on two or three entries that the accused signed or
-  referenced, and no further entry removes it. A fault therefore never depends on which of two
-  reserves or confirms counts, and is not reported while an entry cited as a cause is missing.
+- A fault (a breach of the rules) rests on a few entries that the accused signed or referenced, and
+  no further entry removes it. A fault therefore never depends on which of two reserves or confirms
+  counts, and is not reported while an entry cited as a cause is missing.
 
 See docs/reference/protocol/trades.md.
 """
@@ -106,10 +106,10 @@ def fold(
 ) -> Trade:
     """Compute the state of a trade at `now_ms` from its proposal and related entries.
 
-    `propose` must have passed `check_shape`. `entries` must include the proposed offers, and their
-    order does not matter. Entries that are invalid, late, duplicated, malformed or by a non-party
-    are ignored, as are an author's entries after its first TRADE_STEPS_MAX. Proven breaches are
-    listed in the result's `faults`.
+    `propose` must have passed `check_shape`. `entries` may be in any order and should include the
+    proposed offers, because a seller's entries do not count while its offer is missing. Entries
+    that are invalid, late, duplicated, malformed or by a non-party are ignored, as are an author's
+    entries after its first TRADE_STEPS_MAX. Proven breaches are listed in the result's `faults`.
 
     `stands_in(author, party)` returns whether `author` may write receipts on behalf of `party`.
     That is the case for another device of the same person once the party's device is revoked.
@@ -435,7 +435,8 @@ def _is_stuck_with_carrier(trade: Trade, leg: Leg, now_ms: int) -> bool:
 def _is_in_transit(trade: Trade, leg: Leg, now_ms: int) -> bool:
     """Return whether a leg's goods are still in transit or awaiting a receipt.
 
-    Without a receipt, goods that were handed over count as delivered after 24 hours.
+    Without a receipt, goods count as delivered 24 hours after their handover or the handover
+    deadline, whichever is later.
     """
     if leg.goods_receipt is not None or leg.returned is not None:
         return False

@@ -60,7 +60,7 @@ class CallOff(NamedTuple):
     """Record that a party openly backed out after committing, which is public but not a breach.
 
     `entry` is the id of the cancel or release. `before_ms` is how long before the handover deadline
-    it was dated.
+    it was dated, and is negative if it was dated later.
     """
 
     party: bytes
@@ -72,9 +72,13 @@ class CallOff(NamedTuple):
 class Leg:
     """One offer in a trade, with its proposed amount and the entries that concern it.
 
+    `number` is the leg's party number, starting at 1. `lot` is the offer's id, and `to` is the
+    number of the party that receives the goods (0 for the buyer).
+
     The lists contain all matching entries in chain order. `refusals` are the seller's cancels, and
     `handovers` and `returns` include only entries that reveal the right secret. The single-entry
-    fields are the entries that determine the trade's state.
+    fields are the entries that determine the trade's state. `put_back` is the seller's adjust entry
+    that restocks returned goods.
     """
 
     number: int

@@ -46,7 +46,10 @@ class Step(NamedTuple):
 
 
 def turns(trade: Trade, now_ms: int) -> list[Step]:
-    """Return all entries that any party may write in the trade at `now_ms` without a breach."""
+    """Return the steps that the parties may take in the trade at `now_ms` without a breach.
+
+    `trade` must have been computed for the same time. Call-offs are not included (see `ways_back`).
+    """
     steps: list[Step] = []
     state = trade.state
     if state is TradeState.PROPOSED:
