@@ -522,15 +522,15 @@ def sign_words(key: SigningKey, notice: bytes, text: str, box: bytes) -> OwnerWo
         text: the message to the maker.
         box: the X25519 key to which the maker should encrypt a reply.
     """
-    return OwnerWords(text, key.public, key.sign(_answer(notice, text, box)), box)
+    return OwnerWords(text, key.public, key.sign(_answer_signing_input(notice, text, box)), box)
 
 
 def are_signed(words: OwnerWords, notice: bytes) -> bool:
     """Return whether an answer to `notice` has a valid signature from its pseudonymous key."""
     if words.key is None or words.signature is None or words.box is None:
         return False
-    return verify(words.key, words.signature + _answer(notice, words.text, words.box))
+    return verify(words.key, words.signature + _answer_signing_input(notice, words.text, words.box))
 
 
-def _answer(notice: bytes, text: str, box: bytes) -> bytes:
+def _answer_signing_input(notice: bytes, text: str, box: bytes) -> bytes:
     return _ANSWER_PREFIX + encode([notice, text, box])
