@@ -448,7 +448,7 @@ An example is "solo" in "solo hoy".
 """
 
 
-def _trim_fragment(fragment: str, follows_gap: bool, precedes_gap: bool) -> str:  # noqa: FBT001
+def _trim_fragment(fragment: str, follows_gap: bool, precedes_gap: bool) -> str:  # noqa: FBT001 - one flag per side
     """Strip dangling words and punctuation from the sides of `fragment` that border on a gap."""
     fragment, trimmed = "", fragment.strip(" ,;")
     while fragment != trimmed:
