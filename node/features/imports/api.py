@@ -77,8 +77,10 @@ class ImportsFeature(NodeFeature):
         Clients call this before they send any rows. The response names the earlier files that this
         file replaces (`follows`) and the open listings whose rows were removed (`missing`). It also
         reports whether most rows were imported before (`known`) and how many more rows the node can
-        track (`room`). With `whole`, the response has the number of closed listings (`ended`)
-        instead.
+        track (`room`).
+
+        To close the listings of removed rows, clients call it again with `whole` after the last
+        row. The response then has the number of closed listings (`ended`) instead.
 
         Args:
             source: the name of the file.
@@ -86,7 +88,7 @@ class ImportsFeature(NodeFeature):
             whole: close the listings whose rows are no longer in the file.
             follows: with `whole`, the earlier files that this file replaces.
             run: with `whole`, the ID of the import. Changes with the same ID are undone together.
-            dry_run: report the result without changing anything.
+            dry_run: with `whole`, report the result without changing anything.
         """
         if not whole:
             beginning = await self._stock.begin(source, keys)

@@ -29,7 +29,8 @@ expiry time, which also have standard properties.
 def schemaorg(lots: Sequence[Json], now_ms: int) -> Json:
     """Return listings, given in the JSON format of the local API, as one schema.org document.
 
-    Prices are evaluated at `now_ms`. Each location is the centre of the listing's H3 cell.
+    Prices are evaluated at `now_ms`. The schedule of a price that changes over time is added as the
+    property `priceTerms` where possible. Each location is the centre of the listing's H3 cell.
     """
     return {
         "@context": "https://schema.org",
@@ -113,7 +114,11 @@ def _without_none(properties: Mapping[str, Any]) -> Json:
 
 
 def table(lots: Sequence[Json], now_ms: int) -> str:
-    """Return listings as CSV that `passby import` can read, with prices evaluated at `now_ms`."""
+    """Return listings as CSV that `passby import` can read.
+
+    A price that changes over time is written as its schedule if possible, and otherwise as its
+    value at `now_ms`.
+    """
     out = io.StringIO()
     writer = csv.writer(out, lineterminator="\n")
     writer.writerow(COLUMNS)

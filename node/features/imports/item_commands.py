@@ -112,8 +112,8 @@ def _load_export(
 ) -> tuple[str, bytes]:
     """Return the file name and content of the inventory export to upload.
 
-    If `files` is a URL, the export is downloaded from that Grocy or Homebox server. Several files
-    are packed into one ZIP archive.
+    `files` holds either file paths or the URL of a Grocy or Homebox server, from which the export
+    is then downloaded. Several files are packed into one ZIP archive.
     """
     from passby.node.features.imports.readers.inventory.server_download import (
         ask_program,

@@ -3,4 +3,4 @@
 from typing import Final
 
 STOCK_ROWS_MAX: Final = 15_000
-"""The most file rows that are kept in sync with listings: as many as fit into a backup."""
+"""Maximum number of file rows that are kept in sync with listings: as many as fit into a backup."""

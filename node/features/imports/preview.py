@@ -64,8 +64,9 @@ def agree_to_file(
 def agree_to_folder(session: Session, folder: Path) -> None:
     """Preview the listings in a folder's new stock files and ask the user to confirm them.
 
-    Files that were imported before are skipped. Files that cannot be read or do not look like lists
-    of goods are only reported.
+    Files that were imported before are skipped, if the node is running and can be asked. Files that
+    cannot be read or do not look like lists of goods are only reported. Does not prompt if there is
+    nothing to preview.
 
     Raises:
         click.Abort: the user declined.

@@ -92,7 +92,8 @@ def text_grid(path: Path, known: Callable[[Sequence[GridRow]], int]) -> TableSou
     Args:
         path: the file to read.
         known: scores how well the column headers in some sample rows are recognised. The separator
-            with the highest score is chosen.
+            with the highest score is chosen, unless the file declares one in a first line such as
+            "sep=;" or is a re-saved comma-separated table (see `_is_wrapped`).
     """
     with reading_of(path):
         check_size(path)

@@ -491,7 +491,10 @@ def _merge_header_lines(upper: Sequence[str], lower: Sequence[str]) -> list[str]
 
 
 def _lacks_name(heading: Heading, below: Sequence[str]) -> bool:
-    """Return whether the row below the header has no name, which marks it as a row of units."""
+    """Return whether the row `below` the header is blank in every name column, like a row of units.
+
+    Returns False if the header has no name column.
+    """
     name_columns = [
         index
         for index, title in enumerate(heading.titles)
@@ -506,7 +509,8 @@ def _heading_from_values(rows: Sequence[GridRow]) -> Heading | None:
     """Infer the header row from the cell contents when no header is recognised.
 
     The first row is the header if it has text above a column of mostly numbers. If the first row
-    itself contains numbers, the table has no header row. Returns None if neither is clear.
+    has several cells and itself contains a number, the table has no header row and the result has
+    `line` 0. Returns None in all other cases.
     """
     if not rows:
         return None

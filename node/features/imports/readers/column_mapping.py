@@ -99,7 +99,8 @@ def layout_of(
         path: the file, for error messages.
 
     Raises:
-        UsageError: a mapped column does not exist, or no column holds the name or the price.
+        UsageError: a mapped column does not exist, or the name or the price is neither in a column
+            nor in `constants`.
     """
     cells = columns_of(rows, len(heading.titles))
     columns = _mapped_columns(heading.titles, names, path)
@@ -321,7 +322,10 @@ def _mapped_columns(
 
 
 def _is_plausible(field: str, cells: Sequence[str]) -> bool:
-    """Return whether most of a column's cells are plausible for `field`. True if it is empty."""
+    """Return whether most of a column's cells are plausible for `field`.
+
+    Returns True if the column is empty or the field has no plausibility check.
+    """
     if not cells:
         return True
     check = _CHECKS.get(field)
@@ -432,7 +436,8 @@ def _detect_by_content(
 ) -> None:
     """Detect missing side, name, price and amount columns from their cell contents.
 
-    Adds the detected columns to `found` in place.
+    Adds the detected columns to `columns` in place. The side is whether a row is an offer or a
+    request.
     """
     if "side" not in columns and "side" not in constants:
         # A wanted item must never be published as an offer, so ignore the column's header here.

@@ -121,7 +121,7 @@ class ThingsRead(NamedTuple):
         form: a description of the file format for the user.
         things: the parsed items, in file order.
         unread: the rows that could not be parsed.
-        gone: the number of rows skipped because the item is used up or sold.
+        gone: the number of rows skipped because the item is used up, out of stock or deleted.
         doubts: warnings for the user about cells that could not be parsed. Those cells are saved in
             the item's notes.
     """

@@ -96,10 +96,10 @@ class OpenRow:
             self._cells[name] = text
 
     def rest(self, *prefixes: str) -> dict[str, str]:
-        """Return the unconsumed cells by column name, omitting negative values such as "no" or 0.
+        """Return the unconsumed cells by column name, omitting values such as "no", "false" or 0.
 
-        Column names are made readable: the program-specific `prefixes` are removed, and underscores
-        and dots become spaces.
+        Column names are made readable: the program-specific `prefixes` are removed, and in a name
+        without spaces, underscores and dots become spaces.
         """
         fields: dict[str, str] = {}
         for column, text in self._cells.items():
@@ -206,7 +206,11 @@ class OpenRow:
         return ONE if quantity is None else quantity
 
     def typed_amount(self, *titles: str) -> TypedAmount | None:
-        """Parse an amount cell such as "3 jars" or "500 ml". Returns None if it is invalid."""
+        """Parse an amount cell such as "3 jars" or "500 ml". Returns None if it is invalid.
+
+        A count of containers is not consumed, so that a word such as "jars" ends up in the item's
+        notes.
+        """
         column, text = self._first_filled(titles)
         try:
             amount = parse_amount(text, self._reading.measure, self._table.mark(column))
@@ -218,12 +222,15 @@ class OpenRow:
         return TypedAmount(*amount)
 
     def money(self, *titles: str, currency: str = "", times: Fraction = ONE) -> tuple[int, str]:
-        """Return a price cell as `(minor units, currency code)`, or `(0, "")` if it has no price.
+        """Return a price cell as `(minor units, currency code)`.
+
+        Returns `(0, "")` if the cell is empty or invalid, or if the total is zero or exceeds
+        `AMOUNT_MAX`.
 
         Args:
             titles: the alternative headers of the column.
             currency: the currency to use if the cell names none. If empty, the configured currency
-                is used.
+                is used, or else EUR.
             times: the quantity by which to multiply the price.
         """
         column, text = self._first_filled(titles)
@@ -284,8 +291,8 @@ class OpenRow:
 def _currency_code(currency: str, home: str) -> str:
     """Return the ISO 4217 code for a currency name or symbol.
 
-    `home` is the user's own currency. It is used if `currency` is empty, and preferred if the
-    symbol is ambiguous.
+    The user's own currency is used if `currency` is empty, and preferred if the symbol is
+    ambiguous. Unknown text is returned in upper case.
     """
     codes = CURRENCIES.get(currency.casefold(), (currency.upper() or home,))
     return home if home in codes else codes[0]

@@ -157,7 +157,10 @@ def _read_item(row: OpenRow, columns: Mapping[str, str], currency: str) -> Thing
 
 
 def _amount(row: OpenRow, column: str, unit: str) -> TypedAmount | None:
-    """Return a row's amount: one piece if it is missing or unreadable, None if it is zero."""
+    """Return a row's amount, or None if the cell is a plain 0.
+
+    A missing amount counts as 1 in the row's unit. An unreadable amount also counts as 1.
+    """
     text = row.see(column)
     if not text or (text[0].isdecimal() and not any(map(str.isalpha, text))):
         number = row.count(column)

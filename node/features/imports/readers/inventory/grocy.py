@@ -225,8 +225,9 @@ def _amount(
 ) -> TypedAmount:
     """Return the amount of a stock entry.
 
-    A fractional number of packs is converted to a weight or volume if `sizes` has such a
-    conversion. Otherwise the conversions are recorded in the item's notes.
+    `conversions` holds `(factor, target unit)` pairs for the entry's unit. A fractional number of
+    packs is converted to a weight or volume if there is such a conversion. Otherwise the
+    conversions are recorded in the item's notes.
     """
     for factor, target_unit in conversions:
         if quantity.denominator != 1 and is_measured(target_unit) and not is_measured(unit):

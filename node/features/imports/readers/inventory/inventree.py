@@ -5,8 +5,8 @@ Based on InvenTree's source code for API versions 180 to 385. `stock/serializers
 headers, with a dot for fields of related objects ("Part.Name"). Older versions did this in
 `stock/admin.py`, with a space ("Part Name").
 
-Prices are per unit. Each stock entry becomes an item. Parts become items only if the export has no
-stock table.
+Prices are per unit. Each stock entry that is still in stock becomes an item. Parts become items
+only if the export has no stock table.
 """
 
 from __future__ import annotations
@@ -111,7 +111,10 @@ def _has_stock(table: ExportTable) -> bool:
 def read(
     tables: Sequence[ExportTable], reading: Reading, doubts: Doubts
 ) -> Iterator[ThingDraft | BadThing]:
-    """Yield an item for each stock entry, or for each part if there is no stock table."""
+    """Yield an item for each stock entry, or for each part if there is no stock table.
+
+    A row that is unusable or out of stock yields a `BadThing` instead.
+    """
     stock_tables = [table for table in tables if _has_stock(table)]
     parts: dict[str, Mapping[str, str]] = {}
     part_columns: dict[str, None] = {}
