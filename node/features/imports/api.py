@@ -51,7 +51,7 @@ class ImportsFeature(NodeFeature):
         self._service, self._node = node, participant
         self._stock = StockFiles(home.stock_path, participant)
         self._undo = ImportUndo(self._stock, participant)
-        node.lots.keep = self._keep
+        node.lots.keep = self._sync_rows
         node.losses.on_listed_again.append(self._stock.follow)
         node.tasks["the watched folders"] = WatchedFolders(
             home.config,
@@ -143,7 +143,7 @@ class ImportsFeature(NodeFeature):
         identifier = notice_id("file", os.fsencode(file), doubt)
         self._service.notices.add(Notice(identifier, "rule", shortened(text), self._node.clock()))
 
-    async def _keep(self, source: str, body: LotsBody) -> Json:
+    async def _sync_rows(self, source: str, body: LotsBody) -> Json:
         """Publish or update the listings for rows of a file, without creating duplicates.
 
         Handles `POST /v1/lots` requests that name a `source` file. Returns one result per row.

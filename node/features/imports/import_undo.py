@@ -106,11 +106,11 @@ class ImportUndo:
         import_info: Json = {"run": last_run, "file": first_step.source, "at_ms": first_step.at_ms}
         return {**counts, "kept": unreverted, "dry_run": is_dry, **import_info}
 
-    async def _write(self, some: Sequence[_Reversal]) -> None:
+    async def _write(self, reversals: Sequence[_Reversal]) -> None:
         def note(records: Sequence[Record]) -> NoteChanges:
             lots = (record for record in records if record.entry.body.type in PLACED_TYPES)
             rows: dict[RowKey, ListedRow | None] = {}
-            for reversal in some:
+            for reversal in reversals:
                 row = reversal.row
                 if any(draft.type in PLACED_TYPES for draft in reversal.drafts):
                     record = next(lots)
@@ -119,9 +119,9 @@ class ImportUndo:
                         row = msgspec.structs.replace(row, lot=record.entry.id, until_ms=until_ms)
                 if reversal.place[0]:
                     rows[reversal.place] = row
-            return NoteChanges(rows=rows, undone=[reversal.number for reversal in some])
+            return NoteChanges(rows=rows, undone=[reversal.number for reversal in reversals])
 
-        if drafts := [draft for reversal in some for draft in reversal.drafts]:
+        if drafts := [draft for reversal in reversals for draft in reversal.drafts]:
             await self._node.say(drafts, note)
         else:
             await self._chains.call(lambda store: store.note(note(())))

@@ -288,14 +288,14 @@ class OpenRow:
         return "", ""
 
 
-def _currency_code(currency: str, home: str) -> str:
+def _currency_code(currency: str, own_currency: str) -> str:
     """Return the ISO 4217 code for a currency name or symbol.
 
     The user's own currency is used if `currency` is empty, and preferred if the symbol is
     ambiguous. Unknown text is returned in upper case.
     """
-    codes = CURRENCIES.get(currency.casefold(), (currency.upper() or home,))
-    return home if home in codes else codes[0]
+    codes = CURRENCIES.get(currency.casefold(), (currency.upper() or own_currency,))
+    return own_currency if own_currency in codes else codes[0]
 
 
 def is_measured(unit: str) -> bool:
