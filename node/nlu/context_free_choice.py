@@ -10,6 +10,7 @@ from passby.node.nlu.dispatch import OF_THE_READER
 from passby.node.nlu.multi_action import ANSWERING, ASKING, EXCEPT, SAID_SURE, is_told_to
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.table_loader import words
+from passby.protocol.handover_secret import CODE_WORDS, is_code
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -26,6 +27,8 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
         parts: what `steps_in` has returned.
         commands: every first word that is a command.
     """
+    if _would_drop_code(found, parts):
+        return []
     if len(parts) != 1:
         return parts
     (part,), command = parts, found.line[0] if found.line else ""
@@ -74,6 +77,19 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
         return []  # its command asks which one, by all that tells them apart
     has_line = any(one.told.line for one in (part.found[:1] if part.is_sure else part.found))
     return parts if has_line else []
+
+
+def _would_drop_code(action: ResolvedAction, parts: list[Part]) -> bool:
+    """Return whether the contextual parse misses the code of a clear handover or return command.
+
+    A code consists of random words, which can make the sentence look like a message or a date.
+    """
+    return (
+        action.is_sure
+        and action.line[:1] in (("handover",), ("return",))
+        and is_code(action.line[1:][-CODE_WORDS:])
+        and not any("--code" in part.found[0].told.line for part in parts)
+    )
 
 
 _NO_ORDER: Final = words("give say")
