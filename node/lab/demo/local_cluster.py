@@ -195,16 +195,22 @@ _PORTS: Final = range(20_000, 32_768)
 
 An ephemeral port could be assigned to another socket before a node starts or restarts.
 """
+_returned_ports: set[int] = set()
 
 
 def free_ports(count: int) -> list[int]:
-    """Return up to `count` random loopback ports that are free now, without reserving them."""
+    """Return up to `count` random loopback ports that are free now, without reserving them.
+
+    A port is never returned twice, because its first user may not have started listening yet.
+    """
     ports: list[int] = []
     for port in SystemRandom().sample(_PORTS, 10 * count + 100):
         if len(ports) == count:
             break
-        with suppress(OSError), socket.create_server(("127.0.0.1", port)):
-            ports.append(port)
+        if port not in _returned_ports:
+            with suppress(OSError), socket.create_server(("127.0.0.1", port)):
+                ports.append(port)
+    _returned_ports.update(ports)
     return ports
 
 
