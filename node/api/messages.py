@@ -1,4 +1,4 @@
-"""API routes for chat messages, bids, quotes, payment details and notifications."""
+"""API routes for chat messages, bids, quotes and payment details."""
 
 from __future__ import annotations
 
@@ -6,17 +6,14 @@ import msgspec
 
 from passby.geo.lexicon.classify import SURE
 from passby.ledger.lot_views import said_in
-from passby.node.api.context import RunningApiComponent
 from passby.node.api.ledger import find_lot
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S
 from passby.node.api.routing import ApiComponent
-from passby.node.api.trade_json import awaits_person, shown_trade
 from passby.node.feature import route
-from passby.node.idle_scheduling import a_piece, in_pieces
 from passby.node.market.find_lots import share_of
 from passby.node.market.listing import ListingWindow
 from passby.node.messages.message_store import StoredMessage, is_between_devices
-from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shown
+from passby.node.notifications.notice_store import NoticeStore
 from passby.node.parsing.bank_transfer import epc_code
 from passby.node.parsing.json_value import Json, Latitude, Longitude, plain
 from passby.node.participant import Participant
@@ -319,50 +316,6 @@ class MessagesApi(ApiComponent):
                 }
             )
         return payments
-
-
-class NewsApi(RunningApiComponent):
-    """Routes for the user's notifications and the channels that deliver them."""
-
-    @route("GET /v1/news")
-    async def news(self, limit: int = 50) -> Json:
-        """Return the notifications and the trades that need the user's action, newest first."""
-        node = self._node
-        trades = await a_piece(node.desk.open_trades)
-        needs_action = await in_pieces(awaits_person(node, trade) for trade in trades)
-        actionable = [trade for trade, awaited in zip(trades, needs_action, strict=True) if awaited]
-        unseen_ids = {notice.id for notice in self._running.notices.unseen()}
-        return {
-            "your_turn": await in_pieces(
-                shown_trade(node, trade) for trade in reversed(actionable)
-            ),
-            "notices": [
-                {**shown(notice), "new": notice.id in unseen_ids}
-                for notice in self._running.notices.latest()[:limit]
-            ],
-            "new": len(unseen_ids),
-            "seen_ms": self._running.notices.seen_ms or None,
-        }
-
-    @route("POST /v1/news/seen")
-    async def see(self, shown: list[str] | None = None) -> Json:
-        """Mark notifications as seen. If `shown` lists IDs, later notifications stay unseen."""
-        await self._running.notices.see(shown)
-        return {"seen_ms": self._running.notices.seen_ms}
-
-    @route("GET /v1/notify")
-    def ways(self) -> Json:
-        """Return the configured notification channels and the outcome of the last delivery."""
-        is_ok, detail = self._running.teller.check()
-        return {"ways": self._running.teller.ways(), "ok": is_ok, "detail": detail}
-
-    @route("POST /v1/notify/test")
-    async def test(self) -> Json:
-        """Send a test notification through every channel, and return any error per channel."""
-        text = _("This is how passby tells you what is new.")
-        notice = Notice(notice_id("test"), "message", text, self._node.clock())
-        outcome = await self._running.teller.tell([notice])
-        return {"told": [{"way": channel, "fault": error} for channel, error in outcome.items()]}
 
 
 class ThreadsApi(ApiComponent):

@@ -8,7 +8,8 @@ from typing import Annotated, Final
 import trio
 from msgspec import Meta
 
-from passby.node.api.people import PeopleApi, keeps_out, router_words, what_helps
+from passby.node.api.people import PeopleApi
+from passby.node.api.reachability import keeps_out, router_words, what_helps
 from passby.node.api.routing import ApiComponent
 from passby.node.feature import route
 from passby.node.network.blocklist import Block, BlockKind

@@ -1,8 +1,4 @@
-"""API routes for invites, vouches, following and reputation.
-
-The module also builds the messages that explain whether the node is reachable through its router,
-because an invite works only if one of the two nodes can be dialled.
-"""
+"""API routes for invites, vouches, following and reputation."""
 
 from __future__ import annotations
 
@@ -12,18 +8,16 @@ from collections.abc import Sequence
 
 from passby.ledger.reputation import WHOLE
 from passby.node.api.limits import API_LIST_MAX
+from passby.node.api.reachability import OutOfReach
 from passby.node.api.routing import ApiComponent
 from passby.node.feature import route
-from passby.node.home.config import PORT
 from passby.node.network.interface import DialError
-from passby.node.network.port_mapping_state import OpenedPorts, PortState
-from passby.node.network.subnets import ip_in, is_at_home
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.trust.invite_link import Invite
 from passby.node.trust.invite_redemption import InviteAnswer
 from passby.protocol.entry_types import PLACED_TYPES
-from passby.protocol.errors import LocalError, RefusedError, UsageError
+from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import KEY_BYTES, is_point
 from passby.protocol.limits import SEQ_MAX
@@ -295,166 +289,3 @@ class PeopleApi(ApiComponent):
             "name": self._node.names.of(author),
             "entries_taken": None if share == SEQ_MAX else share,
         }
-
-
-# Messages that describe whether peers can reach this node through its router, and how to fix it.
-
-
-def router_json(node: Participant) -> Json:
-    """Return the router's port mapping state, the forwarded addresses and a description."""
-    ports, result = node.router_ports, node.reachability.found
-    outside = [{"address": str(address), "port": port} for address, port in ports.outside()]
-    text = router_words(ports)
-    mapped_addresses = {address for address, _port in ports.outside()}
-    if result is not None and result.reached and result.address not in mapped_addresses:
-        text = _(
-            "others reach your node at {address}, port {port}; nothing has to be opened",
-            address=result.address,
-            port=result.port,
-        )
-    elif keeps_out(ports) and any(
-        "/p2p-circuit/" in address for address in node.network.addresses()
-    ):
-        text = _("{said}; others reach your node through a neighbour’s", said=text)
-    elif keeps_out(ports):
-        text = _("{said}; `passby doctor` says what helps", said=text)
-    return {"state": str(ports.state), "open": outside, "text": text}
-
-
-def router_words(ports: OpenedPorts) -> str:
-    """Describe the router's port mapping state, or return "" if no mapping is needed."""
-    mapping = ports.opened()
-    match ports.state:
-        case PortState.OPEN if mapping is not None:
-            return _(
-                "your router lets others in at {address}, port {port}: your node asked it by {way}",
-                address=mapping.outer,
-                port=mapping.outer_port,
-                way=mapping.way,
-            )
-        case PortState.BEHIND if mapping is not None:
-            return _(
-                "your router would let others in, but is behind another one itself, at {address}",
-                address=mapping.outer,
-            )
-        case PortState.REFUSED:
-            text = _("your router was asked to let others in, and refuses")
-        case PortState.SILENT:
-            text = _("your router lets nobody in, and cannot be asked to")
-        case PortState.LEFT:
-            text = _("your router is not asked to let others in: you have set it so")
-        case PortState.ASKING:
-            return _("your router is being asked to let others in")
-        case _:
-            return ""
-    mapping_v6 = ports.opened(6)
-    if mapping_v6 is None:
-        return text
-    return _("{said}; by IPv6 it lets them in at {address}", said=text, address=mapping_v6.outer)
-
-
-def keeps_out(ports: OpenedPorts) -> bool:
-    """Return whether port mapping has failed and the router forwards no port to this node."""
-    failed_states = (PortState.BEHIND, PortState.REFUSED, PortState.SILENT)
-    return ports.state in failed_states and not ports.outside()
-
-
-def what_helps(node: Participant, port: int) -> str:
-    """Return advice on how the user can make this node reachable on TCP port `port`."""
-    relay_advice = _(
-        "Or take an invite from a neighbour whom others can call: they then reach you through that"
-        " neighbour’s node."
-    )
-    ports = node.router_ports
-    if ports.state is PortState.LEFT:
-        return (
-            _("Let your node ask the router: `passby config set ports ask`.") + " " + relay_advice
-        )
-    if ports.state is PortState.BEHIND:
-        advice = _(
-            "If the other router is yours, forward TCP port {port} there to this one. If it is the"
-            " provider's, ask the provider for an IPv4 address of your own, or for IPv6.",
-            port=port,
-        )
-        return f"{advice} {relay_advice}"
-    ips = [ip for text in node.network.addresses() if (ip := ip_in(text)) is not None]
-    lan_ip = next((ip for ip in ips if ip.version == 4 and not ip.is_loopback), None)
-    advice = _(
-        "In the router's settings, allow programs to open ports (UPnP or PCP), or forward TCP port"
-        " {port} to {machine}.",
-        port=port,
-        machine=lan_ip or _("this machine"),
-    )
-    return f"{advice} {relay_advice}"
-
-
-class OutOfReach:
-    """Determines whether the node is reachable from the internet, and explains failed invites."""
-
-    def __init__(self, participant: Participant) -> None:
-        self._node = participant
-
-    def can_be_called(self) -> bool | None:
-        """Return whether peers outside the LAN can dial this node, or None if that is unknown."""
-        addresses = self._node.addresses()
-        result = self._node.reachability.found
-        if any("/p2p-circuit/" in text for text in addresses):
-            return True
-        if result is not None and result.reached is not None:
-            return result.reached
-        ips = [ip for text in addresses if (ip := ip_in(text)) is not None]
-        # A public IPv6 address proves nothing: every machine has one, and most routers block
-        # inbound connections to it.
-        return True if any(ip.version == 4 and not is_at_home(ip) for ip in ips) else None
-
-    def _advice(self) -> str:
-        result = self._node.reachability.found
-        return what_helps(self._node, result.port if result is not None and result.port else PORT)
-
-    def note(self) -> str | None:
-        """Return a warning to show with a new invite if the node may be unreachable, else None."""
-        is_reachable = self.can_be_called()
-        if is_reachable or (is_reachable is None and not keeps_out(self._node.router_ports)):
-            return None
-        warning = (
-            _("It may be that nobody outside your home can call your node.")
-            if is_reachable is None
-            else _("Nobody outside your home can call your node yet.")
-        )
-        advice = _(
-            "If your neighbour’s can be called, they get a link to send back to you. {helps}",
-            helps=self._advice(),
-        )
-        return f"{warning} {advice}"
-
-    def failed(self, invite: Invite) -> LocalError:
-        """Return the error to show when none of an invite's addresses can be dialled.
-
-        If this node is reachable, the hint contains a new invite with which the inviter can connect
-        here instead.
-        """
-        inviter = invite.name or _("your neighbour")
-        if self.can_be_called():
-            node = self._node
-            return_invite = node.joining.invite(node.location_privacy.topic, node.identity.name)
-            return LocalError(
-                _("{who} does not answer. Their computer may be off.", who=inviter),
-                _(
-                    "If it is on, send this to {who}, and {who} joins you: {link}",
-                    who=inviter,
-                    link=return_invite.link(),
-                ),
-            )
-        if any("/p2p-circuit/" in address for address in invite.addresses):
-            return LocalError(
-                _("{who} does not answer. Their computer may be off.", who=inviter),
-                "Try again when it is on. If it is, ask for a new invite.",
-            )
-        return LocalError(
-            _(
-                "{who} does not answer. If their node is up, then neither of your homes can be"
-                " called from outside: both routers let nobody in.",
-                who=inviter,
-            ),
-            self._advice(),
-        )

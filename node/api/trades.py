@@ -15,7 +15,8 @@ import msgspec
 import trio
 from msgspec import UNSET, Meta
 
-from passby.node.api.device_forwarding import NodesAgree, taken_elsewhere
+from passby.node.api.automatic_steps import NodesAgree
+from passby.node.api.device_forwarding import taken_elsewhere
 from passby.node.api.ledger import find_entry, find_lot
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S, API_LIST_MAX
 from passby.node.api.messages import MessagesApi
