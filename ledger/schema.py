@@ -612,7 +612,7 @@ def _translate_error(path: Path, error: sqlite3.DatabaseError) -> LocalError:
 
 
 class LedgerDamagedError(DamagedError):
-    """The database file at `path` is corrupt. `node.storage.upgrade.mend` salvages a ledger."""
+    """The database file at `path` is corrupt. `node.storage.repair.mend` salvages a ledger."""
 
     def __init__(self, message: str, hint: str, *, path: Path) -> None:
         super().__init__(message, hint)

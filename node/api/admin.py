@@ -20,8 +20,8 @@ from passby.node.feature import route
 from passby.node.home.browser_sessions import BrowserSession, Scope
 from passby.node.home.config import KEYS, read_settings, typed_value, with_value
 from passby.node.home.data_directory import Home
-from passby.node.home.initialize import UnwrittenWords
 from passby.node.home.named_places import Landmark, OwnPlaces, home_cell
+from passby.node.home.pending_phrase import UnwrittenWords
 from passby.node.market.lost_device_listings import LeftLot, left_behind, list_again
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant

@@ -102,7 +102,7 @@ def renew_if_due(session: Session) -> None:
     hours = home.config().trip_hours if home.is_trip else 0
     if not hours or time.time() - home.key_paths[0].stat().st_mtime < hours * 3600:
         return
-    from passby.node.home.initialize import bindings, renew
+    from passby.node.home.trip_renewal import bindings, renew
 
     if any(bindings(home, formatting.now_ms())):
         session.note(

@@ -47,7 +47,7 @@ from passby.node.pictures.store import PictureStore
 from passby.node.storage.prune import DAY_MS
 from passby.node.storage.writer_thread import InlineStorage, SqliteStorage, Storage
 from passby.node.sync.rollback_check import ReadingOnly
-from passby.node.trust.display_names import Identity
+from passby.node.trust.device_identity import Identity
 from passby.node.trust.invite_redemption import InviteAnswer
 from passby.node.trust.witness_key import WitnessGuard
 from passby.protocol.direct_messages import Payment

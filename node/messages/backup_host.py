@@ -25,7 +25,7 @@ from passby.node.home.atomic_files import (
     sync_folder,
     unwritable,
 )
-from passby.node.messages.message_store import BACKUP_CARRY_S
+from passby.node.messages.retention_limits import BACKUP_CARRY_S
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.rpc import Buckets, read_framed

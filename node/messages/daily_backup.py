@@ -25,7 +25,7 @@ from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.data_directory import SEED_BYTES
 from passby.node.messages.backup_host import BACKUP_PROTOCOL
 from passby.node.messages.delivery import NamedMailboxes
-from passby.node.messages.message_store import BACKUP_CARRY_S
+from passby.node.messages.retention_limits import BACKUP_CARRY_S
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.peer_identity import PeerIdentities

@@ -29,13 +29,8 @@ import trio
 
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
-from passby.node.messages.message_store import (
-    MAIL_ASK_AGAIN_S,
-    PASSING,
-    TALK_FOR_S,
-    MessageState,
-    MessageStore,
-)
+from passby.node.messages.message_store import PASSING, MessageState, MessageStore
+from passby.node.messages.retention_limits import MAIL_ASK_AGAIN_S, TALK_FOR_S
 from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.network.interface import Network, PeerId
 from passby.node.network.rpc import ask

@@ -24,7 +24,8 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Final
 
-from passby.node.messages.message_store import TALK_FOR_S, MessageStore
+from passby.node.messages.message_store import MessageStore
+from passby.node.messages.retention_limits import TALK_FOR_S
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import parties_of, speaks_for
 from passby.protocol.direct_messages import Message, MessageKind, Quote, Status

@@ -22,12 +22,8 @@ from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.messages.delivery import TALK_PROTOCOL, Delivery, MailboxErrand, MailboxRoute
 from passby.node.messages.message_filter import MessageFilter
-from passby.node.messages.message_store import (
-    TALK_WAITING_MAX,
-    MessageStore,
-    StoredMessage,
-    is_between_devices,
-)
+from passby.node.messages.message_store import MessageStore, StoredMessage, is_between_devices
+from passby.node.messages.retention_limits import TALK_WAITING_MAX
 from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S

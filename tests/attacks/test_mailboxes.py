@@ -27,13 +27,13 @@ from passby.node.features.mailbox.store import (
     MailboxStore,
 )
 from passby.node.home.atomic_files import write_private
-from passby.node.messages.message_store import (
+from passby.node.messages.messenger import MailboxErrand
+from passby.node.messages.retention_limits import (
     MAIL_AUTHOR_MAX,
     MAIL_BOX_MAX,
     MAIL_FOR_S,
     TALK_WAITING_MAX,
 )
-from passby.node.messages.messenger import MailboxErrand
 from passby.node.network.interface import Stream
 from passby.node.network.rpc import Buckets, ask, read_framed
 from passby.protocol.codec import encode, encode_uvarint

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from tests.crash.healing import Case, Healing, but_erasures, contents, findings
 
-from passby.node.storage.upgrade import mend
+from passby.node.storage.repair import mend
 
 PAGE = 4096
 

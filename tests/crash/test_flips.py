@@ -8,7 +8,7 @@ import pytest
 from tests.crash.flips import check
 from tests.crash.healing import Case, Healing, contents, findings
 
-from passby.node.storage.upgrade import mend
+from passby.node.storage.repair import mend
 
 
 @pytest.fixture(scope="module")

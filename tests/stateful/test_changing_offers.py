@@ -41,7 +41,7 @@ from passby.node.market.offer_entries import first_id
 from passby.node.participant import Participant
 from passby.node.storage.writer_thread import InlineStorage
 from passby.node.trade import handover
-from passby.node.trust.display_names import Identity
+from passby.node.trust.device_identity import Identity
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
 from passby.protocol.keys import Certificate, SigningKey

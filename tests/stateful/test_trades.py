@@ -50,7 +50,7 @@ from passby.node.trade import handover as codes_module
 from passby.node.trade.quotes import Quotes
 from passby.node.trade.trade_service import TradeService
 from passby.node.trade.waitlist import WaitingList
-from passby.node.trust.display_names import Identity
+from passby.node.trust.device_identity import Identity
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.keys import Certificate, SigningKey

@@ -62,7 +62,7 @@ class CommunityNodeFeature(NodeFeature):
     @route("GET /v1/street")
     async def show(self) -> Json:
         """Return the users of this node's community services, and the disk and traffic used."""
-        from passby.node.messages.message_store import MAIL_OWNERS_MAX
+        from passby.node.messages.retention_limits import MAIL_OWNERS_MAX
         from passby.node.trust.limits import WITNESS_CHAINS_MAX
 
         node, relayed = self._node, self._service.relay_use()

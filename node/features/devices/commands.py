@@ -331,7 +331,7 @@ def device_words(session: Session) -> None:
     Two of them, typed from paper, show that you have them; then the home forgets them.
     """
     from passby.node.cli.init import word_rows
-    from passby.node.home.initialize import UnwrittenWords
+    from passby.node.home.pending_phrase import UnwrittenWords
 
     stored_phrase = UnwrittenWords(session.home.unwritten_path)
     words = stored_phrase.read()

@@ -284,7 +284,7 @@ def trip_new(session: Session, *, mine: bool, leave: bool, words_file: Path | No
     Your neighbours cannot see that it is the same device. Your old home stays next to the new one;
     use it with --home. Without --mine you cannot seal this device if you lose it.
     """
-    from passby.node.home.initialize import bindings, finish, renew
+    from passby.node.home.trip_renewal import bindings, finish, renew
 
     finish(session.path)
     home = session.home

@@ -55,7 +55,7 @@ class DiagnosticsFeature(NodeFeature):
         """Scan the database for corruption daily, to find it in parts that are rarely read."""
         import trio
 
-        from passby.node.storage.upgrade import wrong_in
+        from passby.node.storage.repair import wrong_in
 
         while True:
             self._ledger_errors = await trio.to_thread.run_sync(

@@ -102,7 +102,7 @@ def _accept_clock(session: Session) -> int:
 
 def _repair(session: Session) -> int:
     """Rebuild a corrupt ledger from its readable entries, and return the exit code."""
-    from passby.node.storage.upgrade import mend
+    from passby.node.storage.repair import mend
 
     home = session.home
     with home.lock():

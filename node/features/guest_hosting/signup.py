@@ -57,8 +57,8 @@ from passby.node.home.backup import Backup, runs_of, take_in
 from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.home.config import Config, first_config
 from passby.node.home.data_directory import Home
-from passby.node.home.initialize import WORDS
 from passby.node.home.named_places import OwnPlaces, home_cell
+from passby.node.home.pending_phrase import WORDS
 from passby.node.i18n.catalogue import catalogue
 from passby.node.messages.backup_host import kept_devices, read_kept
 from passby.node.network.rpc import Buckets

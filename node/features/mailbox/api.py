@@ -74,7 +74,7 @@ class MailboxFeature(NodeFeature):
         Raises:
             RefusedError: `author` is unknown or ambiguous, or too many devices are served.
         """
-        from passby.node.messages.message_store import MAIL_OWNERS_MAX
+        from passby.node.messages.retention_limits import MAIL_OWNERS_MAX
 
         server = self.server
         if author is None:

@@ -21,8 +21,8 @@ from passby.ledger.lot_views import updates_of
 from passby.node.callbacks import Callbacks
 from passby.node.features.mailbox.server import MAIL_PROTOCOL
 from passby.node.messages.delivery import MailboxErrand, NamedMailboxes
-from passby.node.messages.message_store import MAIL_ASK_AGAIN_S, MAIL_BOX_MAX, TALK_WAITING_MAX
 from passby.node.messages.messenger import Messenger
+from passby.node.messages.retention_limits import MAIL_ASK_AGAIN_S, MAIL_BOX_MAX, TALK_WAITING_MAX
 from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S

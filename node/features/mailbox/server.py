@@ -22,7 +22,7 @@ import trio
 from passby.node.clock import Clock
 from passby.node.features.mailbox.store import HeldMail, MailboxStore
 from passby.node.home.atomic_files import PrivateFile
-from passby.node.messages.message_store import MAIL_ASK_AGAIN_S, MAIL_OWNERS_MAX
+from passby.node.messages.retention_limits import MAIL_ASK_AGAIN_S, MAIL_OWNERS_MAX
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.rpc import Buckets, read_framed

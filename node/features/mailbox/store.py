@@ -36,7 +36,7 @@ from passby.node.home.atomic_files import (
     unwritable,
     write_private,
 )
-from passby.node.messages.message_store import MAIL_AUTHOR_MAX, MAIL_BOX_MAX, MAIL_FOR_S
+from passby.node.messages.retention_limits import MAIL_AUTHOR_MAX, MAIL_BOX_MAX, MAIL_FOR_S
 from passby.node.network.interface import PeerId
 from passby.protocol.errors import LocalError
 from passby.protocol.keys import KEY_BYTES

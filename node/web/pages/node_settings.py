@@ -10,7 +10,7 @@ from typing import Any, Final, NamedTuple
 import trio
 from starlette.responses import JSONResponse, Response
 
-from passby.node.home.initialize import WORDS
+from passby.node.home.pending_phrase import WORDS
 from passby.node.parsing.table_loader import lines_of, tables
 from passby.node.trust.invite_link import seal_link, shown_seal
 from passby.node.web import formatting, qr_code

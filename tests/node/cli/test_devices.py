@@ -26,7 +26,7 @@ from passby.node.cli import run
 from passby.node.clock import machine_clock
 from passby.node.home.config import Config
 from passby.node.home.data_directory import Home
-from passby.node.trust.display_names import Identity
+from passby.node.trust.device_identity import Identity
 from passby.protocol.entry_types import AT_MS_MAX, EntryType
 from passby.protocol.keys import Certificate, root_from_words
 from passby.protocol.root_statements import ForkResolution

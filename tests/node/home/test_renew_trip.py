@@ -17,7 +17,8 @@ from passby.node.cli.daemon import renew_if_due
 from passby.node.cli.framework import Session
 from passby.node.home.config import Config
 from passby.node.home.data_directory import Home
-from passby.node.home.initialize import bindings, create_home_for, finish, renew
+from passby.node.home.initialize import create_home_for
+from passby.node.home.trip_renewal import bindings, finish, renew
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.keys import Certificate, SigningKey
 

@@ -24,7 +24,7 @@ from passby.node.market.own_offers import PAUSE_CHECK_S, OwnOffers
 from passby.node.market.recurring_offers import Repeat
 from passby.node.participant import Participant
 from passby.node.storage.writer_thread import InlineStorage
-from passby.node.trust.display_names import Identity
+from passby.node.trust.device_identity import Identity
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import ConfigError, LocalError, RefusedError, UsageError
 from passby.protocol.keys import Certificate, SigningKey

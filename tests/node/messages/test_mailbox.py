@@ -12,7 +12,7 @@ from tests.node.street import Household, Street, street
 from passby.node.api.messages import MessagesApi
 from passby.node.features.mailbox.server import MailboxUsers
 from passby.node.messages import messenger
-from passby.node.messages.message_store import MAIL_OWNERS_MAX
+from passby.node.messages.retention_limits import MAIL_OWNERS_MAX
 from passby.node.participant import Private
 from passby.protocol.direct_messages import MessageKind, MessageText, Status
 from passby.protocol.errors import RefusedError

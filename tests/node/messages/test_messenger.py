@@ -16,8 +16,9 @@ from passby.node.home import atomic_files
 from passby.node.home.atomic_files import PrivateFile, write_private
 from passby.node.messages import message_store
 from passby.node.messages.message_filter import TALK_ABOUT_MAX, TALK_STRANGERS_MAX
-from passby.node.messages.message_store import TALK_FOR_S, MessageLine
+from passby.node.messages.message_store import MessageLine
 from passby.node.messages.messenger import TALK_PROTOCOL
+from passby.node.messages.retention_limits import TALK_FOR_S
 from passby.node.network.rpc import ask
 from passby.node.participant import Private
 from passby.protocol.direct_messages import (

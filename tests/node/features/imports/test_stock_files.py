@@ -26,7 +26,7 @@ from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.participant import Participant
 from passby.node.pictures.exchange import Shrinking
 from passby.node.storage.writer_thread import InlineStorage
-from passby.node.trust.display_names import Identity
+from passby.node.trust.device_identity import Identity
 from passby.protocol.errors import RefusedError
 from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.payloads import Offer, decode_payload
