@@ -9,7 +9,7 @@ from datetime import tzinfo
 from hashlib import sha256
 from inspect import isawaitable
 from secrets import token_hex
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 from urllib.parse import quote
 
 from jinja2 import Environment
@@ -29,50 +29,9 @@ from passby.node.web.forms import typed_again, without_forbidden
 from passby.node.web.http_base import SentForm
 from passby.node.web.security import proof
 from passby.node.web.session_scopes import may, node_for
+from passby.node.web.status_bar import States
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
-
-# Row types of the home page. Features can contribute rows too.
-
-
-class HomeStep(NamedTuple):
-    """A submit button on a home page row: its form's path, its label and whether it is primary."""
-
-    path: str
-    words: str
-    is_main: bool
-
-
-class HomeRow(NamedTuple):
-    """A home page row about something that needs the user's response or that they are waiting for.
-
-    Attributes:
-        mark: a badge of one or two words that names the kind of row.
-        button: the label of the link to `path`.
-        steps: buttons with which the user can respond directly in the row.
-        is_open: whether the row needs the user's response, and so is shown before messages.
-    """
-
-    mark: str
-    heading: str
-    text: str
-    path: str
-    picture: str
-    button: str
-    steps: tuple[HomeStep, ...] = ()
-    is_open: bool = True
-
-
-class SoonRow(NamedTuple):
-    """A home page row for an upcoming event: a handover, an ending offer or expiring food."""
-
-    at_ms: int
-    name: str
-    when: str
-    path: str
-    picture: str
-    can_go_on: bool = False
-
 
 _FORWARDED: Final = 'by=_passby;proto={scheme};host="{host}"'
 _FORWARDED_PATTERN: Final = re.compile(r'by=_passby;proto=(https?);host="([^"]+)"')
@@ -392,73 +351,3 @@ def shown_error(error: LocalError) -> Json:
     # Errors that a component has stored since startup are in English, so translate them here.
     hint = "" if is_for_terminal else _(error.hint).replace(reply_link, "").strip()
     return {"message": _(error.message), "hint": hint, "back": reply_link}
-
-
-# The status bar at the top of each page shows the most severe problem that cuts this node off from
-# its peers.
-
-STATE_KEPT_S: Final = 5
-"""Seconds for which the node status is cached, because it is slow to compute on a large ledger."""
-
-_LOOPBACK: Final = ("/ip4/127.", "/ip6/::1/")
-
-
-class State(NamedTuple):
-    """A problem shown in the status bar, with its consequence for the user.
-
-    Attributes:
-        icon: the name of its icon.
-        what: a short sentence that states the problem.
-        means: the consequence for the user, or "".
-        mend: the label of a link to the "This node" page, or "" for no link.
-    """
-
-    icon: str
-    what: str
-    means: str
-    mend: str
-
-
-class States:
-    """A short-lived cache of the node's status, so that not every page has to compute it."""
-
-    def __init__(self, node: Service) -> None:
-        self._node = node
-        self._status: dict[str, Any] = {}
-        self._fetched_at_s = float("-inf")
-
-    def forget(self) -> None:
-        """Invalidate the cached status, so that the next page computes it again."""
-        self._fetched_at_s = float("-inf")
-
-    async def gravest(self) -> State | None:
-        """Return the most severe problem to show in the status bar, or None if there is none."""
-        if time.monotonic() > self._fetched_at_s + STATE_KEPT_S:
-            self._status = self._node.health.status()
-            self._fetched_at_s = time.monotonic()
-        return state_in(self._status)
-
-
-def state_in(status: dict[str, Any]) -> State | None:
-    """Return the most severe problem in a `/v1/status` response, or None if there is none."""
-    if status["read_only"]:
-        return State("lock", _("Only to look at."), status["read_only"], _("See why"))
-    if not status["clock"]["ok"]:
-        return State(
-            "clock-alert",
-            _("This computer’s clock seems wrong."),
-            _("Neighbours can’t say yes until it is right."),
-            _("Set it"),
-        )
-    if status["peers"]:
-        return None
-    if all(address.startswith(_LOOPBACK) for address in status["addresses"]):
-        return State(
-            "wifi-off",
-            _("Not connected."),
-            _("What you write waits here and goes out by itself."),
-            "",
-        )
-    if status["chains"] > 1:
-        return State("moon", _("No neighbour can be reached."), "", _("See why"))
-    return None  # a new node that has never had a peer

@@ -12,8 +12,8 @@ from typing import Any, Final, Literal, NamedTuple
 
 from passby.node.parsing.table_loader import lines_of, tables
 from passby.node.web import formatting
-from passby.node.web.forms import shown_trade
 from passby.node.web.lot_view import picture_of
+from passby.node.web.stale_pages import shown_trade
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 

@@ -8,7 +8,8 @@ from starlette.responses import Response
 
 from passby.node.features.diagnostics.api import DiagnosticsFeature
 from passby.node.web import formatting
-from passby.node.web.request_context import HomeRow, Path, RequestContext, Slots
+from passby.node.web.home_page_rows import HomeRow
+from passby.node.web.request_context import Path, RequestContext, Slots
 from passby.protocol.i18n import gettext as _
 
 

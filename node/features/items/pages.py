@@ -38,9 +38,10 @@ from passby.node.network.rpc import Buckets
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
 from passby.node.web import formatting, qr_code
+from passby.node.web.home_page_rows import SoonRow
 from passby.node.web.http_base import SHOWN_OWN, SHOWN_SOON
 from passby.node.web.lot_view import picture_of, thing_view
-from passby.node.web.request_context import Path, RequestContext, Slots, SoonRow
+from passby.node.web.request_context import Path, RequestContext, Slots
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded

@@ -14,7 +14,8 @@ from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.timeline import kept_thing
 from passby.node.features.makers.api import MakersFeature
 from passby.node.web import formatting
-from passby.node.web.request_context import HomeRow, Path, RequestContext, Slots
+from passby.node.web.home_page_rows import HomeRow
+from passby.node.web.request_context import Path, RequestContext, Slots
 from passby.protocol.i18n import gettext as _
 
 _ICONS: Final = {

@@ -11,9 +11,10 @@ from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.timeline import amount_of, kept_thing, unit_of
 from passby.node.features.sensors.api import SensorsFeature
 from passby.node.web import formatting
+from passby.node.web.home_page_rows import HomeRow, HomeStep
 from passby.node.web.http_base import SHOWN_SOON
 from passby.node.web.lot_view import picture_of
-from passby.node.web.request_context import HomeRow, HomeStep, Path, RequestContext
+from passby.node.web.request_context import Path, RequestContext
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 

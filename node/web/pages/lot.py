@@ -14,17 +14,14 @@ from starlette.responses import Response
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.parsing.times import parse_until
 from passby.node.web import formatting
-from passby.node.web.forms import lot_in, shown_lot
 from passby.node.web.http_base import SHOWN_ENDED, SHOWN_NEW
 from passby.node.web.lot_timeline import tally_of
 from passby.node.web.lot_view import (
     ThingView,
-    WitnessIndicator,
     bars_of,
     facts_of,
     how_much,
     judged,
-    lamp_for,
     left_of,
     thing_view,
     total_at,
@@ -34,7 +31,9 @@ from passby.node.web.lot_view import (
 )
 from passby.node.web.pages import own_lot
 from passby.node.web.request_context import Path, RequestContext
+from passby.node.web.stale_pages import lot_in, shown_lot
 from passby.node.web.trade_view import trade_view
+from passby.node.web.witness_indicator import WitnessIndicator, lamp_for
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 

@@ -11,11 +11,10 @@ from starlette.responses import Response
 from passby.node.parsing.bank_transfer import epc_picture
 from passby.node.parsing.times import parse_until
 from passby.node.web import formatting, qr_code
-from passby.node.web.forms import COMPARED, trade_in
 from passby.node.web.http_base import SHOWN_THREADS
-from passby.node.web.lot_view import WitnessIndicator, lamp_for
 from passby.node.web.pages.messages import talk_of
 from passby.node.web.request_context import Path, RequestContext
+from passby.node.web.stale_pages import COMPARED, trade_in
 from passby.node.web.trade_view import (
     TradeView,
     hands_of,
@@ -24,6 +23,7 @@ from passby.node.web.trade_view import (
     parties_of,
     trade_view,
 )
+from passby.node.web.witness_indicator import WitnessIndicator, lamp_for
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 

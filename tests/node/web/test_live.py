@@ -6,7 +6,7 @@ import trio
 from trio.testing import wait_all_tasks_blocked
 
 from passby.node.events import Event
-from passby.node.web.app import KINDS, Live
+from passby.node.web.live_updates import KINDS, Live
 
 
 def test_who_breaks_off_between_two_events_hears_both_again() -> None:

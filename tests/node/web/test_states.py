@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from passby.node.web.pages.node_settings import all_well, findings
-from passby.node.web.request_context import state_in
+from passby.node.web.status_bar import state_in
 
 WELL: dict[str, Any] = {
     "read_only": None,

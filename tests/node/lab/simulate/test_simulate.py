@@ -16,6 +16,7 @@ from passby.geo.cells import topic_cell
 from passby.ledger.ingest import SignatureCheck
 from passby.node.cli import run as passby
 from passby.node.lab.simulate import parameter_sweep
+from passby.node.lab.simulate.line_chart import WIDTH_PX, Chart, Curve, nice_step, picture
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.metrics import TownVerdict, judged
 from passby.node.lab.simulate.node_cluster import (
@@ -26,18 +27,7 @@ from passby.node.lab.simulate.node_cluster import (
     neighbours,
     topic_cells,
 )
-from passby.node.lab.simulate.parameter_sweep import (
-    CELLS,
-    NODES,
-    RATES,
-    WIDTH_PX,
-    Chart,
-    Curve,
-    line,
-    nice_step,
-    picture,
-    power,
-)
+from passby.node.lab.simulate.parameter_sweep import CELLS, NODES, RATES, line, power
 from passby.node.lab.simulate.scenario import KEYS, SHIPPED, Scenario, drawn, find_scenario
 from passby.node.lab.simulate.scenario_runner import SeedRun, run
 from passby.node.storage.batching import HEADS_EVERY_S

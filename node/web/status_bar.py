@@ -1,0 +1,79 @@
+"""The node's state as shown in the web app's status bar.
+
+The status bar at the top of each page shows the most severe problem that cuts this node off from
+its peers.
+"""
+
+from __future__ import annotations
+
+import time
+from typing import Any, Final, NamedTuple
+
+from passby.node.api.service import Service
+from passby.protocol.i18n import gettext as _
+
+STATE_KEPT_S: Final = 5
+"""Seconds for which the node status is cached, because it is slow to compute on a large ledger."""
+
+_LOOPBACK: Final = ("/ip4/127.", "/ip6/::1/")
+
+
+class State(NamedTuple):
+    """A problem shown in the status bar, with its consequence for the user.
+
+    Attributes:
+        icon: the name of its icon.
+        what: a short sentence that states the problem.
+        means: the consequence for the user, or "".
+        mend: the label of a link to the "This node" page, or "" for no link.
+    """
+
+    icon: str
+    what: str
+    means: str
+    mend: str
+
+
+class States:
+    """A short-lived cache of the node's status, so that not every page has to compute it."""
+
+    def __init__(self, node: Service) -> None:
+        self._node = node
+        self._status: dict[str, Any] = {}
+        self._fetched_at_s = float("-inf")
+
+    def forget(self) -> None:
+        """Invalidate the cached status, so that the next page computes it again."""
+        self._fetched_at_s = float("-inf")
+
+    async def gravest(self) -> State | None:
+        """Return the most severe problem to show in the status bar, or None if there is none."""
+        if time.monotonic() > self._fetched_at_s + STATE_KEPT_S:
+            self._status = self._node.health.status()
+            self._fetched_at_s = time.monotonic()
+        return state_in(self._status)
+
+
+def state_in(status: dict[str, Any]) -> State | None:
+    """Return the most severe problem in a `/v1/status` response, or None if there is none."""
+    if status["read_only"]:
+        return State("lock", _("Only to look at."), status["read_only"], _("See why"))
+    if not status["clock"]["ok"]:
+        return State(
+            "clock-alert",
+            _("This computer’s clock seems wrong."),
+            _("Neighbours can’t say yes until it is right."),
+            _("Set it"),
+        )
+    if status["peers"]:
+        return None
+    if all(address.startswith(_LOOPBACK) for address in status["addresses"]):
+        return State(
+            "wifi-off",
+            _("Not connected."),
+            _("What you write waits here and goes out by itself."),
+            "",
+        )
+    if status["chains"] > 1:
+        return State("moon", _("No neighbour can be reached."), "", _("See why"))
+    return None  # a new node that has never had a peer

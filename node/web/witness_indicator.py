@@ -1,0 +1,124 @@
+"""View model for the witness indicator, which shows whether an author's records are verified."""
+
+from __future__ import annotations
+
+from typing import Any, Final, Literal, NamedTuple
+
+import trio
+
+from passby.node.web import formatting
+from passby.node.web.request_context import RequestContext
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import gettext_plural
+
+LAMP_WITHIN_S: Final = 0.5
+"""Seconds that a page waits for witnesses to confirm a seller's chain.
+
+After that, the page is rendered without the result and refreshes the witness indicator later.
+"""
+LampState = Literal["lit", "dim", "asking", "false"]
+_PENDING_RESULT: Final[dict[str, Any]] = {"proven_false": False, "seen_by": [], "asked": 0}
+
+
+class Onlooker(NamedTuple):
+    """A neighbour who has witnessed the seller's chain, with the time of the check as text."""
+
+    author: str
+    name: str
+    when: str
+
+
+class WitnessIndicator(NamedTuple):
+    """The state and texts of the lamp icon that shows whether a seller's chain is witnessed.
+
+    Attributes:
+        state: "lit" if neighbours have the same chain, "dim" if none has confirmed it, "asking"
+            while the check is pending, or "false" if the seller is proven to have cheated.
+        says: the sentence shown beside the icon.
+        means: the paragraphs of explanation shown when the user taps the icon.
+        by: the neighbours who have witnessed the chain.
+        path: the URL path of the seller's profile.
+    """
+
+    state: LampState
+    says: str
+    means: tuple[str, ...]
+    by: tuple[Onlooker, ...]
+    path: str
+
+
+async def lamp_for(visit: RequestContext, entry: str, author: str, name: str) -> WitnessIndicator:
+    """Return the witness indicator for the seller in an offer or a trade.
+
+    This queries neighbours, and waits at most `LAMP_WITHIN_S` for their responses.
+
+    Args:
+        visit: the request context.
+        entry: the ID of an offer or a trade.
+        author: the seller's key.
+        name: the seller's display name.
+    """
+    result: dict[str, Any] | None = None
+    with trio.move_on_after(LAMP_WITHIN_S):
+        result = await visit.node.witnesses.seen(entry)
+    return _build_indicator(
+        visit, _PENDING_RESULT if result is None else result, author, name, is_asking=result is None
+    )
+
+
+def _build_indicator(
+    visit: RequestContext, result: dict[str, Any], author: str, name: str, *, is_asking: bool
+) -> WitnessIndicator:
+    witnesses = tuple(
+        Onlooker(
+            witness["author"],
+            witness["name"] or _("a neighbour"),
+            formatting.ago(witness["at_ms"], visit.now_ms, visit.zone),
+        )
+        for witness in result["seen_by"]
+    )
+    state: LampState = (
+        "false"
+        if result["proven_false"]
+        else "asking"
+        if is_asking
+        else "lit"
+        if witnesses
+        else "dim"
+    )
+    return WitnessIndicator(
+        state,
+        _indicator_caption(state, len(witnesses), name),
+        _indicator_explanation(state, name),
+        witnesses,
+        f"/person/{author}",
+    )
+
+
+def _indicator_caption(state: LampState, number: int, name: str) -> str:
+    """Return the sentence beside the witness indicator, given the `number` of witnesses."""
+    match state:
+        case "false":
+            return _("{who}’s book is proven false.", who=name)
+        case "lit":
+            return gettext_plural(
+                number,
+                "{number} neighbour has seen the same book of {who}’s as you.",
+                "{number} neighbours have seen the same book of {who}’s as you.",
+                who=name,
+            )
+        case "asking" | "dim":  # the indicator is hidden in these states
+            return ""
+
+
+def _indicator_explanation(state: LampState, name: str) -> tuple[str, ...]:
+    """Return the paragraphs that explain the witness indicator when the user taps it."""
+    if state == "false":
+        return (
+            _("Two of its lines contradict each other, and {who} has signed both.", who=name),
+            _("Do not pay before you have the thing in your hands."),
+        )
+    return (
+        _("All that {who} promises and hands over stands in a signed book.", who=name),
+        _("To sell a thing twice takes two. These neighbours have the same one as you:"),
+    )
