@@ -28,7 +28,8 @@ from passby.node.home.atomic_files import (
 from passby.node.messages.retention_limits import BACKUP_CARRY_S
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
-from passby.node.network.rpc import Buckets, read_framed
+from passby.node.network.rpc import read_framed
+from passby.node.network.token_bucket import Buckets
 from passby.node.storage.chains import Chains
 from passby.protocol.backup_messages import (
     KEEP_MAX,

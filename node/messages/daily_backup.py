@@ -26,10 +26,11 @@ from passby.node.home.data_directory import SEED_BYTES
 from passby.node.messages.backup_host import BACKUP_PROTOCOL
 from passby.node.messages.delivery import NamedMailboxes
 from passby.node.messages.retention_limits import BACKUP_CARRY_S
+from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.peer_identity import PeerIdentities
-from passby.node.network.rpc import connect_first, read_framed
+from passby.node.network.rpc import read_framed
 from passby.node.parsing.json_value import HexText
 from passby.node.storage.chains import Chains
 from passby.node.trust.invite_link import Invite

@@ -27,7 +27,8 @@ from passby.node.messages.retention_limits import TALK_WAITING_MAX
 from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
-from passby.node.network.rpc import Buckets, read_framed
+from passby.node.network.rpc import read_framed
+from passby.node.network.token_bucket import Buckets
 from passby.node.storage.chains import Chains
 from passby.protocol.direct_messages import (
     RECEIPT_BYTES,

@@ -34,7 +34,7 @@ from passby.node.network.limits import (
     SCORE_FLOOD,
     SCORE_REJECT,
 )
-from passby.node.network.rpc import Buckets
+from passby.node.network.token_bucket import Buckets
 from passby.protocol.limits import GOSSIP_PEER_BURST, GOSSIP_PEER_RATE_PER_S, GOSSIP_PUBLISH_PER_S
 
 GOSSIP_RPC_BURST: Final = 800

@@ -39,8 +39,9 @@ from passby.node.net_libp2p.stream import Libp2pStream
 from passby.node.network.interface import PeerId, Stream, StreamHandler
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.peer_exchange import may_hear
-from passby.node.network.rpc import Buckets, read_framed
+from passby.node.network.rpc import read_framed
 from passby.node.network.subnets import Address, ip_in
+from passby.node.network.token_bucket import Buckets
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.discovery_messages import SEEN_ADDRESS_MAX, SeenAddress, parse_seen_address
 from passby.protocol.errors import Code, LocalError, RemoteError

@@ -44,7 +44,7 @@ from passby.node.net_libp2p import limits
 from passby.node.net_libp2p.circuit import CIRCUIT, Circuit, RelayStream, as_connection
 from passby.node.network.interface import DialError, PeerId, RelayUse, Stream
 from passby.node.network.limits import ASK_WITHIN_S, REDIAL_FIRST_S, REDIAL_MAX_S, STREAM_READ_MAX
-from passby.node.network.rpc import Buckets
+from passby.node.network.token_bucket import Buckets
 from passby.protocol.errors import Code, LocalError, RemoteError
 from passby.protocol.i18n import gettext as _
 

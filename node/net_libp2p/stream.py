@@ -1,4 +1,4 @@
-"""The `Stream` interface over yamux, and the closing of superseded relay circuits.
+"""The `Stream` interface over yamux.
 
 Streams can be cancelled wherever that is safe, and every transport failure is raised as a
 `RemoteError` with the code GONE.
@@ -6,22 +6,16 @@ Streams can be cancelled wherever that is safe, and every transport failure is r
 
 from __future__ import annotations
 
-import logging
-from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
 import trio
-from libp2p.peer.id import ID
 from multiaddr import Multiaddr
 
-from passby.node.net_libp2p.hardening import GuardedSwarm, is_relayed, reset_quietly
+from passby.node.net_libp2p.hardening import reset_quietly
 from passby.node.net_libp2p.patches import QuickLock
 from passby.node.network import limits
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import STREAM_WRITE_MAX
-
-TAKEOVER_S: Final = 10
-"""Seconds that a superseded circuit stays open, so that requests in flight can complete."""
 
 _WINDOW_POLL_S: Final = 0.005
 """Seconds between polls of a full send window. yamux has no event for window updates."""
@@ -185,75 +179,3 @@ class Libp2pStream:
 
     def _gone_error(self, reason: str) -> RemoteError:
         return RemoteError(Code.GONE, f"{self.protocol} with {self.peer}: {reason}", penalty=0)
-
-
-# When a peer has several connections, the best one takes over and relay circuits are closed.
-#
-# A peer that moves to a direct connection or to a new circuit stays connected throughout, so no
-# disconnect event is emitted. Streams on the old connection break as after any network error, and
-# their users open new ones.
-
-log = logging.getLogger("passby.net")
-
-
-class Takeover:
-    """Closes relay circuits that a better connection to the same peer has superseded.
-
-    Args:
-        swarm: libp2p's connection manager.
-        move_gossip: moves the gossip stream with a peer to its best connection.
-    """
-
-    def __init__(self, swarm: GuardedSwarm, move_gossip: Callable[[ID], Awaitable[None]]) -> None:
-        self._swarm = swarm
-        self._move_gossip = move_gossip
-        self._nursery: trio.Nursery | None = None
-
-    def start(self, tasks: trio.Nursery) -> None:
-        """Start handling new connections, with background tasks in the nursery `tasks`."""
-        self._nursery = tasks
-
-    def stop(self) -> None:
-        """Stop handling new connections."""
-        self._nursery = None
-
-    def see(self, peer: ID) -> None:
-        """Handle an additional connection to `peer` by scheduling its old circuits to close."""
-        if self._nursery is not None and any(
-            map(is_relayed, self._swarm.connections.get(peer, []))
-        ):
-            self._nursery.start_soon(self._close_superseded, peer)
-
-    async def _close_superseded(self, peer: ID) -> None:
-        try:
-            await self._move_gossip(peer)
-        except Exception:  # a bug; gossip moves when the old connection closes
-            log.exception("a bug in moving the gossip with %s", peer)
-        await trio.sleep(TAKEOVER_S)
-        open_connections = [
-            connection
-            for connection in self._swarm.connections.get(peer, [])
-            if not connection.is_closed
-        ]
-        if not open_connections:
-            return
-        best = self._swarm.best_of(open_connections)
-        for connection in open_connections:
-            # Of two circuits, close only one that we dialled. If both ends dialled at once, each
-            # might otherwise close the circuit that the other keeps.
-            dialled_both = connection.muxed_conn.is_initiator and best.muxed_conn.is_initiator
-            if (
-                connection is not best
-                and is_relayed(connection)
-                and (dialled_both or not is_relayed(best))
-            ):
-                await self._close(connection)
-
-    async def _close(self, connection: Any) -> None:
-        try:
-            with trio.move_on_after(1):
-                await connection.close()
-            with trio.move_on_after(1):
-                await connection.muxed_conn.secured_conn.close()
-        except Exception as error:  # noqa: BLE001 - the connection is closed either way
-            log.debug("closing a circuit: %r", error)

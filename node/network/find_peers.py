@@ -16,12 +16,12 @@ from typing import Final
 import trio
 
 from passby.node.clock import Clock
+from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import Network, PeerConnection, PeerId
 from passby.node.network.known_peers import KnownPeer, KnownPeers, place_of
 from passby.node.network.limits import ANCHORS, NEIGHBOURS_WANTED
 from passby.node.network.peer_exchange import PeerExchange
 from passby.node.network.reachability import Reachability
-from passby.node.network.rpc import connect_first
 from passby.node.network.subnets import ip_in
 from passby.protocol.errors import LocalError, RemoteError
 

@@ -6,7 +6,8 @@ from dataclasses import dataclass
 from enum import Enum, StrEnum, auto
 from typing import Final
 
-from passby.node.network.subnets import Address, Router, is_at_home
+from passby.node.network.routing_table import Router
+from passby.node.network.subnets import Address, is_at_home
 
 LEASE_S: Final = 1200
 """Lease duration in seconds that is requested for a port mapping.

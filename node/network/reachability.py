@@ -19,8 +19,9 @@ import trio
 
 from passby.node.network.interface import Network, PeerId, Stream, ip_of
 from passby.node.network.limits import ASK_WITHIN_S, REACH_BURST
-from passby.node.network.rpc import Buckets, ask, read_framed
+from passby.node.network.rpc import ask, read_framed
 from passby.node.network.subnets import Address, ip_in, is_at_home, read_ip
+from passby.node.network.token_bucket import Buckets
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.discovery_messages import (
     ReachStatus,

@@ -23,7 +23,8 @@ from passby.node import installation
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.peer_identity import PeerIdentities
-from passby.node.network.rpc import Buckets, ask, read_framed
+from passby.node.network.rpc import ask, read_framed
+from passby.node.network.token_bucket import Buckets
 from passby.node.pictures.sandbox import PHOTO_MAX, SHRINK_WITHIN_S, SHRUNK_AT_ONCE
 from passby.node.pictures.store import PictureStore
 from passby.node.storage.chains import Chains

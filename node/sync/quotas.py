@@ -25,7 +25,7 @@ import trio
 from passby.ledger.limits import UNVOUCHED_ENTRIES
 from passby.ledger.store_types import Footprint
 from passby.node.callbacks import Callbacks
-from passby.node.network.rpc import Bucket
+from passby.node.network.token_bucket import Bucket
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import LOAD_SLICE
 from passby.node.trust.web_of_trust import WebOfTrust

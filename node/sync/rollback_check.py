@@ -31,7 +31,7 @@ from passby.ledger.verdicts import Head
 from passby.node.home.rollback_guard import CopiedError, MovedError, RestoredError
 from passby.node.network.interface import Network, PeerId
 from passby.node.network.limits import SCORE_REJECT
-from passby.node.network.rpc import Bucket
+from passby.node.network.token_bucket import Bucket
 from passby.node.storage.chains import Chains
 from passby.protocol.errors import LocalError, RefusedError
 

@@ -23,8 +23,8 @@ import trio
 
 from passby.geo.cells import cell_text, topic_cell
 from passby.node.clock import Clock
+from passby.node.network.dial_race import connect_first, peer_of
 from passby.node.network.interface import Network, PeerId, Stream
-from passby.node.network.rpc import connect_first, peer_of
 from passby.node.network.subnets import distance_of_dial
 from passby.node.storage.chains import Chains
 from passby.node.trust.invite_link import TOKEN_BYTES, Invite

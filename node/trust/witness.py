@@ -57,7 +57,8 @@ from passby.ledger.witness import (
 )
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
-from passby.node.network.rpc import Buckets, ask, read_framed
+from passby.node.network.rpc import ask, read_framed
+from passby.node.network.token_bucket import Buckets
 from passby.node.storage.chains import Chains
 from passby.node.trust.limits import QUORUM_RETRY_FIRST_S, QUORUM_RETRY_MAX_S, WITNESS_CHAINS_MAX
 from passby.protocol.errors import LocalError, RemoteError

@@ -35,7 +35,8 @@ from passby.node.messages.retention_limits import (
     TALK_WAITING_MAX,
 )
 from passby.node.network.interface import Stream
-from passby.node.network.rpc import Buckets, ask, read_framed
+from passby.node.network.rpc import ask, read_framed
+from passby.node.network.token_bucket import Buckets
 from passby.protocol.codec import encode, encode_uvarint
 from passby.protocol.direct_messages import MessageKind, MessageText, compose, seal_message
 from passby.protocol.entry_types import EntryType

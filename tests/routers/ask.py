@@ -15,7 +15,8 @@ import trio
 
 from passby.node.features.discovery.port_mapping import give_back, open_by_nat_pmp, open_port
 from passby.node.network.port_mapping_state import AskedBy, NotOpened, OpenedPort, WantedPort
-from passby.node.network.subnets import Address, router_v4, router_v6
+from passby.node.network.routing_table import router_v4, router_v6
+from passby.node.network.subnets import Address
 
 NONCE = b"n" * 12
 

@@ -68,7 +68,7 @@ async def ask() -> None:
 
     from passby.node.features.discovery import upnp
     from passby.node.network.port_mapping_state import OpenedPort, WantedPort
-    from passby.node.network.subnets import Router
+    from passby.node.network.routing_table import Router
 
     upnp.FIND_UPNP_S = 60  # type: ignore[misc]  # patience with a busy machine
     wanted = WantedPort(Router(ip_address(ROUTER)), ip_address("192.168.1.2"), 4411)

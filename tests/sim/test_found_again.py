@@ -13,9 +13,9 @@ import trio.testing
 from passby.node.clock import virtual_clock
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
+from passby.node.network.address_updates import NewsExchange
 from passby.node.network.interface import PeerConnected
 from passby.node.network.known_peers import PastNeighbours
-from passby.node.network.peer_exchange import NewsExchange
 from passby.node.network.reachability import Reachability
 from passby.node.network.reconnect import Reconnector
 from passby.protocol.discovery_messages import peer_id_of

@@ -28,12 +28,14 @@ from typing import Final, TypeVar
 import trio
 
 from passby.node.clock import Clock
+from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import Network, PeerId, Stream, ip_of
 from passby.node.network.known_peers import KnownPeers, place_in
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.peer_exchange import may_hear
-from passby.node.network.rpc import Buckets, ask, connect_first, read_framed
+from passby.node.network.rpc import ask, read_framed
 from passby.node.network.subnets import Address, Subnet, ip_in, subnet_of
+from passby.node.network.token_bucket import Buckets
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.discovery_messages import (
     DAY_MS,

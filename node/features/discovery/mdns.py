@@ -21,9 +21,9 @@ import trio
 from zeroconf import IPVersion, ServiceBrowser, ServiceInfo, ServiceStateChange, Zeroconf
 
 from passby.node.network import limits
+from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import Network, PeerId
 from passby.node.network.reconnect import redial_after_s
-from passby.node.network.rpc import connect_first
 from passby.protocol.errors import LocalError
 
 MDNS_LOOK_S: Final = 10

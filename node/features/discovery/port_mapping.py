@@ -30,16 +30,8 @@ from passby.node.network.port_mapping_state import (
     WantedPort,
     read_opened,
 )
-from passby.node.network.subnets import (
-    Address,
-    Router,
-    ip_in,
-    is_at_home,
-    passing_addresses,
-    read_ip,
-    router_v4,
-    router_v6,
-)
+from passby.node.network.routing_table import Router, passing_addresses, router_v4, router_v6
+from passby.node.network.subnets import Address, ip_in, is_at_home, read_ip
 from passby.protocol.errors import Code, RemoteError
 
 LEASE_MIN_S: Final = 120

@@ -54,7 +54,7 @@ from passby.node.features.guest_hosting.signup import (
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.data_directory import Home
 from passby.node.i18n.catalogue import catalogue
-from passby.node.network.rpc import Buckets
+from passby.node.network.token_bucket import Buckets
 from passby.node.web import qr_code
 from passby.node.web.http_base import STATIC, WithHeaders, make_environment, read_form
 from passby.node.web.security import PageNames, is_called, is_foreign, is_here

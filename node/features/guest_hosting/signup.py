@@ -61,8 +61,8 @@ from passby.node.home.named_places import OwnPlaces, home_cell
 from passby.node.home.pending_phrase import WORDS
 from passby.node.i18n.catalogue import catalogue
 from passby.node.messages.backup_host import kept_devices, read_kept
-from passby.node.network.rpc import Buckets
 from passby.node.network.subnets import owner_of, read_ip
+from passby.node.network.token_bucket import Buckets
 from passby.node.parsing.json_value import Json
 from passby.node.trust.display_names import held_name
 from passby.node.trust.invite_link import Invite

@@ -17,7 +17,7 @@ from starlette.responses import FileResponse, HTMLResponse, Response
 
 from passby.node.api.service import Service
 from passby.node.features.invitations.api import InvitationsFeature
-from passby.node.network.rpc import Buckets
+from passby.node.network.token_bucket import Buckets
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
 from passby.node.web import avatars

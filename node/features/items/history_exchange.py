@@ -23,7 +23,8 @@ from passby.ledger.item_provenance import CheckedHistory, ThingHistory, check, r
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.peer_identity import PeerIdentities
-from passby.node.network.rpc import Buckets, ask, read_framed
+from passby.node.network.rpc import ask, read_framed
+from passby.node.network.token_bucket import Buckets
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.entry import HASH_BYTES
 from passby.protocol.errors import Code, RemoteError

@@ -34,7 +34,7 @@ from passby.node.features.items.timeline import (
     looks_of,
 )
 from passby.node.home.browser_sessions import BrowserSession
-from passby.node.network.rpc import Buckets
+from passby.node.network.token_bucket import Buckets
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
 from passby.node.web import formatting, qr_code

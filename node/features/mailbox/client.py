@@ -24,9 +24,10 @@ from passby.node.messages.delivery import MailboxErrand, NamedMailboxes
 from passby.node.messages.messenger import Messenger
 from passby.node.messages.retention_limits import MAIL_ASK_AGAIN_S, MAIL_BOX_MAX, TALK_WAITING_MAX
 from passby.node.messages.trade_encryption import TradeEncryption
+from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
-from passby.node.network.rpc import ask, connect_first, read_framed
+from passby.node.network.rpc import ask, read_framed
 from passby.node.storage.chains import Chains
 from passby.node.trust.invite_link import Invite
 from passby.node.trust.invite_redemption import Joining

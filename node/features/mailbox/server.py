@@ -25,7 +25,8 @@ from passby.node.home.atomic_files import PrivateFile
 from passby.node.messages.retention_limits import MAIL_ASK_AGAIN_S, MAIL_OWNERS_MAX
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
-from passby.node.network.rpc import Buckets, read_framed
+from passby.node.network.rpc import read_framed
+from passby.node.network.token_bucket import Buckets
 from passby.node.parsing.json_value import HexText
 from passby.node.storage.chains import Chains
 from passby.protocol.codec import encode, encode_uvarint

@@ -30,7 +30,7 @@ from passby.node.features.makers.notice_replication import (
 )
 from passby.node.features.makers.owner_counts import Counting
 from passby.node.network.interface import Network, PeerId
-from passby.node.network.rpc import Buckets
+from passby.node.network.token_bucket import Buckets
 from passby.node.storage.chains import Chains
 from passby.protocol.errors import RemoteError
 from passby.protocol.maker_notice import (

@@ -25,7 +25,8 @@ from passby.node.clock import Clock
 from passby.node.features.items.persistent_maps import KeptMaps
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
-from passby.node.network.rpc import Buckets, ask, read_framed
+from passby.node.network.rpc import ask, read_framed
+from passby.node.network.token_bucket import Buckets
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.entry import read_record
 from passby.protocol.errors import Code, LocalError, RemoteError

@@ -20,7 +20,7 @@ from starlette.responses import HTMLResponse, RedirectResponse, Response
 from passby.node.api.service import Service
 from passby.node.features.public_offers.api import PublicOffersFeature
 from passby.node.home.browser_sessions import BrowserSession
-from passby.node.network.rpc import Bucket
+from passby.node.network.token_bucket import Bucket
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
 from passby.node.web import formatting, qr_code

@@ -8,8 +8,8 @@ import pytest
 import trio
 from trio.testing import MockClock
 
+from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import Network
-from passby.node.network.rpc import connect_first
 from passby.protocol.errors import LocalError
 
 DEAD, HOME, OUTSIDE = (

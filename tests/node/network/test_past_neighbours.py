@@ -11,9 +11,9 @@ import trio.testing
 from passby.node.clock import virtual_clock
 from passby.node.lab.simulate.memory_network import MemoryNetwork, MemoryWorld
 from passby.node.network import limits
+from passby.node.network.address_updates import NEWS_AT_ONCE, NEWS_PROTOCOL, NewsExchange
 from passby.node.network.interface import Stream
 from passby.node.network.known_peers import PAST_MAX, KnownPeers, PastNeighbours
-from passby.node.network.peer_exchange import NEWS_AT_ONCE, NEWS_PROTOCOL, NewsExchange
 from passby.node.network.reconnect import RECONNECT_SOON_S
 from passby.protocol.discovery_messages import PeerRecord, peer_id_of
 from passby.protocol.keys import SigningKey

@@ -25,7 +25,7 @@ from passby.node.network.port_mapping_state import (
     WantedPort,
     read_opened,
 )
-from passby.node.network.subnets import Router, passing_in, routes_v4_in, routes_v6_in
+from passby.node.network.routing_table import Router, passing_in, routes_v4_in, routes_v6_in
 from passby.protocol.errors import RemoteError
 
 OWN = IPv4Address("192.168.1.2")

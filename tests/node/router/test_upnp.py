@@ -12,7 +12,7 @@ import pytest
 
 from passby.node.features.discovery.upnp import UPNP_TEXT_MAX, _open
 from passby.node.network.port_mapping_state import NotOpened, WantedPort
-from passby.node.network.subnets import Router
+from passby.node.network.routing_table import Router
 
 HERE = ip_address("127.0.0.1")
 DEVICE = "<device><deviceType>urn:schemas-upnp-org:device:{}:1</deviceType>{}</device>"

@@ -17,7 +17,8 @@ from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.node.features.makers import owner_contact, owner_counts
 from passby.node.features.makers.notice_matching import Concern
 from passby.node.features.makers.notice_replication import NOTICES_PROTOCOL
-from passby.node.network.rpc import Buckets, ask
+from passby.node.network.rpc import ask
+from passby.node.network.token_bucket import Buckets
 from passby.node.participant import Private
 from passby.protocol.errors import LocalError, RefusedError, RemoteError
 from passby.protocol.limits import NOTICES_ASKED_MAX
