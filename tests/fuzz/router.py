@@ -7,7 +7,7 @@ from ipaddress import IPv4Address
 
 from tests.fuzz.target import Target
 
-from passby.node.features.discovery.port_mapping import (
+from passby.node.features.discovery.pcp_messages import (
     parse_address_answer,
     parse_pcp_answer,
     parse_port_answer,

@@ -27,13 +27,8 @@ from passby.node.features.learning import train
 from passby.node.features.learning.depletion_forecast import Supplies
 from passby.node.features.learning.location_prediction import NextPlaces
 from passby.node.features.learning.market_history import DAY_MS
-from passby.node.features.learning.recommendations import (
-    Chances,
-    Hints,
-    HomeHabits,
-    Suits,
-    Together,
-)
+from passby.node.features.learning.price_planning import Chances
+from passby.node.features.learning.recommendations import Hints, HomeHabits, Suits, Together
 from passby.node.features.learning.report_text import kind_words, reason_words
 from passby.node.features.learning.responses import Reasons
 from passby.node.features.learning.search_counts import OwnSearches, SearchPool

@@ -30,13 +30,8 @@ from passby.node.features.learning.model_selection import (
     judged,
     spread_factors,
 )
-from passby.node.features.learning.recommendations import (
-    PastSales,
-    Together,
-    learn_together,
-    places,
-    popular,
-)
+from passby.node.features.learning.price_planning import PastSales, places
+from passby.node.features.learning.recommendations import Together, learn_together, popular
 
 DEMAND_KINDS_MAX: Final = 500
 """Maximum number of product types to forecast, taking the most requested.

@@ -11,7 +11,8 @@ from passby.node.api.limits import API_LIST_MAX
 from passby.node.api.service import Service
 from passby.node.events import wish_matched, wish_proposed
 from passby.node.features.saved_searches.auto_buy import AutoBuy
-from passby.node.features.saved_searches.watcher import Garage, Wish, Wishes
+from passby.node.features.saved_searches.garage import Garage
+from passby.node.features.saved_searches.watcher import Wish, Wishes
 from passby.node.home.data_directory import Home
 from passby.node.market.offer_entries import first_id
 from passby.node.notifications.from_events import thing_called

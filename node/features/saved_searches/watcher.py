@@ -1,16 +1,13 @@
 """Stores saved searches ("wishes") and matches them against every incoming offer.
 
 A saved search is matched by the same rules as a request, but only locally, and is never published.
-The module also holds the garage, the user's list of vehicles and devices.
 """
 
 from __future__ import annotations
 
 import hashlib
-import re
 import secrets
-import unicodedata
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -29,7 +26,6 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AT_MS_MAX
 from passby.protocol.payloads import Request, decode_payload
-from passby.protocol.text_folding import folded
 
 WISHES_MAX: Final = 200
 """Maximum number of saved searches. Each is compared with every incoming offer."""
@@ -130,113 +126,3 @@ class Wishes:
             for available in self._market.to_be_had([match] if isinstance(match, Match) else []):
                 for callback in self.on_fulfilled:
                     callback(wish, available)
-
-
-# The garage: a private list of the user's vehicles and devices, for finding compatible products.
-#
-# An offer can state what it fits, such as "VW Golf 2003-2009". That text is compared with the
-# garage locally, so nobody learns what the user owns. All of its words must occur in the item's
-# name, in any order, and a range of years matches any year within it.
-
-GARAGE_MAX: Final = 200
-"""Maximum number of vehicles and devices in the garage.
-
-Each is compared with the compatibility list of every offer that is displayed.
-"""
-_YEARS: Final = re.compile(r"((?:19|20)[0-9]{2})-((?:19|20)[0-9]{2})?")
-_YEAR: Final = re.compile(r"(?:19|20)[0-9]{2}")
-_ROMAN: Final = {"i": 1, "ii": 2, "iii": 3, "iv": 4, "v": 5, "vi": 6, "vii": 7, "viii": 8, "ix": 9}
-_NAME_MAX: Final = 64
-_LAST_YEAR: Final = 2099
-
-
-class Thing(msgspec.Struct, frozen=True):
-    """A vehicle or device in the user's garage, such as "VW Golf 2009"."""
-
-    id: Annotated[str, Meta(max_length=12)]
-    name: Annotated[str, Meta(max_length=_NAME_MAX)]
-
-
-def words_of(text: str) -> list[str]:
-    """Split a name into folded words for comparison: "Saab 9-3" gives saab and 9-3."""
-    normalised = folded(text).replace("\u2013", "-")
-    return [word for word in re.split(r"[\s,;/()]+", normalised) if word]
-
-
-def fits(said: str, name: str) -> bool:
-    """Return whether a product's compatibility text `said` covers the garage item `name`.
-
-    If `said` has years or a generation, as in "Golf 5", an item whose name has none still matches.
-    Text that has only years matches nothing.
-    """
-    name_words = words_of(name)
-    generations = {_generation(word) for word in name_words} - {None}
-    years = [int(word) for word in name_words if _YEAR.fullmatch(word)]
-    has_a_name_in_common = False
-    for word in words_of(said):
-        span = _YEARS.fullmatch(word)
-        if span or _YEAR.fullmatch(word):
-            first = int(span[1] if span else word)
-            last = int(span[2] or _LAST_YEAR) if span else first
-            if years and not any(first <= year <= last for year in years):
-                return False
-        elif has_a_name_in_common and (generation := _generation(word)):
-            if generations and generation not in generations:
-                return False
-        elif word not in name_words:
-            return False
-        else:
-            has_a_name_in_common = True
-    return has_a_name_in_common
-
-
-def _generation(word: str) -> int | None:
-    """Return the model generation in a word, such as 5 for "5", "v" or "mk5", or None."""
-    number = word.removeprefix("mk")
-    return int(number) if re.fullmatch(r"[1-9][0-9]?", number) else _ROMAN.get(number)
-
-
-class Garage:
-    """The user's private list of vehicles and devices, used to find compatible products."""
-
-    def __init__(self, path: Path | None) -> None:
-        empty: tuple[Thing, ...] = ()
-        self._file: PrivateFile[tuple[Thing, ...]] = PrivateFile(path, tuple[Thing, ...], empty)
-        self._kept = PrivateList(
-            self._file.read,
-            self._file.write,
-            GARAGE_MAX,
-            what="things",
-            drop="passby garage drop",
-            show="passby garage list",
-        )
-
-    def held(self) -> tuple[Thing, ...]:
-        """Return all items in the garage, oldest first."""
-        return self._file.read()
-
-    def add(self, name: str) -> Thing:
-        """Add an item to the garage and return it, or return the existing item of that name."""
-        normalised = " ".join(unicodedata.normalize("NFC", name).split())
-        if not any(not _YEAR.fullmatch(word) for word in words_of(normalised)):
-            raise UsageError("A thing needs a name.", 'passby garage add "VW Golf 2009"')
-        if len(normalised) > _NAME_MAX:
-            raise UsageError(
-                _("A thing's name has at most {name_max} characters.", name_max=_NAME_MAX),
-                "Shorten it.",
-            )
-        for item in self.held():
-            if words_of(item.name) == words_of(normalised):
-                return item
-        return self._kept.keep(Thing(secrets.token_hex(4), normalised))
-
-    def drop(self, thing_id: str) -> Thing:
-        """Remove and return the garage item with this id or id prefix."""
-        return self._kept.drop(thing_id)
-
-    def fitted(self, said: Iterable[str]) -> list[str]:
-        """Return the names of the garage items covered by any compatibility text in `said`."""
-        texts = list(said)
-        if not texts:
-            return []
-        return [item.name for item in self.held() if any(fits(text, item.name) for text in texts)]

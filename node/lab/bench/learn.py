@@ -39,13 +39,8 @@ from passby.node.features.learning.model_selection import (
     spread_scored,
     teunter,
 )
-from passby.node.features.learning.recommendations import (
-    SHARES,
-    PastSales,
-    learn_together,
-    plan,
-    popular,
-)
+from passby.node.features.learning.price_planning import SHARES, PastSales, plan
+from passby.node.features.learning.recommendations import learn_together, popular
 from passby.node.features.learning.search_counts import COUNT_CAP, SEASON_DAYS, noised, pooled
 from passby.node.features.rides.track_times import TrackPoint
 from passby.node.lab.bench import learn_town

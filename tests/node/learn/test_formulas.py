@@ -9,7 +9,8 @@ import pytest
 
 from passby.node.features.learning.depletion_forecast import _gamma_above
 from passby.node.features.learning.model_selection import chance_up_to, quantile
-from passby.node.features.learning.recommendations import _falling, _solve
+from passby.node.features.learning.price_planning import _falling
+from passby.node.features.learning.recommendations import _solve
 
 
 def poisson_up_to(most: int, mean: float) -> float:

@@ -7,7 +7,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 import pytest
 from tests.fuzz.router import ADDRESS_GIVEN, FOUND, PCP_GIVEN, PORT_GIVEN, ROUTER
 
-from passby.node.features.discovery.port_mapping import (
+from passby.node.features.discovery.pcp_messages import (
     UNSUPPORTED_VERSION,
     NatPmpPort,
     PcpAnswer,
