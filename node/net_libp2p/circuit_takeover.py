@@ -1,4 +1,4 @@
-"""Closes relay circuits that a direct connection has superseded."""
+"""Closes relay circuits that a better connection to the same peer has superseded."""
 
 from __future__ import annotations
 

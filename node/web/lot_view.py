@@ -21,9 +21,6 @@ from passby.protocol.picture import HASH_BYTES
 from passby.protocol.price import price_from
 from passby.protocol.units import SYMBOL, Unit
 
-# The witness indicator (a lamp icon) beside a listing or trade shows whether neighbours have seen
-# the same version of the seller's chain.
-
 _LARGER_UNITS: Final = {Unit.GRAM.value: "kg", Unit.MILLILITRE.value: "l"}
 
 

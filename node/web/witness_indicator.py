@@ -1,4 +1,8 @@
-"""View model for the witness indicator, which shows whether an author's records are verified."""
+"""View model for the witness indicator.
+
+The indicator (a lamp icon) beside a listing or trade shows whether neighbours have seen the same
+version of the seller's chain.
+"""
 
 from __future__ import annotations
 

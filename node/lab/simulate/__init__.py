@@ -8,7 +8,7 @@ docs/reference/simulator.md for usage.
 - `byzantine_nodes` has the nodes that violate the protocol.
 - `scenario` defines network scenarios, `scenario_runner` runs them, and `metrics` measures and
   checks the runs.
-- `parameter_sweep` repeats a scenario at different sizes and draws charts.
+- `parameter_sweep` repeats a scenario at different sizes and draws charts with `line_chart`.
 - `random_trading`, `random_user` and `invariants` test trading with random user actions.
 - `recall` and `counterfeit_market` simulate a product recall and second-hand fraud.
 """

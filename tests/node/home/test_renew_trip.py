@@ -102,7 +102,7 @@ def test_a_crash_at_either_rename_leaves_a_home(
         return rename(path, target)
 
     # Those that write files whole are not meant.
-    monkeypatch.setattr("passby.node.home.initialize.Path.rename", breaks)
+    monkeypatch.setattr("passby.node.home.trip_renewal.Path.rename", breaks)
     with pytest.raises(KeyboardInterrupt):
         renew(home, NOW_MS)
     monkeypatch.undo()
