@@ -27,15 +27,16 @@ from passby.node.features.mailbox.store import (
     MailboxStore,
 )
 from passby.node.home.atomic_files import write_private
-from passby.node.messages.message_store import (
+from passby.node.messages.messenger import MailboxErrand
+from passby.node.messages.retention_limits import (
     MAIL_AUTHOR_MAX,
     MAIL_BOX_MAX,
     MAIL_FOR_S,
     TALK_WAITING_MAX,
 )
-from passby.node.messages.messenger import MailboxErrand
 from passby.node.network.interface import Stream
-from passby.node.network.rpc import Buckets, ask, read_framed
+from passby.node.network.rpc import ask, read_framed
+from passby.node.network.token_bucket import Buckets
 from passby.protocol.codec import encode, encode_uvarint
 from passby.protocol.direct_messages import MessageKind, MessageText, compose, seal_message
 from passby.protocol.entry_types import EntryType

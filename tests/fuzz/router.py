@@ -7,7 +7,7 @@ from ipaddress import IPv4Address
 
 from tests.fuzz.target import Target
 
-from passby.node.features.discovery.port_mapping import (
+from passby.node.features.discovery.pcp_messages import (
     parse_address_answer,
     parse_pcp_answer,
     parse_port_answer,
@@ -35,21 +35,21 @@ TARGETS = [
         parse_pcp_answer,
         None,
         (PCP_GIVEN, bytes.fromhex("0081000100000000")),
-        ("node.features.discovery.ports.parse_pcp_answer",),
+        ("node.features.discovery.pcp_messages.parse_pcp_answer",),
     ),
     Target(
         "nat-pmp-port",
         parse_port_answer,
         None,
         (PORT_GIVEN, bytes.fromhex("0082000200000000")),
-        ("node.features.discovery.ports.parse_port_answer",),
+        ("node.features.discovery.pcp_messages.parse_port_answer",),
     ),
     Target(
         "nat-pmp-address",
         parse_address_answer,
         None,
         (ADDRESS_GIVEN,),
-        ("node.features.discovery.ports.parse_address_answer",),
+        ("node.features.discovery.pcp_messages.parse_address_answer",),
     ),
     Target(
         "upnp-location",
