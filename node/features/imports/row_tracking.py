@@ -319,9 +319,6 @@ def _reduced(price: Price) -> tuple[Any, ...]:
 
 
 def _cells_overlap(first: int, second: int) -> bool:
-    """Return whether one H3 cell contains the other, since a location's precision may change.
-
-    ~37
-    """
+    """Return whether one H3 cell contains the other, since a location's precision may change."""
     coarser = min(resolution_of(first), resolution_of(second))
     return parent_at(first, coarser) == parent_at(second, coarser)

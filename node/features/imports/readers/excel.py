@@ -329,7 +329,10 @@ SHEET_XML_MAX: Final = 512 * 1024 * 1024
 A sheet of 100,000 rows takes about 50 MB.
 """
 SHEET_CELLS_MAX: Final = 5_000_000
-"""Maximum number of non-empty cells in a spreadsheet, all of which are held in memory."""
+"""Maximum number of cells read from one sheet, all of which are held in memory.
+
+Empty cells count only if they come before the last filled cell of their row.
+"""
 SHEET_COLUMNS_MAX: Final = 512
 """Maximum number of columns read from a spreadsheet.
 

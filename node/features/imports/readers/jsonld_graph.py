@@ -221,10 +221,10 @@ class JsonGraph:
             if isinstance(value, list):
                 pending += value
             elif isinstance(value, dict):
-                self._note(value)
+                self._index_object(value)
                 pending += value.values()
 
-    def _note(self, thing: dict[str, Any]) -> None:
+    def _index_object(self, thing: dict[str, Any]) -> None:
         node_id = thing.get("@id")
         if isinstance(node_id, str):
             if thing.keys() <= {"@id", "@type"}:
@@ -253,7 +253,11 @@ class JsonGraph:
         )
 
     def offered(self, entry: Mapping[str, Any]) -> Iterator[Offered]:
-        """Yield every offer and demand that is reachable from a top-level entry of the document."""
+        """Yield every offer and demand that is reachable from a top-level entry of the document.
+
+        A product that has neither offers nor a price is yielded with empty `terms`, unless another
+        object refers to it by its `@id`.
+        """
         yield from self._walk(entry, {}, 1, None, 0)
 
     def _resolve_once(self, value: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -456,7 +460,7 @@ class _Scanner:
         self.at = whitespace.end() if whitespace else self.at
         return self.text[self.at : self.at + 1]
 
-    def _take(self, expected: str) -> None:
+    def _expect(self, expected: str) -> None:
         if self._peek() != expected:
             raise json.JSONDecodeError(f"{expected} expected", self.text, self.at)
         self.at += 1
@@ -467,7 +471,7 @@ class _Scanner:
         return value
 
     def _array(self) -> Iterator[JsonEntry]:
-        self._take("[")
+        self._expect("[")
         if self._peek() == "]":
             self.at += 1
             return
@@ -478,21 +482,21 @@ class _Scanner:
             if self._peek() != ",":
                 break
             self.at += 1
-        self._take("]")
+        self._expect("]")
 
     def _object(self) -> Iterator[JsonEntry]:
         """Yield the members of `@graph`, or the object itself if it has no `@graph` array."""
         line = self.line_at(self.at)
         members: dict[str, Any] = {}
         has_graph = False
-        self._take("{")
+        self._expect("{")
         while self._peek() != "}":
             if members or has_graph:
-                self._take(",")
+                self._expect(",")
             if self._peek() != '"':
                 raise json.JSONDecodeError("a name expected", self.text, self.at)
             key = _PREFIX.sub("", self._value())
-            self._take(":")
+            self._expect(":")
             if key == "@graph" and self._peek() == "[":
                 has_graph = True
                 yield from self._array()

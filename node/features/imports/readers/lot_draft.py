@@ -230,7 +230,8 @@ class Reading(NamedTuple):
         habits: the user's number and date conventions. Evidence in the file takes precedence.
         cell_of: resolves a place name to an H3 cell. If None, only coordinates and cell IDs are
             accepted.
-        rows_max: the row count above which a file is rejected early. None uses the general limit.
+        rows_max: the row count above which a file is rejected early. If None, tables are limited to
+            `IMPORT_ROWS_MAX` rows, and other formats only by their file size.
     """
 
     now_ms: int

@@ -61,6 +61,10 @@ def read_merchant_feed(path: Path, reading: Reading) -> Iterator[LotDraft | BadR
     """Return an iterator over the products in a Google Merchant feed.
 
     Malformed XML or a feed without products gives a single `BadRow`.
+
+    Raises:
+        UsageError: the file is unreadable or too large, or has more than `reading.rows_max`
+            products.
     """
     open_text(path).close()  # fail early if the file is unreadable or too large
     # Count the titles first. Variants often share a title, and then need longer names.

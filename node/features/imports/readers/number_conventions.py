@@ -147,7 +147,8 @@ class BarePrices(NamedTuple):
     Args:
         large: the base units of amounts that the table also gives in a unit suitable for pricing,
             such as grams if some amounts are in kilograms.
-        is_for_all: whether every price that states its basis is for the whole amount.
+        is_for_all: whether some prices are marked as being for the whole amount, and none as being
+            per unit.
         dollar: the currency code that "$" stands for, or None if it is ambiguous.
         span: the most common rental period in the table, such as "1 day", or "" if there is none.
     """
@@ -219,8 +220,8 @@ def bare_prices_in(
 def _infer_dollar(words: set[str], currency: str | None) -> str | None:
     """Return the currency code that "$" stands for in a table, or None if it is ambiguous.
 
-    Prefers the user's own currency if it is a dollar, then the only dollar currency that `words`
-    name, then the default.
+    This is the user's own `currency` if that is a dollar. Otherwise it is the dollar currency that
+    `words` name, None if they name several, or the first of `DOLLARS` if they name none.
     """
     if currency in DOLLARS:
         return currency
@@ -301,7 +302,8 @@ def habits_in(cells: Mapping[str, Collection[str]], known: Habits) -> TableHabit
 def _mark_of_thousandths(amounts: Collection[str]) -> Mark | None:
     """Return the decimal separator if all amounts have three decimals, like 4,000, else None.
 
-    Tills write quantities with three decimals, so the mark is not a thousands separator.
+    Tills write quantities with three decimals, so the mark is not a thousands separator. Requires
+    at least two amounts, all with the same mark.
     """
     marks = {match[1] for match in map(_THREE_DECIMALS.fullmatch, amounts) if match}
     if len(amounts) < 2 or len(marks) != 1 or not all(map(_THREE_DECIMALS.fullmatch, amounts)):

@@ -150,7 +150,7 @@ class RowReader:
         }
 
     def read(self, row: GridRow) -> LotDraft | BadRow:
-        values = self._own(row)
+        values = self._cells_by_field(row)
         is_off, left = False, None
         if "name" in values:
             name, is_ticked = unmarked(values["name"])
@@ -187,7 +187,7 @@ class RowReader:
                 row.line, error.message, error.hint, lots=self._possible_listings(values)
             )
 
-    def _own(self, row: GridRow) -> dict[str, str]:
+    def _cells_by_field(self, row: GridRow) -> dict[str, str]:
         """Return a row's normalised cells by field, without formula-escaping apostrophes."""
         values = {}
         for field, column in self._layout.columns.items():
@@ -303,7 +303,11 @@ class RowReader:
             return Unit.PIECE
 
     def _gtin(self, values: Mapping[str, str]) -> str | None:
-        """Return the row's GTIN, or None if it is missing, mistyped or an in-house code."""
+        """Return the row's GTIN, or None if its cell is empty, mistyped or holds an in-house code.
+
+        Raises:
+            MistypedCode: the GTIN that the user set for all rows is invalid.
+        """
         try:
             return code_in(self._cell(values, "gtin"), self._layout.columns.get("gtin"))
         except MistypedCode:
@@ -464,7 +468,10 @@ class RowReader:
     def _rent(
         self, values: Mapping[str, str], text: str, amount: TypedAmount
     ) -> tuple[str, str] | None:
-        """Return `(price, period)` if the price text describes a rental, or else None."""
+        """Return `(price, period)` if the price text describes a rental, or else None.
+
+        Only goods counted in pieces can be rented. A price per period for work is not a rental.
+        """
         if amount.unit is not Unit.PIECE or is_work(values.get("name", "")):
             return None
         return rent_in(text)

@@ -144,9 +144,10 @@ def _has_more_offers(text: str, most: int) -> bool:
 
 
 def _drafts(text: str, reading: Reading) -> Iterator[LotDraft | BadRow]:
-    """Yield a parsed row for each offer or demand in a JSON-LD document, without duplicates.
+    """Yield a parsed row for each offer or demand in a JSON-LD document.
 
-    If the document has none, yields one `BadRow` that explains why its first entry is not an offer.
+    A listing that repeats with the same `@id` and content is yielded once. If the document has no
+    offers, yields one `BadRow` that explains why its first entry is not an offer.
     """
     entries = json_entries(text)
     graph = graph_of(
@@ -303,7 +304,10 @@ def _draft(
 
 
 def _item(offer: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the product that an offer describes. A bundle becomes one product named "A + B"."""
+    """Return the product that an offer describes, or `{}` if the offer does not name one.
+
+    A bundle becomes one product named "A + B".
+    """
     items = many(offer.get("itemOffered"))
     if not items:
         bundle = [part for part in many(offer.get("includesObject")) if isinstance(part, Mapping)]
@@ -448,7 +452,10 @@ def _compatible_products(item: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _location(offer: Mapping[str, Any]) -> tuple[LatLon | None, int | None]:
-    """Return an entry's coordinates and radius in metres. Either is None if not given."""
+    """Return an entry's coordinates and radius in metres, or `(None, None)` without coordinates.
+
+    The radius is None if the entry does not give one.
+    """
     for key in ("availableAtOrFrom", "areaServed"):
         place = one(offer.get(key))
         if not isinstance(place, Mapping):

@@ -150,7 +150,7 @@ def _display_text(cell: Mapping[str, str], text: str) -> str:
 
 
 _SHEETS_MAX: Final = 32
-"""Maximum number of sheets searched for a table. Allows for one per month, plus notes."""
+"""Maximum number of .xlsx sheets searched for a table. Allows for one per month, plus notes."""
 _SAMPLE_ROWS: Final = 200
 """Number of rows sampled from each sheet to judge whether it holds a table of goods."""
 

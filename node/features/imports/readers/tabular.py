@@ -5,8 +5,8 @@ The work is divided among these modules:
     cell_grid            detects the encoding and column separator of a text file
     sheets, excel        unpack .xlsx and .ods files within size limits
     column_headers       finds the header row and interprets each header
-    unrelated_tables     detects tables that are not lists of goods, and adapts
-                         the tables of `passby export everything`
+    unrelated_tables     detects tables that are not lists of goods
+    passby_export        adapts the tables of `passby export everything`
     column_mapping       assigns columns to listing fields
     number_conventions   infers the number and date formats of each column
     table_cells          parses individual cells
@@ -105,8 +105,9 @@ class TableLots(Iterator[LotDraft | BadRow]):
     """An iterator over the listings in a table, with details of how the table was read.
 
     `understood` is a one-line summary of the interpretation for the user. `unused` names the
-    non-empty columns that were ignored. `row_count` is the number of data rows. `doubt` is a
-    warning if the table does not look like a list of goods, and otherwise "".
+    non-empty columns that were ignored. `row_count` is the number of data rows, or of lines in a
+    plain list. `doubt` is a warning if the table does not look like a list of goods, and otherwise
+    "".
     """
 
     def __init__(
@@ -210,7 +211,10 @@ def _sample(grid: TableSource) -> list[GridRow]:
 def _read_plain_list(
     grid: TableSource, heading: Heading | None, reading: Reading, columns: Columns
 ) -> TableLots | None:
-    """Read the file as a plain list with one item per line, or return None if it is a table."""
+    """Read the file as a plain list with one item per line.
+
+    Returns None if the file is a table or has more than `LIST_LINES_MAX` lines.
+    """
     if grid.lines is None or (heading is not None and heading.points > _CERTAIN_TABLE_POINTS):
         return None
     # Imported lazily: every command loads this module, and few files are plain lists.
@@ -264,7 +268,7 @@ def _scan_cells(
     """Scan a table and return its distinct cells per field, invalid GTINs and row count.
 
     Only the fields in `COMPARED` and the discount are collected. The scan stops at the first row
-    beyond `most`, so that a huge table is rejected quickly.
+    beyond `rows_max`, so that a huge table is rejected quickly.
     """
     field_indexes = [
         (field, layout.columns[field].place) for field in COMPARED if field in layout.columns
@@ -510,8 +514,8 @@ def _variant_label(row: GridRow, layout: Layout) -> str:
 def _inherit_from_article(row: GridRow, article_row: GridRow, layout: Layout) -> GridRow:
     """Complete a variant's row with the shared fields, status and base price of its article.
 
-    `above` is the article's row. In a table with surcharges, the variants of a hidden article are
-    hidden too.
+    The price is filled in only in a table with a surcharge column, as the article's price plus the
+    variant's surcharge. In such a table, the variants of a hidden article are hidden too.
     """
     shared = [layout.columns[field].place for field in _INHERITED_FIELDS if field in layout.columns]
     for index in shared:
