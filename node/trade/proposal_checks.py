@@ -55,6 +55,8 @@ _DECLINE_HINT: Final = "Decline with `passby cancel`."
 def check_amount(offer: Offer, amount: int, remaining: int) -> None:
     """Check that `amount` can be taken from an offer that has `remaining` units left.
 
+    Taking all of the remaining stock is exempt from the minimum and the step size.
+
     Raises:
         RefusedError: the amount exceeds the stock or the per-person limit, is below the minimum, or
             does not fit the offer's step size.
@@ -131,14 +133,14 @@ def check_terms(
     if terms is None:
         raise RefusedError("What they ask for has not arrived, or is not theirs.")
     promised = quoted or {}
-    available = free or partial(_left, chains)
+    available = free or partial(_remaining_stock, chains)
     offers = [
         (leg.lot, _checked_offer(chains, trade, leg, promised, available), leg.amount)
         for leg in trade.legs
     ]
     totals = {**swap_totals(chains, trade), **promised}
     expected = at_quoted(terms_of(offers, trade.propose.at_ms, None), totals)
-    if not _agree(trade, chains.author, terms, expected):
+    if not _terms_match(trade, chains.author, terms, expected):
         raise RefusedError(
             "The terms differ from what the offer says.",
             "Decline with `passby cancel`, and offer anew if the price has changed.",
@@ -146,7 +148,11 @@ def check_terms(
 
 
 def check_left(chains: Chains, trade: Trade, free: Callable[[bytes], int]) -> None:
-    """Raise `RefusedError` if the amount of any unreserved lot, of any seller, is unavailable."""
+    """Apply `check_amount` to each unreserved lot of a trade, whoever its seller is.
+
+    `free` returns the available quantity of an offer. Offers that have not been synced yet are
+    skipped.
+    """
     for leg in trade.legs:
         record = chains.reader.record(leg.lot)
         if record is not None and not leg.reserves:
@@ -172,7 +178,7 @@ def _check_times_and_parties(chains: Chains, trade: Trade, now_ms: int) -> None:
         )
 
 
-def _left(chains: Chains, lot: bytes) -> int:
+def _remaining_stock(chains: Chains, lot: bytes) -> int:
     stock = chains.reader.lot(lot)
     return stock.remaining if stock else 0
 
@@ -213,16 +219,16 @@ def _checked_offer(
     return offer
 
 
-def _agree(trade: Trade, me: bytes, terms: Terms, asked: Terms) -> bool:
+def _terms_match(trade: Trade, me: bytes, terms: Terms, expected: Terms) -> bool:
     """Return whether `terms` equal `asked`, ignoring the prices of other sellers' lots."""
-    if len(terms.lots) != len(asked.lots):
+    if len(terms.lots) != len(expected.lots):
         return False
     return all(
         proposed == required
         if leg.lister == me
         else (proposed.lot, proposed.amount, proposed.unit)
         == (required.lot, required.amount, required.unit)
-        for leg, proposed, required in zip(trade.legs, terms.lots, asked.lots, strict=True)
+        for leg, proposed, required in zip(trade.legs, terms.lots, expected.lots, strict=True)
     )
 
 

@@ -51,7 +51,7 @@ class ImportsFeature(NodeFeature):
         self._service, self._node = node, participant
         self._stock = StockFiles(home.stock_path, participant)
         self._undo = ImportUndo(self._stock, participant)
-        node.lots.keep = self._keep
+        node.lots.keep = self._sync_rows
         node.losses.on_listed_again.append(self._stock.follow)
         node.tasks["the watched folders"] = WatchedFolders(
             home.config,
@@ -77,8 +77,10 @@ class ImportsFeature(NodeFeature):
         Clients call this before they send any rows. The response names the earlier files that this
         file replaces (`follows`) and the open listings whose rows were removed (`missing`). It also
         reports whether most rows were imported before (`known`) and how many more rows the node can
-        track (`room`). With `whole`, the response has the number of closed listings (`ended`)
-        instead.
+        track (`room`).
+
+        To close the listings of removed rows, clients call it again with `whole` after the last
+        row. The response then has the number of closed listings (`ended`) instead.
 
         Args:
             source: the name of the file.
@@ -86,7 +88,7 @@ class ImportsFeature(NodeFeature):
             whole: close the listings whose rows are no longer in the file.
             follows: with `whole`, the earlier files that this file replaces.
             run: with `whole`, the ID of the import. Changes with the same ID are undone together.
-            dry_run: report the result without changing anything.
+            dry_run: with `whole`, report the result without changing anything.
         """
         if not whole:
             beginning = await self._stock.begin(source, keys)
@@ -141,7 +143,7 @@ class ImportsFeature(NodeFeature):
         identifier = notice_id("file", os.fsencode(file), doubt)
         self._service.notices.add(Notice(identifier, "rule", shortened(text), self._node.clock()))
 
-    async def _keep(self, source: str, body: LotsBody) -> Json:
+    async def _sync_rows(self, source: str, body: LotsBody) -> Json:
         """Publish or update the listings for rows of a file, without creating duplicates.
 
         Handles `POST /v1/lots` requests that name a `source` file. Returns one result per row.
