@@ -70,7 +70,7 @@ from passby.protocol.limits import PAYLOAD_MAX
 from passby.protocol.payloads import Offer, decode_payload, encode_payload
 
 _NOT_COMPARED: Final = frozenset({"until_ms", "amount", "exported"})
-"""Fields that are excluded from a row's content digest.
+"""Fields that are excluded from a row's content digest, except for the amount of a request.
 
 They can differ although the row still describes the same listing. For example, an expiry of "in 5
 weeks" depends on the time of the import.
@@ -130,16 +130,16 @@ class StockFiles:
 
         A result has either an `error`, or the listing's `id` and the action that was `done`:
         "listed", "same", "amount", "replaced", "gone" or "kept". "kept" means that the row is gone
-        but another watched file still has it. `ended` is set if a listing was closed. `off` is set
-        if an unchanged row's listing was closed manually or is sold out. With `whole`, the results
-        for removed rows follow those for `rows`.
+        but another watched file still has it. `ended` is set if the listing of a "gone" row was
+        closed. `off` is set if an unchanged row's listing was closed manually or is sold out. With
+        `whole`, the results for removed rows follow those for `rows`.
 
         Args:
             source: the name of the file.
             rows: pairs of a row key and a listing in the JSON format of the local API. A listing
                 with the amount 0 needs no other fields.
-            whole: whether `rows` is the complete file. If so, the listings of other tracked rows
-                are closed.
+            whole: whether `rows` is the complete file. If so, the listings of its other tracked
+                rows are closed.
             still: the keys of rows whose listings stay open even though they are not in `rows`.
             follows: the earlier files whose rows this file takes over, as returned by `begin`.
             run: the ID of the import, for undoing it. With "", no undo steps are recorded.
@@ -196,7 +196,7 @@ class StockFiles:
                 await self._node.chains.call(lambda store: store.note(NoteChanges(rows=rows)))
 
     async def begin(self, source: str, keys: Sequence[str]) -> Beginning:
-        """Find the earlier files that a file replaces and its removed rows, without changing them.
+        """Return the earlier files that a file replaces and its removed rows. Changes no listing.
 
         Args:
             source: the name of the file.
@@ -463,7 +463,11 @@ class StockFiles:
     def _find_same_content(
         self, row_key: RowKey, row: Json, draft: Draft, new: ListedRow, book: RowBook
     ) -> ListedRow | None:
-        """Return a record for an unclaimed open listing with the same content as a row, or None."""
+        """Return a record for an unclaimed open listing with the same content as a row, or None.
+
+        Raises:
+            RefusedError: another of the user's devices still offers such a listing.
+        """
         node, now_ms = self._node, self._node.clock()
         for record in self._content_index.find(row, draft, now_ms):
             other_amounts = [
@@ -513,7 +517,10 @@ class StockFiles:
         return 0 if stock is None else stock.remaining
 
     def _reserved_total(self, lot: bytes) -> int:
-        """Return the total reserved quantity of an offer and of its earlier versions."""
+        """Return the total reserved quantity of an offer and of its earlier versions.
+
+        Checks at most `REPLACED_LOOKED_MAX` versions, and stops at one that has a different unit.
+        """
         reader, promised, unit = self._node.chains.reader, 0, None
         for __ in range(REPLACED_LOOKED_MAX):
             stock, payload = reader.lot(lot), said_in(reader.record(lot))

@@ -110,11 +110,14 @@ class Upload:
         advance: Callable[[int], None],
         agree: Callable[[list[dict[str, Any]], list[tuple[int, str]]], None] | None = None,
     ) -> None:
-        """Send the rows from line `first` onwards to the node. Sends none if there are too many.
+        """Send the rows from line `first` onwards to the node.
 
         `advance` is called after each batch with the number of lines processed. Unless most rows
         were imported before, `agree` is called first with the listings and with the line number and
         error of each bad row. It can raise an exception to cancel the import.
+
+        If the node is to track the rows (`source` is set) and there are more than it can track, an
+        error is raised before any is published.
         """
         self._is_partial = first > 1
         rows: Iterable[Row] = self._rows(drafts, first)
@@ -479,7 +482,10 @@ class TablePhotos:
         return bool(is_active and list(map(photo_name, listing["pictures"])) == list(names))
 
     def taken(self, names: Iterable[str]) -> list[str]:
-        """Upload the named photos and return their IDs. Missing or unusable photos are counted."""
+        """Upload the named photos and return their IDs, or an empty list in a dry run.
+
+        Missing or unusable photos are skipped, and counted for `tell_missed`.
+        """
         photo_ids = []
         for name in names:
             file = photo_file(self._table, name)

@@ -121,7 +121,8 @@ class WatchedFolders:
     async def look(self) -> None:
         """Poll the folder once: import changed files, and close the listings of deleted files.
 
-        A changed file is imported only if it has stayed the same since the previous poll.
+        A changed file is imported only if it has stayed the same since the previous poll. An
+        unchanged file is imported again every `STOCK_AGAIN_S` seconds.
         """
         config = self._config()
         if config.stock_folder is None:
@@ -192,7 +193,10 @@ class WatchedFolders:
 
 
 def stock_files_in(named: str) -> dict[Path, FileStamp] | None:
-    """Return the stock files in the folder `named` with their stamps, or None if unreadable."""
+    """Return the stock files in the folder `named` with their modification times and sizes.
+
+    Returns at most the first `STOCK_FILES_MAX` files by name, or None if the folder is unreadable.
+    """
     folder = Path(named).expanduser()
     try:
         paths = sorted(

@@ -41,7 +41,8 @@ async def add(visit: RequestContext) -> Response:
 async def write_down(visit: RequestContext) -> Response:
     """Add the submitted item to the private inventory and redirect to its page.
 
-    If the input is invalid or ambiguous, show the form again with status 422.
+    If the input is invalid or ambiguous, show the form again with status 422. If the form was
+    submitted only to decode a barcode photo, show it again without saving.
     """
     typed = visit.form
     parsed = await typed_thing(visit, typed)

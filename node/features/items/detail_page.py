@@ -294,7 +294,10 @@ _OFFER_FIELDS: Final = ("category", "brand", "gtin", "best_before_ms")
 
 
 async def things_on_offer(visit: RequestContext) -> dict[str, list[dict[str, Any]]]:
-    """Return the user's open offers, grouped by the id of the item to which they refer."""
+    """Return the user's open offers, grouped by the id of the item to which they refer.
+
+    Only the first `SHOWN_OWN` of the user's offers are considered.
+    """
     offers_by_item: dict[str, list[dict[str, Any]]] = {}
     for lot in (await visit.node.lots.book(own=True, limit=SHOWN_OWN))["lots"]:
         if entry_id := lot.get("thing"):

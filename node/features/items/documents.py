@@ -267,8 +267,9 @@ def _matches_maker_code(item: OwnThing, product: Product) -> bool:
 def _matches_code(item: OwnThing, code: ScannedCode) -> bool:
     """Return whether a scanned code could belong to an item.
 
-    A code with an item id must match the id. Otherwise the GTIN must match, and the serial number
-    and batch must not conflict. An asset code without a GTIN matches by serial number.
+    A code with an item id must match the id. Any other code matches only an item that is still in
+    the inventory: the GTIN must match, and the serial number and batch must not conflict. An asset
+    code without a GTIN matches by serial number.
     """
     if code.thing is not None:
         return item.id == code.thing

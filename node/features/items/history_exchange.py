@@ -52,7 +52,7 @@ HISTORY_PEER_PASSED_BURST: Final = 64
 HISTORY_PEER_PASSED_PER_S: Final = 1.0
 """Average number of requests per second forwarded for one peer. Each causes up to eight more."""
 HISTORY_PEERS_ASKED: Final = 4
-"""Maximum number of peers queried in turn for a history, starting with the seller."""
+"""Maximum number of peers queried in turn for a history, starting with the seller if connected."""
 HISTORY_PEERS_METERED_MAX: Final = 1024
 """Maximum number of peers with rate limit state. The oldest is evicted, which resets its limit."""
 HISTORY_QUESTION_BYTES: Final = 4 * 1024
@@ -100,7 +100,7 @@ class Histories:
 
         Args:
             entry: the id of the item entry to which an offer refers.
-            lister: the device key of the seller, who is queried first.
+            lister: the device key of the seller, who is queried first if connected.
 
         Raises:
             RemoteError: the seller supplied an invalid history, and no peer supplied a valid one.

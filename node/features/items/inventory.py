@@ -3,7 +3,7 @@
     add          register items, which stay private
     happened     record an event such as opened, used or repaired
     publish      sign the head of a history in the ledger, after which peers can fetch the history
-    keep         store an item that a trade has brought (see `components`)
+    keep         store an item that a trade has brought (see `ownership_transfer`)
 
 Every change is written to disk before it appears in memory or subscribers are notified. An item's
 id is the id of the event with which it began, so a portion that is split off or sold is a new item.
