@@ -94,7 +94,7 @@ class Upload:
         """
         self._key_counts: Counter[str] = Counter()
         self._counts: Counter[str] = Counter()
-        self._begun: dict[str, Any] = {"follows": [], "missing": []}
+        self._comparison: dict[str, Any] = {"follows": [], "missing": []}
         self._all_keys: list[str] = []
         self._examples: list[dict[str, Any]] = []
         """Example changes to print for a dry run, up to `DRY_SHOWN` per action."""
@@ -168,10 +168,10 @@ class Upload:
         if rows:
             self._all_keys, self._parse_error_count = [key for _, key, _ in rows], len(self.bad)
             request = {"source": self._source, "keys": self._all_keys}
-            response = self._post("/v1/imports", request) or self._begun
+            response = self._post("/v1/imports", request) or self._comparison
             self._is_known = response.get("known", False)
             missing = [] if self._is_partial else response["missing"]
-            self._begun = {"follows": response["follows"], "missing": missing}
+            self._comparison = {"follows": response["follows"], "missing": missing}
         return rows
 
     def end_missing(self) -> None:
@@ -184,18 +184,18 @@ class Upload:
             self._session.note(
                 _("What is missing stays on offer: it may be in a line that cannot be read.")
             )
-        elif self._begun["missing"]:
+        elif self._comparison["missing"]:
             request = {
                 "source": self._source,
                 "keys": self._all_keys,
                 "whole": True,
                 "run": self._run,
             }
-            request |= {"follows": self._begun["follows"], "dry_run": self._is_dry}
+            request |= {"follows": self._comparison["follows"], "dry_run": self._is_dry}
             count = (self._post("/v1/imports", request) or {"ended": 0})["ended"]
             self._counts["ended"] += count
             if self._is_dry:
-                for name in self._begun["missing"][:DRY_SHOWN]:
+                for name in self._comparison["missing"][:DRY_SHOWN]:
                     self._examples.append({"done": "gone", "name": name})
             else:
                 self._session.note(
@@ -204,7 +204,7 @@ class Upload:
                         count=formatting.count(count, "lot"),
                     )
                 )
-            self._begun["missing"] = []
+            self._comparison["missing"] = []
 
     def _rows(self, drafts: Iterable[LotDraft | BadRow], first: int) -> Iterator[Row]:
         """Yield the rows to send from line `first` onwards, and record the bad ones."""
@@ -253,19 +253,19 @@ class Upload:
                 return response
         return None
 
-    def _send(self, part: Sequence[Row]) -> None:
-        body: dict[str, Any] = {"lots": [lot for _, _, lot in part], "run": self._run}
+    def _send(self, batch: Sequence[Row]) -> None:
+        body: dict[str, Any] = {"lots": [lot for _, _, lot in batch], "run": self._run}
         body |= {"dry_run": True} if self._is_dry else {}
         if self._source is not None:
-            body |= {"source": self._source, "keys": [key for _, key, _ in part]}
-            if follows := self._begun["follows"]:
+            body |= {"source": self._source, "keys": [key for _, key, _ in batch]}
+            if follows := self._comparison["follows"]:
                 body |= {"follows": follows}
         try:
             response = self._post("/v1/lots", body)
         except LocalError as error:
-            raise self._with_progress(error, part[0][0]) from error
-        results = response["results"] if response else [{} for _ in part]
-        for (line, __, lot), result in zip(part, results, strict=True):
+            raise self._with_progress(error, batch[0][0]) from error
+        results = response["results"] if response else [{} for _ in batch]
+        for (line, __, lot), result in zip(batch, results, strict=True):
             if "error" in result:
                 failure = result["error"]
                 self._skip(line, failure["message"], failure.get("hint") or "")
@@ -347,7 +347,7 @@ class Upload:
             "seconds": round(seconds, 3),
             "dry_run": self._is_dry,
             **told,
-            **self._begun,
+            **self._comparison,
             "off": counts["off"],
             "kept": counts["kept"],
             **({"offers": offers} if self._is_dry else {}),
@@ -364,8 +364,8 @@ class Upload:
     def _print_notes(self) -> None:
         """Print notes on replaced files, and on listings whose state may surprise the user."""
         note, counts = self._session.note, self._counts
-        if self._begun["follows"]:
-            names = ", ".join(clean(Path(path).name) for path in self._begun["follows"])
+        if self._comparison["follows"]:
+            names = ", ".join(clean(Path(path).name) for path in self._comparison["follows"])
             note(_("This file has the things of {names}, and counts from now on.", names=names))
         if counts["listed"] > UNVOUCHED_ENTRIES and not self._is_dry:
             note(
@@ -385,7 +385,7 @@ class Upload:
             note(_("  To offer one again: {line}", line=self._session.line("resume NAME")))
         if counts["kept"]:
             note(_("{kept:,} stay on offer: a file that you watch has them.", kept=counts["kept"]))
-        if missing := self._begun["missing"]:
+        if missing := self._comparison["missing"]:
             names = ", ".join(map(clean, missing[:DRY_SHOWN]))
             more = ", …" if len(missing) > DRY_SHOWN else ""
             note(

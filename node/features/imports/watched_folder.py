@@ -138,13 +138,13 @@ class WatchedFolders:
             is_due = self._clock() - at_ms > STOCK_AGAIN_S * 1000
             if previous.get(path) == stamp and (imported_stamp != stamp or is_due):
                 self._imported[path] = (stamp, self._clock())
-                await self._take(path, config)
+                await self._import_file(path, config)
         # Treat a file as deleted only after two polls, by when a renamed file has been imported.
         for path in self._imported.keys() - files.keys() - previous.keys():
             del self._imported[path]
             await self._stock.take(str(path), [], whole=True)
 
-    async def _take(self, path: Path, config: Config) -> None:
+    async def _import_file(self, path: Path, config: Config) -> None:
         try:
             parsed = await trio.to_thread.run_sync(
                 read_rows, path, config, self._clock(), self._cell_of

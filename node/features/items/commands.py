@@ -133,7 +133,7 @@ def _publish_offer(
     target = target._replace(rest=rest)
     # The quotes keep numbers in the name from being parsed as an amount or price.
     name = f'"{name_of(item).replace(chr(34), "")}"'
-    if extra_words := _besides(session, name, target.rest, options["measure"]):
+    if extra_words := _descriptive_words(session, name, target.rest, options["measure"]):
         start = next(
             index
             for index in range(len(rest))
@@ -198,7 +198,9 @@ def _resolve_item_and_amount(session: Session, typed: Sequence[str]) -> tuple[Na
     return target._replace(rest=rest), half_of(session, session.get(f"/v1/things/{target.id}"))
 
 
-def _besides(session: Session, name: str, rest: list[str], measure: str | None) -> list[str]:
+def _descriptive_words(
+    session: Session, name: str, rest: list[str], measure: str | None
+) -> list[str]:
     """Return the words of `rest` that are not part of a price, amount or time.
 
     The item already has a name, so these words become the text of the offer. Returns an empty list

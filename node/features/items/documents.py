@@ -141,7 +141,7 @@ class ThingDocuments:
         ]
         new_drafts = self._imports.new(drafts)
         if is_dry:
-            results = [_shown(draft) for draft in new_drafts]
+            results = [_draft_json(draft) for draft in new_drafts]
         else:
             added = await self._imports.take(new_drafts, self._node.clock())
             results = [thing_json(item) for item in reversed(added) if item.is_here]
@@ -159,7 +159,7 @@ class ThingDocuments:
     async def undo(self, *, is_dry: bool = False) -> Json:
         """Undo the last import. Items that have been published or have newer events are kept."""
         result = await self._imports.take_back(is_dry=is_dry)
-        return {"erased": len(result.erased), "kept": [_named(item) for item in result.kept]}
+        return {"erased": len(result.erased), "kept": [_id_and_name(item) for item in result.kept]}
 
     def _read_drafts(
         self, envelope: Unwrapped
@@ -238,13 +238,13 @@ def _reader(name: str | None) -> BatteryReader:
     return BatteryReader(name)
 
 
-def _shown(draft: ThingDraft) -> Json:
+def _draft_json(draft: ThingDraft) -> Json:
     draft_json = msgspec.to_builtins(draft, builtin_types=(bytes,))
     fields = {name: plain(draft_json[name]) for name in ("product", "amount", "notes")}
     return {"id": None, "whole": draft.amount, **fields}
 
 
-def _named(thing: OwnThing) -> Json:
+def _id_and_name(thing: OwnThing) -> Json:
     return {"id": thing.id.hex(), "name": thing.life.product.name if thing.life.product else None}
 
 

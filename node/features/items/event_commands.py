@@ -99,7 +99,7 @@ def _parse_past_date(text: str) -> int:
     return start_ms
 
 
-def _write(session: Session, thing: str, body: dict[str, Any]) -> None:
+def _record_event(session: Session, thing: str, body: dict[str, Any]) -> None:
     """Record an event through the API and print the item's new state."""
     response = session.post(f"/v1/things/{thing}/happened", body)
     session.out(response, lambda: _confirmation_lines(session, response))
@@ -243,7 +243,7 @@ def thing_open(session: Session, typed: Sequence[str], more: dict[str, Any]) -> 
     It may keep less long from then on.
     """
     target = thing_in(session, "owned", typed)
-    _write(session, target.id, _event_body(target.rest, kind="opened", **more))
+    _record_event(session, target.id, _event_body(target.rest, kind="opened", **more))
 
 
 @_event_command("use", "passby thing use oil 200 ml", "passby thing use oil all")
@@ -259,14 +259,14 @@ def thing_use(session: Session, typed: Sequence[str], more: dict[str, Any]) -> N
             show_thing(session, target.id)  # Nothing was used, so there is no event.
             return
         amount, rest = available - amount, []
-    _write(session, target.id, _event_body(rest, kind="used", amount=amount, **more))
+    _record_event(session, target.id, _event_body(rest, kind="used", amount=amount, **more))
 
 
 @_event_command("mend", "passby thing mend bike new chain, by Farid")
 def thing_mend(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
     """Note what was repaired, and who did it."""
     target = thing_in(session, "owned", typed)
-    _write(session, target.id, _event_body(target.rest, kind="repaired", **more))
+    _record_event(session, target.id, _event_body(target.rest, kind="repaired", **more))
 
 
 @_event_command(
@@ -278,7 +278,7 @@ def thing_measure(session: Session, typed: Sequence[str], more: dict[str, Any]) 
     Say what it is, the number and its unit: charge 80 %.
     """
     target = thing_in(session, "owned", typed)
-    _write(session, target.id, {"kind": "measured", **measured(target.rest), **more})
+    _record_event(session, target.id, {"kind": "measured", **measured(target.rest), **more})
 
 
 def measured(words: Sequence[str]) -> dict[str, Any]:
@@ -341,7 +341,7 @@ def _record_part_change(session: Session, typed: Sequence[str], body: dict[str, 
         item_id, part = target.id, target.rest
     if not part:
         raise UsageError("Which part?", session.line("thing put new battery in car"))
-    _write(session, item_id, {**body, "what": " ".join(part)})
+    _record_event(session, item_id, {**body, "what": " ".join(part)})
 
 
 def _split_at_connector(typed: Sequence[str]) -> tuple[list[str], list[str]]:
@@ -360,7 +360,7 @@ def _split_at_connector(typed: Sequence[str]) -> tuple[list[str], list[str]]:
 def thing_lose(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
     """Note that something is lost or stolen."""
     target = thing_in(session, "owned", typed)
-    _write(session, target.id, _event_body(target.rest, kind="lost", **more))
+    _record_event(session, target.id, _event_body(target.rest, kind="lost", **more))
 
 
 @_event_command("find", "passby thing find umbrella")
@@ -376,7 +376,7 @@ def thing_find(session: Session, typed: Sequence[str], more: dict[str, Any]) -> 
     if not session.get(f"/v1/things/{target.id}")["is_lost"]:
         show_thing(session, target.id)
         return
-    _write(session, target.id, _event_body(target.rest, kind="found", **more))
+    _record_event(session, target.id, _event_body(target.rest, kind="found", **more))
 
 
 @_event_command("recycle", "passby thing recycle old radio at the recycling yard")
@@ -386,7 +386,7 @@ def thing_recycle(session: Session, typed: Sequence[str], more: dict[str, Any]) 
     All of it, unless you say how much.
     """
     target, amount, rest = _parse_item_and_amount(session, typed)
-    _write(session, target.id, _event_body(rest, kind="recycled", amount=amount, **more))
+    _record_event(session, target.id, _event_body(rest, kind="recycled", amount=amount, **more))
 
 
 @_event_command(
@@ -398,7 +398,7 @@ def thing_throw_away(session: Session, typed: Sequence[str], more: dict[str, Any
     All of it, unless you say how much.
     """
     target, amount, rest = _parse_item_and_amount(session, typed)
-    _write(session, target.id, _event_body(rest, kind="wasted", amount=amount, **more))
+    _record_event(session, target.id, _event_body(rest, kind="wasted", amount=amount, **more))
 
 
 @_event_command("sold", "passby thing sold bike 40 euro", "passby thing sold 2 chairs for 15 euro")
@@ -409,7 +409,7 @@ def thing_sold(session: Session, typed: Sequence[str], more: dict[str, Any]) -> 
     """
     words, price = _split_price(" ".join(typed).split())
     target, amount, rest = _parse_item_and_amount(session, words)
-    _write(
+    _record_event(
         session, target.id, _event_body([*rest, *price], kind="handed_on", amount=amount, **more)
     )
 

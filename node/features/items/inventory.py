@@ -289,12 +289,12 @@ class OwnThings:
         async with self._write_lock:
             changes = []
             for draft in drafts:
-                changes.append(self._begun(draft))
+                changes.append(self._initial_change(draft))
                 if len(changes) % THINGS_AT_ONCE == 0:
                     await trio.lowlevel.checkpoint()
             return await self._write(changes)
 
-    def _begun(self, draft: ThingDraft) -> LifeChange:
+    def _initial_change(self, draft: ThingDraft) -> LifeChange:
         now_ms = self._chains.now_ms()
         at_ms = now_ms if draft.at_ms is None else draft.at_ms
         salt = self._chains.draw
@@ -337,7 +337,7 @@ class OwnThings:
             refs: the ids of related ledger entries and items.
         """
         async with self._write_lock:
-            current = self._now(thing)
+            current = self._current_state(thing)
             if kind in LEAVING and not amount and kind is not Happened.USED:
                 amount = current.life.amount
             # The event limit does not apply to final events or to those that record a handover.
@@ -361,7 +361,7 @@ class OwnThings:
                 user.
         """
         async with self._write_lock:
-            current = self._now(thing)
+            current = self._current_state(thing)
             steps = await self.steps_of(current.number)
             published_record = (
                 self._chains.reader.record(current.published) if current.published else None
@@ -384,7 +384,11 @@ class OwnThings:
             UsageError: `amount` is not positive or not less than the item's quantity.
         """
         async with self._write_lock:
-            current, at_ms, salt = self._now(thing), self._chains.now_ms(), self._chains.draw
+            current, at_ms, salt = (
+                self._current_state(thing),
+                self._chains.now_ms(),
+                self._chains.draw,
+            )
             if not 0 < amount < current.life.amount:
                 raise UsageError("Only part of what is there can be put by itself.")
             stored = await self._run_in_store(lambda: self._store.whole(current.number))
@@ -425,7 +429,7 @@ class OwnThings:
             UsageError: the two are the same item or have different units.
         """
         async with self._write_lock:
-            target, source = self._now(thing), self._now(other)
+            target, source = self._current_state(thing), self._current_state(other)
             units = {
                 item.life.product.unit if item.life.product else None for item in (target, source)
             }
@@ -463,7 +467,7 @@ class OwnThings:
 
     async def note(self, thing: OwnThing, notes: ThingNotes) -> OwnThing:
         async with self._write_lock:
-            current = self._now(thing)
+            current = self._current_state(thing)
             change = LifeChange(
                 number=current.number, life=current.life, notes=_pack(notes), source=notes.source
             )
@@ -512,7 +516,7 @@ class OwnThings:
             RefusedError: nothing is left of the item.
         """
         async with self._write_lock:
-            current = self._now(thing)
+            current = self._current_state(thing)
             if not current.is_here:
                 raise RefusedError("Nothing is left of this thing.")
             if current.published:
@@ -544,7 +548,7 @@ class OwnThings:
             return (product.minted.mint,)
         return ()
 
-    def _now(self, thing: OwnThing) -> OwnThing:
+    def _current_state(self, thing: OwnThing) -> OwnThing:
         """Return an item's current state by row number, since a merge may have changed its id."""
         if (current := self._index.get(thing.number)) is None:
             raise RefusedError("This is not written down any more.")
