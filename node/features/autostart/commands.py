@@ -69,7 +69,10 @@ def autostart_command(session: Session, *, what: str, system: bool) -> None:
 
 
 def start_with_computer(session: Session) -> bool:
-    """Enable autostart for a node that is already running, and return whether that succeeded."""
+    """Enable autostart for a node that is already running, and return whether that succeeded.
+
+    For the system-wide node's data directory, this does nothing and returns True.
+    """
     if session.home.path == SYSTEM_HOME:
         return True
     if _is_mac():
@@ -94,7 +97,8 @@ def start_with_computer(session: Session) -> bool:
 def has_unit(session: Session) -> bool:
     """Return whether passby has installed a systemd unit or launchd agent for this node.
 
-    Always true on Linux for the system node's data directory.
+    On Linux, this is true for the system-wide node's data directory without checking for a unit
+    file.
     """
     if _is_mac():
         return LaunchAgent(session.home).path.exists()

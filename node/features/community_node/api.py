@@ -147,7 +147,10 @@ class OfferReportsFeature(NodeFeature):
 
     @route("GET /v1/flags")
     async def show(self, lot: str | None = None) -> Json:
-        """Return the reports about the offer `lot`, or about all open or taken-down offers."""
+        """Return the reports about the offer `lot`, and whether this node has taken it down.
+
+        Without `lot`, lists the open offers that have reports, and all taken-down offers.
+        """
         from passby.node.features.community_node.offer_reports import flags_of
         from passby.node.idle_scheduling import in_pieces
 
@@ -226,7 +229,11 @@ class OfferReportsFeature(NodeFeature):
     async def take_down(self, lot: _LotId, why: _ShortText = "") -> Json:
         """Hide an offer from this node's web UI and its guests, and send the reason to its owner.
 
-        An empty `why` restores the offer.
+        An empty `why` restores the offer. The change applies even if the owner cannot be notified.
+        In that case the response has `told` set to false and the error message in `note`.
+
+        Raises:
+            RefusedError: the offer is the user's own, or `why` is empty and it was not taken down.
         """
         from passby.ledger.lot_views import said_in
         from passby.node.features.community_node.offer_reports import TakenDownOffer

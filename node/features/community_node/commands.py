@@ -175,7 +175,11 @@ def report_command(
 
 
 def _taken_down(session: Session, words: tuple[str, ...]) -> str:
-    """Return the id of the taken-down offer that matches a name or an id prefix."""
+    """Return the id of the only taken-down offer that matches part of a name or an id prefix.
+
+    Raises:
+        RefusedError: no offer or several offers match.
+    """
     text = folded(" ".join(words))
     matches = [
         offer["id"]

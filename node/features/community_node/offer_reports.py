@@ -29,7 +29,7 @@ from passby.protocol.payloads import Note, decode_payload, encode_payload
 TAKEN_DOWN_MAX: Final = 1000
 """Maximum number of taken-down offers that a node remembers. The oldest are dropped.
 
-Any more would take several moderators.
+A single moderator is unlikely to take down more.
 """
 TAKEN_DOWN_LOOK_S: Final = 5
 """Seconds between a guest node's polls of its host's list of taken-down offers."""
@@ -215,7 +215,10 @@ class TakenDown:
                 market.shun([record.entry.author])
 
     async def follow_host(self) -> None:
-        """On a guest's node, poll the host's takedown list for ever and apply its changes."""
+        """On a guest's node, poll the host's takedown list for ever and apply its changes.
+
+        On any other node, return immediately.
+        """
         if self._host_path is None:
             return
         last_mtime_ns = 0
@@ -236,8 +239,9 @@ class TakenDown:
 def tell_flag(book: NoticeStore, node: Participant, record: Record, *, serves_street: bool) -> None:
     """Notify the user of a new report about an offer, if it is relevant to them.
 
-    It is relevant if the user runs a community node or has an open trade for the offer. The
-    reporter must be in the web of trust, because anyone can create identities.
+    It is relevant if the user runs a community node (`serves_street`) or has an open trade for the
+    offer. The reporter must be in the web of trust, because anyone can create identities. The
+    user's own reports and retractions are ignored.
     """
     lot = record.entry.body.refs[0]
     flag = next(

@@ -62,7 +62,10 @@ def reasons() -> dict[str, str]:
 
 
 async def _warnings_slot(visit: RequestContext, lot: dict[str, Any]) -> Markup:
-    """Render the reports about an offer, only from the web of trust since identities are free."""
+    """Render the reports about an offer that come from the user or their web of trust.
+
+    Strangers' reports are left out, because anyone can create identities.
+    """
     (offer,) = (await visit.node.feature(OfferReportsFeature).show(lot["id"]))["offers"]
     flags = [flag for flag in offer["flags"] if flag["known"]]
     return visit.piece("warnings", flags=flags, reasons=reasons())

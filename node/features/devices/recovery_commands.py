@@ -171,7 +171,13 @@ def take_over_from(session: Session, device: str, words_file: Path | None, *, ye
 
 
 def _await_unfinished(session: Session, key: str) -> dict[str, Any]:
-    """Wait until a lost device's chain is synced, and return its open listings and trades."""
+    """Wait until a lost device's chain is synced or revoked, and return its listings and trades.
+
+    Only those that are still open are included.
+
+    Raises:
+        RefusedError: no peer has confirmed the chain's newest entry within NEWEST_AWAITED_S.
+    """
     deadline = time.monotonic() + NEWEST_AWAITED_S
     while True:
         unfinished: dict[str, Any] = session.get(f"/v1/devices/{key}/left")

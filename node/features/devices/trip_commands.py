@@ -1,4 +1,7 @@
-"""The `trip` command: new keys for a travelling device, so that its days cannot be linked."""
+"""The `trip` command, which gives a travelling device new keys.
+
+Peers cannot link the device's later activity to its earlier identity.
+"""
 
 from __future__ import annotations
 

@@ -101,7 +101,7 @@ def _accept_clock(session: Session) -> int:
 
 
 def _repair(session: Session) -> int:
-    """Rebuild a corrupt ledger from its readable entries, and return the exit code."""
+    """Rebuild the ledger from its readable entries if it is corrupt, and return the exit code."""
     from passby.node.storage.repair import mend
 
     home = session.home

@@ -24,10 +24,11 @@ _NEVER_RESTORE: Final = frozenset({"passby.db", "head.guard", "witness.guard", "
 
 
 def home_faults(home: Home, wrong_in_ledger: Sequence[str]) -> Iterator[HomeFault]:
-    """Yield a description of each unreadable file in the data directory.
+    """Yield a description of each file in the data directory that is known to be unreadable.
 
-    Files that are still in place come first, then those moved aside as corrupt, oldest first.
-    `wrong_in_ledger` lists the errors from the last integrity check of the ledger.
+    Files that are still in place come first: the ledger, the settings, the witness policy and the
+    rules. Those moved aside as corrupt follow, oldest first. `wrong_in_ledger` lists the errors
+    from the last integrity check of the ledger.
     """
     if wrong_in_ledger:
         yield _in_place_fault(

@@ -58,7 +58,10 @@ from passby.protocol.limits import EXCHANGE_MAX, TABLE_ANSWER_MAX
 TABLE_AT_ONCE: Final = 3
 """Number of concurrent requests in one DHT lookup, as in the Kademlia paper."""
 TABLE_ASKED_MAX: Final = 24
-"""Maximum number of requests in one DHT lookup: log2 of a million nodes, plus some failures."""
+"""Number of requests after which a DHT lookup stops: log2 of a million, plus some failures.
+
+The last batch of concurrent requests can exceed it.
+"""
 TABLE_PROVIDERS_MAX: Final = 16
 """Maximum number of provider records per DHT key: twice the peers that a node aims for."""
 TABLE_SUBNET_MAX: Final = 4
@@ -316,7 +319,8 @@ class Dht:
     async def provide(self, key: bytes) -> int:
         """Register this node as a provider of `key` with the closest nodes.
 
-        Returns the number of nodes that responded to the registration.
+        Returns the number of nodes that responded to the registration. If this node has no address
+        to advertise, nothing is sent and the result is 0.
         """
         if not self._own():
             return 0
@@ -327,7 +331,11 @@ class Dht:
         return registered
 
     async def find(self, key: bytes) -> Lookup:
-        """Look up the providers of `key` by querying ever closer nodes, up to TABLE_ASKED_MAX."""
+        """Look up the providers of `key` by querying ever closer nodes.
+
+        Stops when the TABLE_NEAREST closest nodes that have not failed have all responded, or once
+        TABLE_ASKED_MAX is reached.
+        """
         lookup = Lookup()
         for peer, connection in self._network.peers().items():
             # We know where outbound peers listen. Inbound peers may have sent their addresses.

@@ -96,6 +96,8 @@ class RouterPorts(OpenedPorts):
     async def keep(self, listen: Sequence[str]) -> None:
         """Request and renew port mappings until cancelled, and then remove them.
 
+        Returns immediately if the node listens only on loopback.
+
         Args:
             listen: the multiaddrs that the node listens on, as in its settings.
         """

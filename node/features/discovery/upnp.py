@@ -1,8 +1,8 @@
 """Port mapping with UPnP Internet Gateway Device (IGD), which most home routers support.
 
-Requests go only to the default gateway, even if another device on the LAN claims to be a router or
-a response points to another address. The actions are those of WANIPConnection:1, sent as SOAP
-according to UPnP Device Architecture 1.1.
+After the multicast SSDP search, requests go only to the default gateway, even if another device on
+the LAN claims to be a router or a response points to another address. The actions are those of
+WANIPConnection:1, sent as SOAP according to UPnP Device Architecture 1.1.
 """
 
 from __future__ import annotations

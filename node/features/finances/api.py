@@ -27,7 +27,7 @@ class FinancesFeature(NodeFeature):
 
         Args:
             from_ms: the start of the period, in Unix milliseconds.
-            until_ms: the exclusive end of the period, or None for now.
+            until_ms: the exclusive end of the period, or None for no end.
         """
         return await self._sums.totals(from_ms, until_ms)
 

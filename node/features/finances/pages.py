@@ -18,13 +18,13 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 
 SHOWN_MONTHS: Final = 24
-"""Number of months on the money page, so that each of the last 12 has its previous year."""
+"""Maximum number of months on the money page: two years, to compare with the year before."""
 _BAR_WIDTH: Final = 100
 """Width of the longest bar in the charts on the money page, in SVG user units."""
 
 
 class MoneyLine(NamedTuple):
-    """One debt or deal in a list on the money page. `path` links to its trade."""
+    """One debt, payment, gift, loan or swap on the money page. `path` links to its trade."""
 
     author: str
     heading: str
@@ -171,7 +171,10 @@ async def _inventory_slot(visit: RequestContext) -> Markup:
 
 
 async def _trade_slot(visit: RequestContext, trade: dict[str, Any]) -> Markup:
-    """Render the savings from a delivered trade and this year's totals, for the trade's page."""
+    """Render the savings from a trade and this year's totals, for the trade's page.
+
+    Empty unless the visitor is the node's owner and the trade is fulfilled or has a payment due.
+    """
     if not visit.is_owner or not (
         trade["fulfilled"] or any(debt["due"] for debt in trade["debts"])
     ):

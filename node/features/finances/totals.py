@@ -146,7 +146,7 @@ class TotalsApi(ApiComponent):
         return [self.shown_deal(deal) for deal in deals]
 
     def shown_deal(self, deal: TradeDeal) -> Json:
-        """Return a deal as JSON, adding the names of the listing and of the other party."""
+        """Return a trade outcome as JSON, adding the names of the listing and of the other party."""
         listing = said_in(self._node.chains.reader.record(deal.lot))
         return {
             "trade": deal.trade.hex(),
@@ -203,7 +203,7 @@ K = TypeVar("K", bound=Hashable)
 
 @dataclass(slots=True)
 class Totals:
-    """Running totals over a set of the user's deals.
+    """Running totals over the user's deals (payments, gifts, loans and swaps).
 
     Attributes:
         earned: money received, in minor units by currency.
@@ -211,7 +211,8 @@ class Totals:
         saved: savings against the original asking price of goods that were bought, borrowed or
             received as gifts, in minor units by currency.
         counts: the number of deals of each kind.
-        uncompared: the number of gifts and loans received that have no price to compare with.
+        uncompared: the number of gifts and loans received that have no saving of their own: there
+            is no price to compare with, or the loan was not free.
     """
 
     earned: Counter[str] = field(default_factory=Counter)
@@ -241,7 +242,7 @@ def totals(deals: Iterable[TradeDeal]) -> Totals:
 
 
 def totals_by(deals: Iterable[TradeDeal], key: Callable[[TradeDeal], K]) -> dict[K, Totals]:
-    """Group `deals` by `key` and return each group's totals, largest group first."""
+    """Group `deals` by `key` and return each group's totals, the group with most deals first."""
     groups: defaultdict[K, Totals] = defaultdict(Totals)
     for deal in deals:
         groups[key(deal)].add(deal)
@@ -375,7 +376,10 @@ def _delivered_amount(leg: Leg) -> int:
 
 
 def _delivered_at_ms(trade: Trade, leg: Leg) -> int | None:
-    """Return when a leg's goods were delivered, or None if they were not or it is still open."""
+    """Return when a leg's goods were delivered, in Unix milliseconds, or None if they were not.
+
+    Without a receipt, the handover counts as the delivery unless the trade is still IN_CUSTODY.
+    """
     if leg.goods_receipt is not None:
         return leg.goods_receipt.at_ms if _delivered_amount(leg) else None
     is_over = trade.state is not TradeState.IN_CUSTODY
