@@ -181,7 +181,7 @@ def _open(where: str, wanted: WantedPort, outer_port: int) -> OpenedPort | NotOp
 
 def _services(location: str, router: Address) -> list[_Service]:
     """Return the WAN connection services in the description that are hosted on the router."""
-    text = _ask(location, "", {})
+    text = _http_request(location, "", {})
     base, services = _fields(text).get("URLBase", location), []
     for fields in map(_fields, re.split(r"<(?:\w{1,20}:)?service>", text)[1:]):
         with suppress(ValueError):  # invalid URL
@@ -231,7 +231,7 @@ def _soap_call(service: _Service, action: str, values: dict[str, str]) -> dict[s
         "SOAPAction": f'"{service_type}#{action}"',
     }
     body = _ENVELOPE.format(action=action, kind=service_type, values=arguments_xml)
-    text = _ask(url, body, headers | {"Content-Length": str(len(body))})
+    text = _http_request(url, body, headers | {"Content-Length": str(len(body))})
     log.debug("UPnP %s: %.500r", action, text)
     return ({} if f"{action}Response" in text else {"errorCode": "none"}) | _fields(text)
 
@@ -241,7 +241,7 @@ def _fields(text: str) -> dict[str, str]:
     return {name: value.strip().replace("&amp;", "&") for name, value in _FIELD.findall(text)}
 
 
-def _ask(url: str, body: str, headers: dict[str, str]) -> str:
+def _http_request(url: str, body: str, headers: dict[str, str]) -> str:
     """Send a GET, or a POST if `body` is given, and return the response body or "" on error."""
     parts = urlsplit(url)
     path = parts._replace(scheme="", netloc="", fragment="").geturl() or "/"
