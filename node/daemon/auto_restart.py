@@ -26,14 +26,17 @@ from passby.node.installation import Snapshot
 from passby.node.version import own_version
 
 _POLL_S: Final = 5
-"""A scan costs a few milliseconds. Two equal scans in a row count as a settled installation."""
+"""Seconds between scans of the installed files. A scan costs a few milliseconds.
+
+The installation counts as settled once two consecutive scans are equal.
+"""
 _TRIAL_TIMEOUT_S: Final = 600
-"""The trial may have to compile every module on a small, busy board."""
+"""Seconds allowed for the trial start, which may compile every module on a slow machine."""
 _TRIAL_MODULE: Final = "passby.node.daemon.trial_start"
 _ERROR_CHARS_MAX: Final = 1000
-"""Enough of the trial's output for the end of a traceback."""
+"""Number of trailing characters of a failed trial's stderr to log: the end of a traceback."""
 _SERVICE_VARIABLES: Final = ("NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC", "PASSBY_PAGE_SOCKET")
-"""These belong to the running node, so the trial must not inherit them."""
+"""Environment variables that belong to the running node. The trial must not inherit them."""
 _CACHE_RETRY_S: Final = 3600
 
 _log = logging.getLogger(__name__)
@@ -52,11 +55,14 @@ class UpgradeWatcher:
         return self._approved is not None and self._approved == installation.snapshot()
 
     def retry(self) -> None:
-        """Give an installation that failed its trial another one."""
+        """Allow another trial start for an installation that has failed one."""
         self._rejected = None
 
     async def run(self, restart: Callable[[], None]) -> None:
-        """Call `restart` and return once a new installation is ready."""
+        """Poll the installation, and call `restart` and return once an update has passed its trial.
+
+        Returns immediately if no snapshot of the installation was taken at startup.
+        """
         original = installation.original()
         if original is None:
             return
@@ -132,7 +138,10 @@ async def remove_code_cache() -> None:
 
 
 def remove_unused_copies(cache: Path) -> bool:
-    """Delete each directory in `cache` that no old node has locked. Return whether all are gone."""
+    """Delete each directory in `cache` that no old node has locked, then `cache` if it is empty.
+
+    Returns whether `cache` is gone.
+    """
     with suppress(OSError):
         for copy in list(cache.iterdir()):
             with suppress(OSError):

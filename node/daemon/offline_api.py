@@ -59,7 +59,7 @@ def answering(home: Home) -> Iterator[None]:
 
 async def _serve_offline(home: Home, on_ready: Callable[[], None], done: threading.Event) -> None:
     async def wait_until_done() -> None:
-        # there is no event to wait for
+        # Poll, because the market has no event that signals when it has finished loading.
         while not node.market.is_whole and not done.is_set():  # noqa: ASYNC110
             await trio.sleep(_POLL_INTERVAL_S)
         on_ready()

@@ -167,7 +167,8 @@ class BackupKeeper:
     ) -> None:
         """Challenge the peer to sign with the root key, then send the owner's newest backup.
 
-        An empty frame is sent if no matching backup is stored.
+        An empty frame is sent if no matching backup is stored, and NOT_NOW if too many transfers
+        are in progress.
         """
         nonce = self._chains.draw(NONCE_BYTES)
         await stream.send_all(encode_uvarint(NONCE_BYTES) + nonce)
@@ -201,10 +202,7 @@ BACKUPS_OF_PERSON_MAX: Final = 8
 Beyond this, the oldest backup is deleted.
 """
 BACKUPS_BYTES_MAX: Final = 256 * 2**20
-"""Maximum total size in bytes of the backups stored for others.
-
-It asks as much of the host's disk as a ledger does.
-"""
+"""Maximum total size in bytes of the backups stored for others, about that of a ledger."""
 BACKUP_FOR_S: Final = 366 * 24 * 3600
 """Age in seconds after which a backup that was not renewed may be deleted.
 

@@ -160,7 +160,11 @@ class DailyBackup:
         )
 
     async def run(self) -> None:
-        """Upload backups when due, until cancelled. Returns at once on a trip device."""
+        """Upload backups when due, until cancelled.
+
+        Returns at once on a trip device. Nothing is uploaded while this device is revoked or
+        frozen.
+        """
         if self._certificate is None:
             return
         while True:
@@ -249,7 +253,10 @@ class DailyBackup:
         return 0 <= self._chains.now_ms() - place.made_at_ms < BACKUP_EVERY_S * 1000
 
     def _connected_keepers(self) -> Iterator[_Keeper]:
-        """Yield the connected peers that are own devices, this device's mailbox, or trusted."""
+        """Yield the connected peers that are own devices, this device's mailbox, or trusted.
+
+        Peers that are unidentified, revoked or frozen are skipped.
+        """
         own_author = self._chains.author
         mailbox = self._mailbox.named_by(own_author)
         for peer in self._network.connected_since():
@@ -264,7 +271,7 @@ class DailyBackup:
                 yield _Keeper(peer, author, is_own, is_mailbox)
 
     def _outbound_addresses(self) -> list[str]:
-        """Return one multiaddr, including the peer id, for each peer that this node dialled."""
+        """Return one multiaddr, including the peer id, for each connected outbound peer."""
         return [
             address if "/p2p/" in address else f"{address}/p2p/{peer}"
             for peer, info in self._network.peers().items()
@@ -380,6 +387,7 @@ def fetch_backup_from(text: str, root: SigningKey, device: str = "") -> FetchedB
 
     Raises:
         RefusedError: the node has no matching backup.
+        LocalError: `text` is invalid, the node is unreachable, or the download failed.
     """
     addresses = Invite.parse(text).addresses if Invite.is_link(text) else (text.strip(),)
     return trio.run(_fetch, addresses, root, device)

@@ -3,16 +3,19 @@
 The sender does not need to know which peer is the recipient. It offers the encrypted message to
 each connected peer in turn, and only the recipient can respond with the matching receipt. If no
 peer does, the message is deposited in the recipient's mailbox, if the recipient has one. From then
-on it is offered only to peers that are known to be the recipient, or claim to be.
+on it is offered only to peers that are known to be the recipient, or claim to be. Transient
+messages (`PASSING`) are never deposited.
 
 The states of an outgoing message (`MessageState`):
 
-    waiting --the recipient responded--------> sent, or refused
-    waiting --a mailbox stored it------------> held
-    held    --the recipient fetched it-------> sent, or refused
-    held    --the mailbox lost it------------> waiting
-    held    --the user withdrew it-----------> unsaid
-    unsaid  --the mailbox erased it----------> (deleted)
+    waiting --the recipient responded------------> sent, or refused
+    waiting --a mailbox stored it----------------> held
+    held    --the recipient fetched it-----------> sent, or refused
+    held    --mailbox lost it or is unreachable--> waiting
+    held    --the user withdrew it---------------> unsaid
+    unsaid  --the mailbox erased it--------------> (deleted)
+
+A message that is still undelivered after `TALK_FOR_S` becomes "refused".
 
 Each state change is saved before the next message is sent. A crash before the save causes a message
 to be sent twice, and the recipient recognises the duplicate.
@@ -209,7 +212,7 @@ class Delivery:
         return MAIL_ASK_AGAIN_S if "held" in states else float("inf")
 
     def _undelivered(self) -> Iterator[Message]:
-        """Yield the messages that have not reached their recipient, oldest first."""
+        """Yield the outgoing messages in the states waiting, held and unsaid, oldest first."""
         for stored in sorted(self._kept, key=lambda stored: stored.message.at_ms):
             if stored.state in _UNDELIVERED:
                 yield stored.message

@@ -13,6 +13,10 @@ may send it:
     PLACE, SAY, PAYMENT    a trade      its parties, from any of their devices
     SAY       our listing               anyone
               someone else's listing    its author, after this device has written to them
+              any entry                 another of the user's devices
+
+Blocked authors are always refused. Frozen authors cannot send a BID, quote for our request or
+proposal, or chat about a listing.
 
 The entry that a message refers to may not have arrived by sync yet. The response is then NOT_NOW,
 and the sender retries. After REFUSED, the sender gives up.
@@ -87,8 +91,8 @@ class MessageFilter:
     def judge(self, message: Message, now_ms: int) -> Status:
         """Return TAKEN to accept a message, NOT_NOW to have it resent later, or REFUSED.
 
-        If the storage for strangers' messages is full, accepting a message evicts one from the
-        stranger who has the most stored messages.
+        If the storage for strangers' messages is full, accepting a stranger's message evicts one
+        from the stranger who has the most stored messages.
         """
         own_author, author = self._chains.author, message.author
         if message.to != own_author or author == own_author or self._is_blocked(author):

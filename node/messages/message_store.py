@@ -194,6 +194,8 @@ class MessageStore:
     async def save(self) -> None:
         """Write all pending changes to disk. They are durable when this returns.
 
+        Transient messages (`PASSING`) are never written. Does nothing if the store has no file.
+
         Raises:
             LocalError: the write failed. The changes stay in memory and are written by the next
                 save.

@@ -7,7 +7,8 @@
     message_filter    decides which incoming messages to accept
 
 An outgoing message is written to disk before it is sent. An incoming message is written to disk
-before it is acknowledged, and duplicates are accepted without being stored again.
+before it is acknowledged, and duplicates are accepted without being stored again. Queue bids and
+their responses are transient and stay in memory only.
 """
 
 from __future__ import annotations
@@ -183,7 +184,10 @@ class Messenger:
         return self._kept.heard(kind)
 
     def said(self, kind: MessageKind) -> Iterator[Message]:
-        """Yield this device's outgoing messages of the given kind, delivered or not."""
+        """Yield this device's outgoing messages of the given kind, delivered or not.
+
+        Withdrawn messages are left out.
+        """
         return self._kept.said(kind)
 
     async def begin(self, message: Message, own_seq: int) -> int | None:
@@ -299,7 +303,7 @@ class Messenger:
         return await self._kept.try_save()
 
     async def save(self) -> None:
-        """Write all messages sent and received so far to disk.
+        """Write the messages sent and received so far to disk, except transient ones (`PASSING`).
 
         Raises:
             LocalError: the write failed.
@@ -321,7 +325,7 @@ class Messenger:
             await stream.send_all(response)
 
     def _is_loopback(self, peer: PeerId) -> bool:
-        """Return whether a peer is connected over loopback, as a guest's node is.
+        """Return whether a peer is connected only over IPv4 loopback, as a guest's node is.
 
         A guest's node has no other peers, so its messages have to be forwarded.
         """
@@ -335,7 +339,9 @@ class Messenger:
 
         Returns:
             The status for the sender and the message's receipt. The receipt is empty unless the
-            status is TAKEN or REFUSED. With TAKEN, the message has been saved to disk.
+            status is TAKEN or REFUSED. With TAKEN, the message is on disk, unless it is transient
+            or a newer message has already replaced it. NOT_MINE means that it is encrypted to
+            another device.
 
         Raises:
             RemoteError: the data is encrypted to this device but is not a valid message.
