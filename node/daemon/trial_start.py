@@ -55,7 +55,11 @@ def _check(home: Path, scratch: Path) -> None:
 
 def _load_deferred_code() -> None:
     """Load the modules and templates that a node needs only later."""
-    packages = {"passby.node.cli", "passby.node.web", *(each.package for each in manifests())}
+    packages = {
+        "passby.node.cli",
+        "passby.node.web",
+        *(manifest.package for manifest in manifests()),
+    }
     for name in sorted(packages - {"passby.node.lab"}):
         for module in pkgutil.walk_packages(import_module(name).__path__, f"{name}."):
             if not module.name.endswith(".__main__"):

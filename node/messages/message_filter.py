@@ -117,11 +117,11 @@ class MessageFilter:
         if same_subject >= TALK_ABOUT_MAX:
             return Status.REFUSED
         if not self._is_known(author):
-            count_by_author = Counter(sender.message.author for sender in received)
+            count_by_author = Counter(stored.message.author for stored in received)
             strangers = {
-                stored: count
-                for stored, count in count_by_author.items()
-                if not self._is_known(stored)
+                sender_key: count
+                for sender_key, count in count_by_author.items()
+                if not self._is_known(sender_key)
             }
             if sum(strangers.values()) >= TALK_STRANGERS_MAX:
                 highest_count = max(strangers.values())
@@ -181,11 +181,13 @@ class MessageFilter:
                 return status
         elif not self._responds_to_own_entry(message, subject, EntryType.REQUEST):
             return Status.REFUSED
-        lot = self._chains.reader.record(quote.lot)
-        if lot is None:
+        offer = self._chains.reader.record(quote.lot)
+        if offer is None:
             return Status.NOT_NOW
-        is_own_lot = lot.entry.author == message.author and lot.entry.body.type == EntryType.OFFER
-        return _VERDICT[is_own_lot]
+        is_senders_offer = (
+            offer.entry.author == message.author and offer.entry.body.type == EntryType.OFFER
+        )
+        return _VERDICT[is_senders_offer]
 
     def _check_listing_chat(self, message: Message, listing: Entry) -> Status:
         """Check a chat message about a listing: a question to us, or the answer to our question."""
