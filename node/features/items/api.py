@@ -223,11 +223,13 @@ class ItemsFeature(NodeFeature):
         """Return totals of the items made, acquired, kept, repaired, passed on or disposed of.
 
         Args:
-            year: report only this year.
+            year: limit the yearly totals and the entries to this year. The all-time totals are
+                always included.
             thing: the id of one item to report on, including its time with previous owners. None
                 reports on all items.
-            maker: count only items of this brand, or of the maker with this key.
-            figure: the name of a total whose individual entries are also returned.
+            maker: count only items of this brand, or of the maker with this key. Ignored if `thing`
+                is given.
+            figure: the name of a total whose individual entries are also returned, newest first.
         """
         from passby.node.features.items.lifecycle_totals import thing_account
 

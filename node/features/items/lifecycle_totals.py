@@ -185,9 +185,10 @@ def _year_end_entries(
 
 
 def account(entries: Iterable[AccountEntry]) -> dict[int | None, AccountYear]:
-    """Sum entries into totals by year and category. The key None holds the all-time totals.
+    """Sum entries into totals by year and category.
 
-    An item that was repaired twice in a year counts once.
+    The key None holds the all-time totals of events, and the items that are kept or lost at
+    present. An item that was repaired several times counts once per total.
 
     Args:
         entries: the entries to sum. Those of one item must be adjacent.
@@ -292,7 +293,10 @@ async def thing_account(
 def _mint_entries(
     mints: Iterable[Record], year_of: Callable[[int], int], maker: str | None
 ) -> Iterator[AccountEntry]:
-    """Yield one "made" entry per mint record, with the size of its batch as the amount."""
+    """Yield one "made" entry per mint record, with the size of its batch as the amount.
+
+    Skips records whose description has been erased and, if `maker` is given, those of other makers.
+    """
     for record in mints:
         if not record.payload:
             continue  # The description has been erased.

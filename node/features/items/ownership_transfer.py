@@ -199,7 +199,10 @@ def _refers_to_item(leg: Leg) -> bool:
 
 
 def _last_leg(trade: Trade, leg: Leg) -> Leg | None:
-    """Follow a leg through any carriers and return the leg that delivers to the buyer."""
+    """Follow a leg through any carriers and return the leg that delivers to the buyer.
+
+    Returns None if the legs form a cycle.
+    """
     for __ in trade.legs:
         if leg.to == TAKER:
             return leg
@@ -215,10 +218,12 @@ def _last_leg(trade: Trade, leg: Leg) -> Leg | None:
 
 
 async def name_things(drafts: Sequence[Draft], things: OwnThings, chains: Chains) -> list[Draft]:
-    """Return the drafts with each offer's item reference updated to the item's current state.
+    """Return the drafts with each offer's item reference checked against the inventory.
 
     An offer loses its item reference if the item is gone or less of it is left than is offered. A
-    new item entry is published if the existing one is out of date.
+    new item entry is published if another device signed the existing one, or if the item has
+    changed hands and come back since. Other new events in the item's history do not cause a new
+    entry.
 
     Raises:
         RefusedError: an offer refers to another person's item.

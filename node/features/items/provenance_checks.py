@@ -68,8 +68,8 @@ class ThingJudge:
     def warning(self, lot: bytes) -> str | None:
         """Return a short label for a serious problem with an offer, or None if none is known.
 
-        The problems are a recall, an invalid history and a duplicate offer. Only histories that
-        have already been fetched are used.
+        The problems are a recall by the maker, an invalid history, and a duplicate offer whose
+        claim is not the weaker. Only histories that have already been fetched are used.
         """
         watched = self.holders.watched(lot)
         claim = watched and watched.claim
@@ -376,9 +376,10 @@ class Holders:
         )
 
     def rivals(self, claim: Claim, author: bytes) -> list[Rival]:
-        """Return the open offers by other people that claim the same item as `claim`.
+        """Return the tracked open offers that claim the same item as `claim`.
 
-        Offers with a weaker claim come last. At most `RIVALS_MAX` are returned.
+        Offers by the person who owns the device `author` are left out. Offers with a weaker claim
+        come last. At most `RIVALS_MAX` are returned.
         """
         person_of, now_ms = self._node.chains.reader.person_of, self._node.clock()
         duplicates = []

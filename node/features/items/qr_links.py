@@ -74,8 +74,8 @@ class ScannedThings:
     async def scanned(self, link: str, recalls_of: Callable[[Life], list[Json]]) -> Json:
         """Return the item that a scanned link identifies, and the details that others may see.
 
-        `thing` is None if the link matches no item. `shown` is also None if the owner shares
-        nothing.
+        `thing` is None if the link matches no item that is still in the inventory. `shown` is also
+        None if the owner shares nothing.
         """
         item = self._find(link)
         if item is None:

@@ -6,7 +6,8 @@ epcis_vocabulary            EPCIS terms, item URIs and helpers for untrusted JSO
 gs1_keys                    one canonical link for every way of writing a GS1 identifier
 digital_link                an item as a GS1 Digital Link that phones can open
 scanned_code                parsing of barcodes and maker-signed codes
-product_passport            UNTP Digital Product Passports and their signatures (eddsa-jcs-2022)
+product_passport            UNTP Digital Product Passports
+data_integrity              signatures on JSON credentials such as passports (eddsa-jcs-2022)
 battery_passport            the EU battery passport, and who may read each part
 item_draft                  the draft of a new item, which every importer produces
 """
