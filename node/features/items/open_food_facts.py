@@ -93,14 +93,14 @@ class FoodFacts:
         self._url = url
         self._allow_lan = at_home
         self._asked: deque[int] = deque(maxlen=FACTS_PER_MINUTE)
-        self._limiter = trio.Lock()
+        self._lookup_lock = trio.Lock()
 
     async def about(self, gtin: str, language: str) -> ProductFacts | None:
         """Look up a product by GTIN, using the cache if possible.
 
         Returns None if the product is unknown, the rate limit is reached or the request fails.
         """
-        async with self._limiter:
+        async with self._lookup_lock:
             now_ms = self._clock()
             cached = self._kept.read().get(gtin)
             if cached and (cached.name or now_ms - cached.asked_ms < FACTS_ASKED_AGAIN_MS):

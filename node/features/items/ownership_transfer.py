@@ -230,14 +230,14 @@ async def name_things(drafts: Sequence[Draft], things: OwnThings, chains: Chains
         UsageError: an offer uses a different unit than its item.
     """
     return [
-        await _name(draft, things, chains)
+        await _update_item_reference(draft, things, chains)
         if draft.type == EntryType.OFFER and draft.refs
         else draft
         for draft in drafts
     ]
 
 
-async def _name(draft: Draft, things: OwnThings, chains: Chains) -> Draft:
+async def _update_item_reference(draft: Draft, things: OwnThings, chains: Chains) -> Draft:
     record = chains.reader.record(draft.refs[0])
     if record is None or record.entry.body.type != EntryType.THING:
         return draft

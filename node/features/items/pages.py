@@ -258,7 +258,7 @@ class Shelf(NamedTuple):
     things: Sequence[KeptThing]
 
 
-async def _at_home(visit: RequestContext) -> Markup:
+async def _inventory_slot(visit: RequestContext) -> Markup:
     now_ms, zone = visit.now_ms, visit.zone
     items = (await visit.node.feature(ItemsFeature).every())["things"]
     query, room = visit.query.get("q", "").strip(), visit.query.get("room", "")
@@ -383,7 +383,7 @@ async def _warnings_slot(visit: RequestContext, lot: dict[str, Any]) -> Markup:
     return visit.piece("offer_cautions", history=history, path=f"/thing/{lot['id']}")
 
 
-async def _code_in(node: Service, photo: AsyncIterable[bytes]) -> str:
+async def _first_barcode(node: Service, photo: AsyncIterable[bytes]) -> str:
     codes = (await node.feature(ItemsFeature).codes_in(photo))["codes"]
     if not codes:
         raise UsageError(
@@ -392,7 +392,7 @@ async def _code_in(node: Service, photo: AsyncIterable[bytes]) -> str:
     return str(codes[0]["text"])
 
 
-BARCODE_READER: Final = _code_in
+BARCODE_READER: Final = _first_barcode
 PATHS: Final[list[Path]] = [
     *add_page.PATHS,
     *detail_page.PATHS,
@@ -401,7 +401,7 @@ PATHS: Final[list[Path]] = [
 ]
 SLOTS: Final[Slots] = {
     "soon": _expiring_slot,
-    "things-home": _at_home,
+    "things-home": _inventory_slot,
     "things": _year_link_slot,
     "trade": _trade_slot,
     "own-offer": _own_offer_slot,
