@@ -124,7 +124,8 @@ def own_root_key(session: Session, mine: Certificate, words_file: Path | None) -
 def publish_statement(session: Session, statement: bytes, *, must: bool = False) -> str | None:
     """Have the running node append a root statement to its chain, and return the entry's id.
 
-    If the node is not running, this prints a note and returns None, or raises `NotRunningError` if
+    A revocation of this very device is sent to peers without an entry, so the result is None. If
+    the node is not running, this prints a note and returns None, or raises `NotRunningError` if
     `must` is true.
     """
     try:

@@ -146,7 +146,7 @@ class TotalsApi(ApiComponent):
         return [self.shown_deal(deal) for deal in deals]
 
     def shown_deal(self, deal: TradeDeal) -> Json:
-        """Return a trade outcome as JSON, adding the names of the listing and of the other party."""
+        """Return a trade outcome as JSON, with the names of the listing and the other party."""
         listing = said_in(self._node.chains.reader.record(deal.lot))
         return {
             "trade": deal.trade.hex(),

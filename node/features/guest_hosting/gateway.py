@@ -300,7 +300,10 @@ class GuestGateway:
     async def _show_shared(
         self, path_match: re.Match[str], scope: Scope, receive: Receive, send: Send
     ) -> None:
-        """Serve the public page of a guest's shared offer, or a 404 if it has been taken down."""
+        """Serve the public page of a guest's shared offer.
+
+        Responds with 404 if the guest is unknown or the operator has taken the offer down.
+        """
         seller = self._sessions.called(f"passby-{path_match[1]}")
         if seller is None or is_taken_down(self._guests.operator, path_match[2]):
             await self._offer_gone_page()(scope, receive, send)
@@ -313,7 +316,7 @@ class GuestGateway:
         """Respond to a visitor who wants to request a shared offer.
 
         A signed-in guest is redirected to the offer on their own node. Anyone else gets a page that
-        explains how to get a node.
+        explains how to get a node, or a 404 if the offer is not shared or has been taken down.
         """
         if guest is not None:
             return RedirectResponse(f"/thing/{path_match[2]}", 303)
@@ -369,7 +372,10 @@ class GuestGateway:
         return self._page("scanned_nothing", 404, message=_("This is no longer on offer."))
 
     def _signed_out_page(self) -> Response:
-        """Return the 401 page for a signed-out browser, which may hold a guest's backup."""
+        """Return the 401 page for a browser that has no valid session token.
+
+        The page also gives access to a guest's backup, if the browser has stored one.
+        """
         heading = _("Whose browser is this?")
         text = _("Open the link that you were given, or ask whoever runs this machine.")
         return self._page("kept", 401, heading=heading, text=text)

@@ -16,7 +16,10 @@ from passby.protocol.i18n import gettext as _
 GUESTS_MAX: Final = 50
 """Maximum number of guests on one machine. At 40 MiB each, they need 2 GiB of extra memory."""
 LOAD_MAX: Final = 5.0
-"""One-minute load average at which new guests are refused, because pages are already slow."""
+"""One-minute load average at which the machine is too busy for a new guest: pages are slow.
+
+Applies to open sign-up, and to `passby host add` without `--anyway`.
+"""
 MEMORY_LEFT_MIN: Final = 200 * 2**20
 """Minimum free memory in bytes for accepting a new guest: four times what one guest needs."""
 DISK_LEFT_MIN: Final = 2**30
@@ -152,7 +155,10 @@ def check_load(room: MachineRoom) -> None:
 
 
 def why_full(room: MachineRoom) -> str | None:
-    """Return the reason why the machine cannot take a new guest now, or None if it can."""
+    """Return why the machine lacks the memory, disk or CPU for a new guest, or None.
+
+    The number of guests (`GUESTS_MAX`) is not checked.
+    """
     try:
         check_space(room)
         check_load(room)

@@ -425,9 +425,12 @@ class Strangers:
     def may_try(self, scope: Scope, called: str = "") -> bool:
         """Count a request against its rate limit, and return whether it is allowed.
 
+        A valid sign-up link has its own limit. Other requests are counted by client address and
+        `called`.
+
         Args:
             scope: the ASGI scope of the request.
-            called: for a sign-in link, the name of the guest. Each guest is counted separately.
+            called: for a sign-in link, the name of the guest, or else "".
         """
         path_match = _SIGNUP_PATH.match(scope["path"])
         invitation = path_match and self._guests.invited_by(path_match[1], machine_clock())

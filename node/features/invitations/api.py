@@ -36,7 +36,10 @@ class InvitationsFeature(NodeFeature):
 
     @route("GET /v1/invitation")
     async def new(self) -> Json:
-        """Create a personal invite, with the URL of its page and a message to send with it."""
+        """Create a personal invite, with the URL of its page and a message to send with it.
+
+        `page` is null if the node serves browsers neither for guests nor on the LAN.
+        """
         from passby.node.home.tls_certificate import guests_origin
         from passby.node.trust.invite_link import Invite
 

@@ -63,7 +63,8 @@ class Packages:
     def at_hand(self) -> list[Path]:
         """Return this version's installers found elsewhere on this machine and not yet offered.
 
-        Searches the build output, apt's cache and the user's Downloads directory.
+        Searches the build output, apt's cache and the user's Downloads directory. Returns at most
+        PACKAGES_MAX paths.
         """
         build_dir = Path(__file__).resolve().parents[3] / "dist"
         directories = (build_dir, Path("/var/cache/apt/archives"), Path.home() / "Downloads")
@@ -119,7 +120,10 @@ def _packages_in(folder: Path) -> list[Path]:
 
 @lru_cache(maxsize=2 * PACKAGES_MAX)
 def _describe_package(path: Path, size: int, _changed_ns: int) -> Package:
-    """Describe and hash an installer. Cached until it changes, as it has hundreds of megabytes."""
+    """Describe and hash an installer. Cached by size and mtime, because hashing it is slow.
+
+    An installer has hundreds of megabytes.
+    """
     system = path.stem.split("_", 2)[2].replace("_", ", ", 1)
     return Package(path.name, system, size, _sha256(path))
 

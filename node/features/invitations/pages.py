@@ -28,7 +28,7 @@ from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 
 OFFERS_SHOWN: Final = 6
-"""Number of offers on an invitation page: three rows on a phone, above the ways to join."""
+"""Maximum number of offers on an invitation page: three rows on a phone, above the sign-up."""
 DOWNLOADS_PER_HOUR: Final = 6
 """Rate limit and burst size for installer downloads through one invitation.
 
@@ -36,7 +36,7 @@ Allows for a wrong file and a few interrupted downloads. Links get passed on, an
 occupies a home connection for minutes.
 """
 OPENED_MAX: Final = 256
-"""Maximum number of invitations that the rate limiters track, more than a street needs."""
+"""Maximum number of invitations that the rate limiters track. Ample for a neighbourhood."""
 
 _PRIVATE_HEADERS: Final = {"Cache-Control": "no-store", "X-Robots-Tag": "noindex"}
 _Handler = Callable[[Request], Awaitable[Response]]
@@ -113,7 +113,11 @@ def _download(node: Service, name: str) -> Response:
 
 
 async def _invite_slot(visit: RequestContext) -> dict[str, Any]:
-    """Create an invite for the invite page, with its QR code URL and the settings fragment."""
+    """Create an invite for the invite page.
+
+    Adds `scanned` (the link to encode in the QR code) and `ways` (the HTML of the settings for
+    installers and the guest host).
+    """
     invitations = visit.node.feature(InvitationsFeature)
     invitation = await invitations.new()
     local_packages = await trio.to_thread.run_sync(invitations.packages.at_hand)
