@@ -332,8 +332,8 @@ class KeptThing(NamedTuple):
         room: the broadest part of the storage location, such as "Cellar".
         spot: the rest of the storage location, such as "Shelf 2".
         look: the CSS classes that colour the container.
-        much, left: the quantity alone ("300 ml") and with the original quantity ("300 ml of 900
-        ml"). Both are "" for a single piece.
+        much: the remaining quantity, such as "300 ml", or "" for a single piece.
+        left: the same with the original quantity if that was larger: "300 ml of 900 ml".
         ends: the best-before date as text, or "" for none.
         ends_soon: whether the item has expired or will expire within a week.
     """

@@ -229,7 +229,10 @@ def offers_of(
 
 
 def check_free(session: Session, thing: dict[str, Any], amount: int) -> None:
-    """Raise `RefusedError` if existing offers plus `amount` would exceed an item's quantity."""
+    """Raise `RefusedError` if existing offers plus `amount` would exceed an item's quantity.
+
+    Offers to lend the item do not count. Does nothing if the item has no other offers.
+    """
     offered = offers_of(session, thing)
     if offered and sum(lot["remaining"] for lot in offered) + amount > thing["amount"]:
         short_id, cheaper = formatting.short(offered[0]["id"]), _("to 5 euro")

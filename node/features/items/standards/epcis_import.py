@@ -70,7 +70,8 @@ def read_epcis(document: Any, zone: tzinfo = UTC) -> EpcisContent:
         zone: the time zone of dates that have no time.
 
     Raises:
-        UsageError: the document has no events or too many, or its embedded history is damaged.
+        UsageError: the document has no event list or more than `EPCIS_EVENTS_MAX` events, or its
+            embedded history or proof is damaged.
     """
     events = _event_list(document)
     namespaces = _namespaces(document)

@@ -301,7 +301,10 @@ def _collect_attributes(report: _ItemReport, event: Json, *, is_input: bool) -> 
 
 
 def _sensor_readings(event: Json) -> Iterator[Detail]:
-    """Yield an event's sensor readings. Histories hold integers, so other values become text."""
+    """Yield an event's numeric sensor readings.
+
+    Histories hold only integers, so a fractional or very large value becomes text.
+    """
     for element in listed(event.get("sensorElementList")):
         reports = element.get("sensorReport") if isinstance(element, Mapping) else None
         for report in listed(reports):

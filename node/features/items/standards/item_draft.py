@@ -19,8 +19,8 @@ ScannedPart = Literal["name", "best_before", "repairs", "recalls", "battery", "g
 class ThingNotes(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
     """The owner's private notes on an item, which are not part of its history.
 
-    They are not sent to peers. `give_back` is shown to people who scan the item's label if
-    `scan_shows` includes it.
+    They are not sent to peers, except that an offer for the item can include the photos.
+    `give_back` is shown to people who scan the item's label if `scan_shows` includes it.
 
     Attributes:
         place: the storage location, broadest part first, such as ("Cellar", "Shelf 2").

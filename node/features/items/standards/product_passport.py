@@ -1,9 +1,9 @@
 """Export and import of UNTP 0.7 Digital Product Passports.
 
 UNTP is the UN Transparency Protocol. A passport is a verifiable credential in JSON, which
-`data_integrity.prove` signs. It describes the product and contains none of the item's events,
-owners or locations. Fields that the schema requires but passby does not know, such as the country
-in which an old ladder was made, are written as "unknown".
+`data_integrity.prove` signs. It describes the product and names its issuer, but contains none of
+the item's events, previous owners or storage locations. Fields that the schema requires but passby
+does not know, such as the country in which an old ladder was made, are written as "unknown".
 """
 
 from __future__ import annotations
@@ -200,7 +200,7 @@ def read_passport(document: Any) -> Product:
     """Parse a UNTP product passport into a `Product`, ignoring fields that it cannot hold.
 
     Passports of earlier versions, such as 0.6, are also accepted. The signature is not checked: use
-    `proven_by` for that.
+    `data_integrity.proven_by` for that.
 
     Raises:
         UsageError: the passport has no product name, or its battery data is invalid.
