@@ -93,12 +93,12 @@ class _EventText:
         others = [
             self._field(name, event[name]) for name in _SORTED_WITH_EXTENSIONS if name in event
         ]
-        return "".join([*parts, *sorted([*others, *self._own(event)])])
+        return "".join([*parts, *sorted([*others, *self._extension_texts(event)])])
 
     def _field(self, name: str, value: Any) -> str:
         """Return the canonical text of a standard field, or "" if the field is empty."""
         if name == "ilmd" and isinstance(value, Mapping):
-            content = "".join(sorted(self._own(value)))
+            content = "".join(sorted(self._extension_texts(value)))
             return name + content if content else ""
         if name.endswith(("List", "EPCs")):
             member = _element_name(name)
@@ -126,10 +126,10 @@ class _EventText:
                 else [field_value]
             )
             parts += sorted(self._part(field, member, name) for member in members)
-        text = "".join([*parts, *sorted(self._own(value))])
+        text = "".join([*parts, *sorted(self._extension_texts(value))])
         return text if name in _UNNAMED or not text else name + text
 
-    def _own(self, fields: Mapping[str, Any]) -> list[str]:
+    def _extension_texts(self, fields: Mapping[str, Any]) -> list[str]:
         """Return the canonical text of each extension field, including its nested fields."""
         parts: list[str] = []
         for name, value in fields.items():
@@ -141,7 +141,7 @@ class _EventText:
             )
             for element in value if isinstance(value, list) else [value]:
                 if isinstance(element, Mapping):
-                    parts.append(expanded_name + "".join(sorted(self._own(element))))
+                    parts.append(expanded_name + "".join(sorted(self._extension_texts(element))))
                 else:
                     text = self._value(name, element)
                     parts.append(f"{expanded_name}={text}" if text else expanded_name)

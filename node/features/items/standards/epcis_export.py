@@ -98,9 +98,9 @@ def _subject_fields(step: LifeStep, previous: Life, life: Life) -> Json:
     kind, amount = step.event.kind, step.event.amount
     match kind:
         case Happened.SPLIT | Happened.SPLIT_OFF | Happened.MERGED | Happened.MERGED_INTO:
-            return _moved(step, previous, life)
+            return _transformation_fields(step, previous, life)
         case Happened.PART_IN | Happened.PART_OUT:
-            return _part(step, life)
+            return _association_fields(step, life)
         case Happened.RECEIVED:
             owner = named(life.thing) + "#owner-"
             return _things(life, amount) | {
@@ -140,11 +140,11 @@ def _quantity(life: Life, uri: str, amount: int) -> Json:
     return {"epcClass": uri, "quantity": amount, **unit_field}
 
 
-def _moved(step: LifeStep, before: Life, life: Life) -> Json:
+def _transformation_fields(step: LifeStep, previous: Life, life: Life) -> Json:
     """Return the EPCIS input and output lists for a split or merge, with items named by id."""
     kind, amount, refs = step.event.kind, step.event.amount, step.event.refs
-    other_side = [_quantity(before, named(ref), amount) for ref in refs[:1]]
-    own_side = [_quantity(life, named(before.thing), amount)]
+    other_side = [_quantity(previous, named(ref), amount) for ref in refs[:1]]
+    own_side = [_quantity(life, named(previous.thing), amount)]
     match kind:
         case Happened.SPLIT_OFF:
             sides = own_side, [_quantity(life, named(life.thing), amount)]
@@ -160,7 +160,7 @@ def _moved(step: LifeStep, before: Life, life: Life) -> Json:
     }
 
 
-def _part(step: LifeStep, life: Life) -> Json:
+def _association_fields(step: LifeStep, life: Life) -> Json:
     """Return the EPCIS parent and child for an event that fits or removes a part.
 
     A part that is not an item itself is identified by the event's id.
