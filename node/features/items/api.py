@@ -70,7 +70,7 @@ class ItemsFeature(NodeFeature):
             yield await whole_thing(self.things, item)
 
     @route("GET /v1/things")
-    # API parameter
+    # The boolean is positional (FBT) because it is a parameter of the API request.
     async def every(self, gone: bool = False, ends_ms: int | None = None) -> Json:  # noqa: FBT001, FBT002
         """Return the items in the inventory, newest first.
 
@@ -186,7 +186,7 @@ class ItemsFeature(NodeFeature):
         return {"id": item.id.hex(), "entry": (await self.things.publish(item)).hex()}
 
     @route("GET /v1/lots/{id}/history")
-    # API parameter
+    # The boolean is positional (FBT) because it is a parameter of the API request.
     async def on_offer(self, id: str, anyway: bool = False) -> Json:  # noqa: FBT001, FBT002
         """Return the verified history of an offered item, or the reason why it is invalid.
 
