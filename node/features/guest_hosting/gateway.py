@@ -146,7 +146,8 @@ class GuestGateway:
         """Return a 403 response if the request is unsafe to serve, or None if it may proceed.
 
         A request is refused if it is unencrypted and not local, names an unknown host, or comes
-        from another origin. Also sets `scope["scheme"]` to the scheme that the browser used.
+        from another origin. Following a link from another site is allowed. Also sets
+        `scope["scheme"]` to the scheme that the browser used.
         """
         host = headers.get("host", "")
         scheme = scope["scheme"] = self._names.scheme(scope, host)

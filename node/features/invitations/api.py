@@ -38,7 +38,7 @@ class InvitationsFeature(NodeFeature):
     async def new(self) -> Json:
         """Create a personal invite, with the URL of its page and a message to send with it.
 
-        `page` is null if the node serves browsers neither for guests nor on the LAN.
+        `page` is null if the node has no web address that other devices can reach.
         """
         from passby.node.home.tls_certificate import guests_origin
         from passby.node.trust.invite_link import Invite

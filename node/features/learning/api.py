@@ -158,8 +158,9 @@ class LearningFeature(NodeFeature):
 
     @route("GET /v1/learned/next-hour")
     async def next_hour(self) -> NextHour:
-        """Return the places where the user may be in an hour, with the open offers near each.
+        """Return the places where the user may be in an hour, with the nearest offers to each.
 
+        Each place has up to `SUITED_MAX` of other people's open offers, however far away they are.
         The user's home cell is left out.
         """
         from passby.geo.book_lots import Side
@@ -188,9 +189,10 @@ class LearningFeature(NodeFeature):
 
     @route("GET /v1/learned/suited")
     async def suited(self) -> Suited:
-        """Return recommended open offers, best first, each with the reasons for recommending it.
+        """Return up to `SUITED_MAX` recommended open offers, best first, each with its reasons.
 
-        Only the nearest offer of each product type is included.
+        The candidates are other people's newest offers within the configured radius, except rides.
+        Only the nearest candidate of each product type is included.
         """
         from passby.geo.book_lots import Side
         from passby.geo.ride_matching import is_way

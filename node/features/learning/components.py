@@ -118,7 +118,7 @@ class KindsAtHome:
         self._kinds = None
 
     def __call__(self) -> frozenset[str]:
-        """Return the product types of the newest `HOME_THINGS_MAX` items in the inventory."""
+        """Return the known product types of the newest `HOME_THINGS_MAX` items that the user has."""
         if self._kinds is None:
             items = deque((item for item in self._things.every() if item.is_here), HOME_THINGS_MAX)
             names = self._classifier.names
@@ -256,7 +256,7 @@ class Learner:
     async def learn(self) -> None:
         """Train the models now in a subprocess, and load the results.
 
-        A caller that arrives during a run waits for that run instead of starting another.
+        A caller that arrives during a run waits for that run, and starts another only if it failed.
 
         Raises:
             LocalError: the subprocess failed or timed out.

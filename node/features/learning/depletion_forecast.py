@@ -80,7 +80,8 @@ def _gamma_above(shape: float, x: float) -> float:
 def runs_out(levels: Sequence[Level]) -> RunsOut | None:
     """Forecast the days until an item runs out, counted from its last recorded level.
 
-    Returns None if fewer than `FALLS_MIN` drops in level have been recorded.
+    The result has the 5%, 50% and 95% quantiles, each capped at `FAR_DAYS`. Returns None if fewer
+    than `FALLS_MIN` drops in level have been recorded.
 
     Args:
         levels: the item's recorded levels, oldest first.
@@ -142,7 +143,10 @@ class Supplies:
         """Callbacks invoked after each update of the forecasts."""
 
     def lasts(self, thing: bytes) -> RunsOut | None:
-        """Return the days from now until an item runs out, or None if there is no forecast."""
+        """Return the days from now until the item with this ID runs out, as an interval.
+
+        Returns None if there is no forecast for the item.
+        """
         if (forecast := self._forecasts.get(thing)) is None:
             return None
         elapsed_days = (self._clock() - forecast[0]) / DAY_MS

@@ -51,6 +51,8 @@ COLUMNS: Final = np.dtype(
 - `price`: minor currency units per base unit, or NaN if unknown.
 - `person`, `kind`, `coin`: indexes into `History.people`, `History.kinds` and `History.coins`.
 - `deed`: the `MarketDeed` value.
+
+A proposal whose offer is not in the table has a `cell` of 0, and a `kind` and `coin` of -1.
 """
 COINS_MAX: Final = 1_000
 """Maximum number of distinct (currency, unit) pairs. Any further pairs share the last index.
@@ -73,7 +75,7 @@ class MarketDeed(IntEnum):
 
     OFFERED = 1
     ASKED = 2
-    """A request was published for something that nobody had offered."""
+    """A request (a listing for something that its author wants) was published."""
     TOOK = 3
     """A buyer proposed a trade for an offer."""
 
@@ -283,7 +285,11 @@ class _RowBuilder:
         self._valid_cells: dict[int, bool] = {}
 
     def rows(self, record: Record, person: int) -> Iterable[tuple[Any, ...]]:
-        """Return the `COLUMNS` rows for a record. Only listings and proposals produce rows."""
+        """Return the `COLUMNS` rows for a record: one for a listing, or one per offer proposed.
+
+        Other entry types produce no rows. Neither do listings for transport (`carriage`), or those
+        with an invalid cell or a missing or malformed payload.
+        """
         body = record.entry.body
         if body.type == EntryType.PROPOSE:
             return [

@@ -416,7 +416,8 @@ def judged(
 ) -> Comparison:
     """Score a demand model and its baselines, and choose the forecaster to use.
 
-    The model is chosen only if it beats the best baseline by `SURE_BY` standard errors.
+    The model is chosen only if it beats the best baseline by `SURE_BY` standard errors. With fewer
+    than `DAYS_MIN` days or no demand at all, nothing is scored or chosen.
 
     Args:
         model: the model's name.

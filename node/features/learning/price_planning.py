@@ -100,7 +100,11 @@ class PastSales:
 
 
 def places(days_left: NDArray[Any], shares: NDArray[Any]) -> tuple[NDArray[Any], NDArray[Any]]:
-    """Return the (stage, nearest price level) indexes into a table of sale probabilities."""
+    """Return the (stage, nearest price level) indexes into a table of sale probabilities.
+
+    The stage follows from `days_left` (see `STAGES`). `shares` are prices as fractions of the usual
+    price.
+    """
     midpoints = (SHARES[1:] + SHARES[:-1]) / 2
     return np.searchsorted(STAGES, days_left), np.searchsorted(midpoints, shares)
 

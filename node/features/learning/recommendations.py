@@ -208,7 +208,10 @@ class Together:
     weights: NDArray[np.floating[Any]]
 
     def suggest(self, has: Collection[int], most: int) -> list[SuggestedKind]:
-        """Return up to `most` product types that best match those in `has`, excluding `has`."""
+        """Return up to `most` product types that best match those in `has`, best first.
+
+        Types in `has`, and those without a positive score, are left out.
+        """
         owned = np.flatnonzero(np.isin(self.kinds, np.fromiter(has, np.int64, len(has))))
         if not len(owned):
             return []

@@ -225,7 +225,10 @@ class OwnSearches:
         self._random_bytes = draw
 
     def note(self, text: str) -> None:
-        """Count a search under its top-level category. If saving fails, the search is lost."""
+        """Count a search under its top-level category, or ignore it if it has no listed category.
+
+        If saving fails, the search is lost.
+        """
         category = self._classifier.category(text).partition(SEPARATOR)[0]
         if category == OTHER or category not in self._categories():
             return
@@ -241,16 +244,16 @@ class OwnSearches:
     def told(self) -> bytes:
         """Return the signed, noised report on the previous season, or b"" if there is none.
 
-        Every call in a season returns the same report. A peer that could get fresh noise by asking
-        again could average the noise away.
+        Once the report has been saved, every call in a season returns the same one. A peer that
+        could get fresh noise by asking again could average the noise away.
         """
         return self._current_state().told
 
     def _current_state(self) -> _StoredSearches:
         """Return the stored state, first starting a new season if the stored one has ended.
 
-        The counts of the season that just ended become a noised report, and the exact counts are
-        discarded.
+        If the stored counts are of the previous season, they become a noised report. Older counts
+        produce none. The exact counts are discarded in either case.
         """
         state, season = self._file.read(), season_at(self._clock())
         if state.season == season:
