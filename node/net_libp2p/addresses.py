@@ -141,8 +141,9 @@ def taken(address: Multiaddr) -> LocalError:
 def reachable(listening: str) -> list[str]:
     """Expand a wildcard listen multiaddr into one multiaddr per local IP address.
 
-    Link-local and short-lived addresses are omitted, and IPv4 loopback comes last. An address
-    that is not a wildcard is returned as the only element.
+    Link-local and short-lived addresses are omitted. IPv4 loopback comes last, and IPv6 loopback is
+    included only if there is no other IPv6 address. An address that is not a wildcard is returned
+    as the only element.
     """
     import ifaddr
 

@@ -91,9 +91,10 @@ class Dialler:
             self.under_way.pop(peer, None)
 
     async def probe(self, address: str) -> None:
-        """Check that the peer is reachable at `address`, with a Noise handshake and no more.
+        """Check that the peer is reachable at a direct multiaddr, with only a Noise handshake.
 
         Raises:
+            UsageError: `address` is invalid or relayed.
             LocalError: the peer did not respond in time, or did not prove its peer id.
         """
         peer, target = peer_address(address)
@@ -112,7 +113,7 @@ class Dialler:
 
 
 def causes(error: BaseException) -> str:
-    """Return the messages of an exception and of its chain of causes, joined into one line."""
+    """Return the messages of an exception and its causes, at most eight, joined by semicolons."""
     messages: list[str] = []
     cause: BaseException | None = error
     while cause is not None and len(messages) < 8:

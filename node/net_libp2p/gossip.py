@@ -270,7 +270,11 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
         return True
 
     async def stream_handler(self, stream: Any) -> None:
-        """Handle a peer's inbound gossip stream. A malformed RPC ends it and incurs a penalty."""
+        """Handle a peer's inbound gossip stream until it ends.
+
+        A truncated or malformed RPC resets the stream. An RPC that cannot be decoded also lowers
+        the peer's score.
+        """
         peer = stream.muxed_conn.peer_id
         self._newest_inbound[peer] = stream
         try:
@@ -323,7 +327,10 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
             _log.warning("gossip with %s could not be ended: %r", peer_id, error)
 
     async def push_msg(self, msg_forwarder: ID, msg: rpc_pb2.Message) -> None:
-        """Validate a message once and forward it if it is accepted. Never raises."""
+        """Validate a message once and forward it if it is accepted. Never raises.
+
+        Forwarding is rate-limited. This node's own messages are sent without validation.
+        """
         try:
             await self._validate_and_forward(msg_forwarder, msg)
         except Exception as error:  # noqa: BLE001 - for example, a malformed public key

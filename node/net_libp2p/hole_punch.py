@@ -341,7 +341,12 @@ class Puncher:
     async def _choose_address(
         self, message: HolePunch, own_address: SeenAddress, peer: PeerId, relay: PeerId
     ) -> SeenAddress:
-        """Return the first address in a peer's CONNECT message that is safe to dial."""
+        """Return the first address in a peer's CONNECT message that is safe to dial.
+
+        Raises:
+            RemoteError: the message has no such address.
+            LocalError: the peer or that address is banned or blocked.
+        """
         observed = await self.seen.of(peer, relay)
         for packed in message.ObsAddrs[:PUNCH_ADDRESSES_MAX]:
             try:

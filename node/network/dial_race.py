@@ -34,6 +34,8 @@ async def connect_first(
 ) -> tuple[PeerId, str]:
     """Connect to a peer at the first address that responds, and return (peer id, address).
 
+    If the peer is already connected, the first address is returned without being probed.
+
     Args:
         network: the network on which to dial.
         addresses: one or more multiaddrs of the peer, best first.

@@ -125,7 +125,9 @@ def who_leaves(guests: Sequence[ConnectedPeer], spared: Collection[str] = ()) ->
 def anchors_among(
     dialled: Sequence[ConnectedPeer], held: Collection[str], now_s: float
 ) -> list[str]:
-    """Choose the anchors: the longest-connected outbound peers, one per network group.
+    """Choose up to ANCHORS anchors: the longest-connected outbound peers, one per network group.
+
+    A new anchor must have been connected for at least ANCHOR_AFTER_S.
 
     Args:
         dialled: the connected outbound peers. An inbound peer never becomes an anchor.
@@ -263,7 +265,10 @@ class PeerFinder:
                 self._network.penalise(peer, error.penalty)
 
     def _note(self, connected: Mapping[PeerId, PeerConnection]) -> None:
-        """Record the addresses of the outbound peers, and update the anchors."""
+        """Record the addresses of the outbound peers, and update the anchors.
+
+        Relayed and hole-punched connections are skipped.
+        """
         dialled: list[ConnectedPeer] = []
         for peer, connection in connected.items():
             if not connection.outbound or connection.is_punched:

@@ -1,7 +1,8 @@
 """A minimal HTTP client for external services, with protection against request forgery (SSRF).
 
 It follows no redirects, uses no proxy and limits the size of responses. Private and loopback
-addresses are refused unless the caller allows them.
+addresses are refused unless the caller allows them. Link-local, multicast, unspecified and reserved
+addresses are always refused.
 """
 
 from __future__ import annotations
@@ -105,8 +106,8 @@ def tell_place(
 ) -> HttpResponse:
     """Send a POST request to the endpoint `place`, and return the response.
 
-    Only the start of the body is read, enough for an error message. `within_s` is the timeout of
-    each socket operation.
+    Only the start of the response body is read, enough for an error message. `within_s` is the
+    timeout of each socket operation.
 
     Raises:
         LocalError: the request failed.

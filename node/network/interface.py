@@ -173,8 +173,8 @@ class Network(Protocol):
     async def connect(self, address: str, *, keep: bool = True) -> PeerId:
         """Dial and authenticate a peer, and return its id.
 
-        Returns immediately if the peer is already connected. The address is stored for redialling
-        even then.
+        Returns immediately if the peer is already connected. With `keep`, the address is stored for
+        redialling even then.
 
         Args:
             address: a full multiaddr.
@@ -186,12 +186,12 @@ class Network(Protocol):
         """
 
     async def probe(self, address: str) -> None:
-        """Check that a peer can be dialled at `address`, using a temporary connection.
+        """Check that a peer can be dialled directly at `address`, using a temporary connection.
 
         This dials and authenticates the peer even if it is already connected.
 
         Raises:
-            UsageError: `address` is not a multiaddr ending in /p2p/ID.
+            UsageError: `address` is not a direct multiaddr ending in /p2p/ID.
             LocalError: the dial failed, or a different peer responded.
         """
 
@@ -228,8 +228,8 @@ class Network(Protocol):
     async def publish(self, topic: str, data: bytes) -> None:
         """Publish a message on a gossip topic. Delivery is not guaranteed.
 
-        The caller must stay within GOSSIP_PUBLISH_PER_S on average. This node's own messages do not
-        pass through its validator.
+        The caller must stay within GOSSIP_PUBLISH_PER_S on average, and `data` must not exceed
+        GOSSIP_BUNDLE_MAX bytes. This node's own messages do not pass through its validator.
         """
 
     def on_gossip(self, judge: Judge) -> None:
@@ -256,7 +256,7 @@ class RelayingNetwork(Network, Protocol):
         """Start acting as a relay for the peers for which `serves` returns True."""
 
     def relay_use(self) -> RelayUse:
-        """Return this node's current relay reservations and the total bytes relayed."""
+        """Return the peers that hold a reservation on this node, and the total bytes relayed."""
 
     async def turn_away(self) -> None:
         """Disconnect peers that hold a relay reservation but are no longer allowed one."""

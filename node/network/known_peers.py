@@ -166,9 +166,11 @@ class KnownPeers:
         """Record unverified addresses for `peer`, as reported by the peer `teller`.
 
         Returns False if a new peer was not added because it has no addresses, the reporter's quota
-        is used up, or the address book is full of verified peers. A report never displaces a
-        verified address, and a third party's report never displaces addresses that the peer gave
-        itself.
+        is used up, or the address book is full of verified peers.
+
+        A report is ignored if the last dial of `peer` succeeded. It never displaces the most
+        recently verified address. While `peer` is unverified, a third party's report does not
+        displace the addresses that the peer gave itself.
         """
         reported = tuple(dict.fromkeys(addresses))[:KNOWN_ADDRESSES_MAX]
         entry = self._entries.get(peer)

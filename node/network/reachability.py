@@ -188,7 +188,8 @@ class Reachability:
     async def ask(self) -> ReachResult:
         """Ask up to REACH_ASKED_MAX peers outside the LAN to dial back, and return the result.
 
-        If none of them can run the test now, the previous result is returned.
+        If such peers are connected but none can run the test now, the previous result is returned
+        if there is one. Without any such peer, the result is inconclusive.
         """
         listen_port = _port(self._network.addresses())
         port = listen_port and (self._outer_port(4) or listen_port)

@@ -138,7 +138,7 @@ class BulkProcess:
     def _from(self) -> BinaryIO:
         assert self._process is not None
         assert self._process.stdout is not None
-        return self._process.stdout  # type: ignore[return-value]  # as above
+        return self._process.stdout  # type: ignore[return-value]  # unbuffered, so a RawIOBase
 
     def take(self, frames: Sequence[bytes]) -> tuple[Digest, Places]:
         """Have the helper validate and commit `frames`. Blocks until it has responded.
