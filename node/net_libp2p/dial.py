@@ -35,7 +35,7 @@ class Dialler:
     ) -> None:
         self._swarm = swarm
         self._relay = relay
-        self._ask_gate = ask_gate
+        self._check_gate = ask_gate
         self.under_way: dict[PeerId, str] = {}
         """Maps each peer that is currently being dialled to the address in use."""
 
@@ -51,7 +51,7 @@ class Dialler:
             await self._dial_through(*circuit)
             return
         peer, target = peer_address(address)
-        self._ask_gate(str(peer), ip_in(address))
+        self._check_gate(str(peer), ip_in(address))
         # After a failed dial libp2p blocks the peer for 60 s, even for inbound connections.
         self._swarm.unblock_peer(peer)
         self.under_way[str(peer)] = address
@@ -74,7 +74,7 @@ class Dialler:
             self.under_way.pop(str(peer), None)
 
     async def _dial_through(self, relay: str, peer: PeerId) -> None:
-        self._ask_gate(peer, None)
+        self._check_gate(peer, None)
         self.under_way[peer] = f"{relay}{CIRCUIT}{peer}"
         try:
             with trio.fail_after(4 * limits.DIAL_S):

@@ -180,7 +180,7 @@ class NewsExchange:
         framed = encode_uvarint(len(packed)) + packed
         try:
             response = await ask(self._network, peer, NEWS_PROTOCOL, framed, NEWS_MAX)
-            self._take(peer, parse_address_news(response))
+            self._apply_update(peer, parse_address_news(response))
         except RemoteError as error:
             log.debug("%s does not hear where this node is: %s", peer, error)
             if error.code is Code.GONE and peer in self._last_sent:
@@ -193,7 +193,7 @@ class NewsExchange:
             packed = await read_framed(stream, NEWS_MAX)
             response = AddressNews()
             if self._accept_buckets.take(stream.peer, trio.current_time()):
-                self._take(stream.peer, parse_address_news(packed))
+                self._apply_update(stream.peer, parse_address_news(packed))
                 response = self._build_update(stream.peer)
             packed = encode_address_news(response)
             await stream.send_all(encode_uvarint(len(packed)) + packed)
@@ -232,7 +232,7 @@ class NewsExchange:
 
     # --- receiving ---------------------------------------------------------------------
 
-    def _take(self, peer: PeerId, news: AddressNews) -> None:
+    def _apply_update(self, peer: PeerId, news: AddressNews) -> None:
         peer_ip, now_ms, connected = (
             ip_of(self._network, peer),
             self._clock(),
