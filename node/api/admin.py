@@ -103,11 +103,11 @@ class OwnHomeApi(RunningApiComponent):
 
     @route("POST /v1/settings")
     def change(self, key: _ShortText, value: Annotated[str, Meta(max_length=4000)]) -> Json:
-        """Change one setting, parsing `value` as user input. The value "none" unsets the setting.
+        """Change one setting, parsing `value` as user input.
 
-        The settings in `config.AT_ONCE` (language, theme, phone access, notifications, pickup
-        address, payment details and a few more) apply immediately. The others apply at the next
-        start.
+        The value "none" unsets an optional setting or empties a list. The settings in
+        `config.AT_ONCE` (language, theme, phone access, notifications, pickup address, payment
+        details and a few more) apply immediately. The others apply at the next start.
         """
         normalised = unicodedata.normalize("NFC", value.strip())
         if key == "cell":
@@ -169,8 +169,8 @@ class OwnHomeApi(RunningApiComponent):
     def words(self) -> Json:
         """Return whether the node still stores the recovery phrase, and which words to confirm.
 
-        `asked` lists the positions of the two words that prove that the user has written the phrase
-        down.
+        `asked` lists the 1-based positions of the two words that prove that the user has written
+        the phrase down. It is empty if the phrase is no longer stored.
         """
         is_stored = self._stored_phrase.are_kept
         return {"kept": is_stored, "asked": list(self._stored_phrase.asked()) if is_stored else []}

@@ -145,14 +145,15 @@ class Client:
     ) -> Any:
         """Send a request to the daemon and return the decoded JSON response.
 
-        A mutating request carries an idempotency key. If the connection breaks before the response
-        arrives, the request is retried once with the same key, so the daemon performs it only once
-        and returns the same response. The key is also reused if the same request is made again soon
-        after it got no response.
+        A mutating request, other than a shutdown or restart, carries an idempotency key. If the
+        connection breaks before the response arrives, the request is retried once with the same
+        key, so the daemon performs it only once and returns the same response. The key is also
+        reused if the same request is made again soon after it got no response.
 
         Raises:
             NotRunningError: no daemon is running on this data directory.
-            LocalError: the daemon rejected the request. Carries the daemon's hint and exit code.
+            LocalError: the daemon rejected the request, or gave no valid response within `within_s`
+                seconds. A rejection carries the daemon's hint and exit code.
         """
         if method == "GET" or path in _STOP_ROUTES:
             data = b"".join(self._exchange(method, path, body, query, within_s))

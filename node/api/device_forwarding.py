@@ -48,8 +48,8 @@ _FORWARDABLE_PREFIXES: Final = ("/v1/lots/", "/v1/trades/")
 def signed_by_lister(ability: _F) -> _F:
     """Decorate a listing route so that it runs on the user's device that published the listing.
 
-    If the listing belongs to another of the user's devices, the request is forwarded there.
-    Otherwise, the method runs locally.
+    If the listing belongs to another of the user's devices that is not revoked, the request is
+    forwarded there. Otherwise, the method runs locally.
     """
     method_signature = signature(ability)
 
@@ -83,6 +83,10 @@ async def taken_elsewhere(
 
     Returns:
         True if the other device took the step, or False if the caller should handle it locally.
+
+    Raises:
+        LocalError: the step was rejected. With `Exit.DONE`, the other device did not respond in
+            time and will take the step once it is online.
     """
     try:
         trade = node.desk.trade(find_entry(node.chains, id).entry.id)

@@ -100,9 +100,10 @@ class LedgerApi(RunningApiComponent):
 
     @route("POST /v1/ledger/entries/{id}/erase")
     async def erase(self, id: str) -> Json:
-        """Permanently erase an entry's payload from this node, along with an offer's photos.
+        """Permanently erase an entry's payload from this node.
 
-        Refuses to erase this device's genesis entry or an entry of one of the user's open trades.
+        An offer's photos are deleted too, unless they are still in use. Refuses to erase this
+        device's genesis entry or an entry of one of this device's open trades.
         """
         node = self._node
         record = find_entry(node.chains, id)

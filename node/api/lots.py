@@ -334,7 +334,8 @@ class LotsApi(ApiComponent):
 
         `skip` and `limit` select a page of results. With `newest` and without `text`, the most
         recent listings come first. A listing beyond the default radius is included if its author is
-        willing to travel that far, unless `radius_m` sets an explicit limit.
+        willing to travel that far, unless `radius_m` sets an explicit limit. The default radius
+        does not apply with `cell`, or when own listings are requested without `text`.
 
         `looks` marks the query as a search by the user, which features may learn from.
         """
@@ -370,7 +371,7 @@ class LotsApi(ApiComponent):
 
     @route("GET /v1/ended")
     def ended(self, limit: int = 20) -> Json:
-        """Return the user's offers and requests that are no longer on the market, newest first."""
+        """Return this device's recently ended offers and requests, newest first."""
         ended_lots = islice(ended(self._node.chains, self._node.clock()), limit)
         return {
             "ended": [
@@ -516,9 +517,10 @@ def shown_window(window: Window | None) -> Json | None:
 
 
 def resting_lot(node: Participant, lot_id: bytes) -> BookLot | None:
-    """Return this device's offer `lot_id` if it is paused or expired but not closed, else None.
+    """Return this device's offer `lot_id` if it is unclosed but not in the order book.
 
-    Such an offer is not in the market's order book, so it is rebuilt from the ledger.
+    Such an offer is typically paused or expired, and is rebuilt from the ledger. Returns None for
+    any other listing, and if the offer's payload was erased.
     """
     reader = node.chains.reader
     record, stock = reader.record(lot_id), reader.lot(lot_id)

@@ -276,10 +276,11 @@ class MessagesApi(ApiComponent):
         return self.shown(StoredMessage(sent[0], "waiting"))
 
     def payments(self, trade: Trade) -> list[Json]:
-        """Return the payment details that sellers have sent for our unpaid legs of `trade`.
+        """Return the payment details that sellers have sent for our unpaid parts of `trade`.
 
-        Each element has the sum owed and, for an IBAN and a sum in euros, the text of an EPC QR
-        code.
+        The result is empty unless this device is the buyer, and covers only sellers who have
+        committed. Each element has the sum owed and, for an IBAN and a sum in euros, the text of an
+        EPC QR code.
         """
         node = self._node
         terms = terms_in(node.chains, trade)
@@ -339,7 +340,8 @@ class ThreadsApi(ApiComponent):
         """Return the chat threads, unread first, optionally filtered by `text`.
 
         `text` matches words in the name of the listing or the other person, or a prefix of the ID
-        of the thread, trade or listing. A search also finds open trades that have no messages yet.
+        of the thread, trade or listing. Failing that, it matches listing names that mean the same
+        product. A search also finds open trades that have no messages yet.
         """
         threads = self._every()
         if text:

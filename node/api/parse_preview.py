@@ -120,7 +120,7 @@ class ParsePreviewApi(RunningApiComponent):
         def parse_field(field: str, parse: Callable[[str], T], default: T) -> T:
             """Parse a form field.
 
-            Returns `otherwise` if it is empty or invalid, and records any error.
+            Returns `default` if the field is empty or invalid, and records any error.
             """
             try:
                 return parse(text) if (text := getattr(body, field).strip()) else default
@@ -159,7 +159,7 @@ class ParsePreviewApi(RunningApiComponent):
     ) -> Json:
         """Return the listing fields for the times, places and limits in a sentence.
 
-        An unknown place is recorded in `faults` instead of raising an error.
+        An unknown place is recorded in `field_errors` instead of raising an error.
         """
         has_place = bool(body.place.strip())
         try:

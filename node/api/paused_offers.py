@@ -33,7 +33,11 @@ _RESULTS_MAX: Final = 20
 
 
 def resting_offers(node: Participant, text: str | None) -> list[Json]:
-    """Return paused offers from the user's web of trust whose name matches `text`, if given."""
+    """Return paused offers from the user's web of trust whose name matches `text`, if given.
+
+    Scans the recent entries of at most `_PEOPLE_MAX` people, and returns at most `_RESULTS_MAX`
+    offers.
+    """
     query_words = set(telling_words(text or ""))
     similarity = node.market.meanings.same
 

@@ -57,7 +57,10 @@ def missed_people(node: Participant) -> list[Json]:
 
 
 def missed_words(node: Participant) -> str:
-    """Return a message with the unreachable contacts and advice, or "" if there are none."""
+    """Return a message that names unreachable contacts and gives advice, or "" if none.
+
+    While any peer is connected, only contacts who have been unreachable for a day count.
+    """
     is_alone, now_ms = not node.network.connected_since(), node.clock()
     people = [
         _("{name} for {span}", name=person["name"], span=show_span(now_ms - person["since_ms"]))

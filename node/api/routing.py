@@ -233,9 +233,9 @@ def routes(find: Callable[[type[Any]], Any]) -> list[Route]:
 
 
 def _query_value(request: Request, name: str, param_type: Any, default: Any) -> Any:
-    """Return the query parameter `name` converted to `kind`, or `usual` if it is absent.
+    """Return the query parameter `name` converted to `param_type`, or `default` if absent.
 
-    Unless `usual` is None, it also replaces an empty value or the integer 0. `limit` is capped at
+    Unless `default` is None, it also replaces an empty value or the integer 0. `limit` is capped at
     `API_LIST_MAX`. A parameter of type `AsyncIterable[bytes]` gets the streamed request body
     instead.
     """

@@ -336,8 +336,8 @@ class _TradeJson:
     def _current_price_minor(self, leg: Leg, lot_terms: LotTerms | None) -> int | None:
         """Return the current price of a leg whose offer we have edited since the proposal.
 
-        Returns None for a swap, and once the leg is reserved or the trade is no longer merely
-        proposed.
+        Returns None for any other leg, for a swap, and once the leg is reserved or the trade is no
+        longer merely proposed.
         """
         is_swap = any(any_leg.lister == self._trade.taker for any_leg in self._trade.legs)
         if self._trade.state is not TradeState.PROPOSED or leg.reserve or is_swap or not lot_terms:

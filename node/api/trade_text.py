@@ -36,10 +36,10 @@ _SHORT_ID_LENGTH: Final = 8
 
 
 def shown_marks(node: Participant, trade: Trade, me: bytes) -> list[Json]:
-    """Return a trade's marks as JSON, each with a description and a command to resolve it.
+    """Return a trade's marks as JSON, each with a description and any command to resolve it.
 
     A mark records a deviation from the agreement, such as a late return, without blaming anyone
-    (see `protocol.trade_turns`). `me` is the user's device that is a party to the trade. The
+    (see `protocol.trade_marks`). `me` is the user's device that is a party to the trade. The
     commands also work on the user's other devices.
     """
     return [

@@ -119,7 +119,8 @@ class _ProposedLots(NamedTuple):
     """The offers and amounts of a proposal, after defaults have been filled in.
 
     Attributes:
-        lot: the first offer, of which `amount` is wanted. An amount of None means all its stock.
+        lot: the first offer, of which `amount` is wanted. An amount of None means as much as one
+            person may take.
         request: the user's request that the trade fulfils.
         quoted_minor: the total price that the seller has quoted for the first offer.
         more: additional offers for the same request, each with its amount.
@@ -268,7 +269,10 @@ class TradesApi(ApiComponent):
         return _ProposedLots(body.lot, body.amount, request, body.total_minor)
 
     async def _suggested_for(self, request: bytes) -> _ProposedLots:
-        """Return the offers suggested for one of the user's requests, largest amount first."""
+        """Return the offers suggested for one of the user's requests, largest amount first.
+
+        Returns at most `LOTS_PER_PROPOSE_MAX` offers, and raises `RefusedError` if there are none.
+        """
         competing = await in_pieces(self._node.market.rivals(request))
         shares = await a_piece(lambda: shared_out(competing))
         suggestions = [
@@ -512,7 +516,7 @@ class TradesApi(ApiComponent):
         return {"trades": self.newest(only_open=state == "open")}
 
     def newest(self, limit: int = API_LIST_MAX, *, only_open: bool = False) -> list[Json]:
-        """Return the trades of all the user's devices as JSON, newest first."""
+        """Return up to `limit` trades of all the user's devices as JSON, newest first."""
         trade_service = self._node.desk
         trades = trade_service.open_trades()[::-1] if only_open else trade_service.trades()
         if others := self._of_other_devices(only_open=only_open):

@@ -60,7 +60,8 @@ class WitnessesApi(ApiComponent):
         """Return the peers that confirm our version of an author's chain, up to a given entry.
 
         Args:
-            id: the ID of the entry. For a trade, the seller's latest `commit` or `reserve` is used.
+            id: the ID of the entry. For a listing, its newest version is used. For a trade, the
+                first seller's latest `commit` or `reserve` is used, or else their offer.
         """
         node = self._node
         author, seq = self._position_to_witness(find_lot(node, id).entry)

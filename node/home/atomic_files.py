@@ -333,7 +333,6 @@ class PrivateLog(Generic[T]):
         bad_lines = 0
         if data.startswith(b"["):  # the old format: a single JSON array
             with suppress(msgspec.DecodeError, UnicodeDecodeError):
-                # mypy cannot use a value as a type
                 return msgspec.json.decode(data, type=list[self._kind]), 0  # type: ignore[name-defined]  # mypy cannot use a value as a type
         for line in data.splitlines():
             try:

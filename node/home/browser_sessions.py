@@ -36,7 +36,10 @@ browsing.
 """
 
 PASSES_MAX: Final = 64
-"""Maximum number of browser sessions, enough for one household. The oldest is evicted first."""
+"""Maximum number of browser sessions, enough for one household.
+
+The session that was created or renewed longest ago is evicted first.
+"""
 LINKS_MAX: Final = 64
 """Maximum number of unused sign-in links. The oldest is evicted first."""
 LINK_VALID_MS: Final = 10 * 60 * 1000

@@ -111,7 +111,6 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     log_level: Annotated[str, Meta(pattern=r"^(debug|info|warning|error)\Z")] = "info"
 
 
-# faster than pathlib
 with open(f"{__file__.removesuffix('.py')}.txt", encoding="utf-8") as _file:  # noqa: PTH123 - faster than pathlib
     _SETTINGS: Final = [line.rstrip().split(" | ") for line in _file]
 KEYS: Final = {key: meaning for key, meaning, _ in _SETTINGS}
@@ -289,10 +288,11 @@ def render_fields(fields: dict[str, object]) -> str:
 
 
 def with_value(text: str, key: str, typed: str) -> str:
-    """Return the TOML `text` with `key` set to the user's input `typed`, preserving comments.
+    """Return the TOML `text` with `key` set to the user's input `typed`.
 
-    The elements of a list are separated by commas. `none` empties a list or removes an optional
-    key.
+    Comments are preserved, unless the key's line cannot be edited in place and the whole file has
+    to be regenerated. The elements of a list are separated by commas. `none` empties a list or
+    removes an optional key.
 
     Raises:
         UsageError: the key is unknown or the value is invalid.

@@ -440,7 +440,11 @@ class Home:
                 raise unwritable(self.worked_path, error) from error
 
     def make_way(self) -> None:
-        """Set aside any directory where the node expects a file, or vice versa."""
+        """Set aside any directory where the node expects a file, or vice versa.
+
+        The settings, ledger, witness policy and rules are left alone, because the node must not
+        continue without them.
+        """
         for descriptor in vars(Home).values():
             if isinstance(descriptor, _HomePath) and not descriptor.is_asked:
                 make_way(descriptor.__get__(self, Home), is_folder=descriptor.is_folder)

@@ -3,9 +3,10 @@
 Renewing a trip device gives it new keys and an empty ledger, and moves the old data directory
 aside.
 
-Data that peers cannot observe is copied: settings, saved searches, inventory, product names,
-places, rules and the block list. Chains, messages, known peers and followed authors are not,
-because a node that requests the same authors or connects to the same peers would be recognised.
+Data that peers cannot observe is copied: settings, saved searches, inventory items that no other
+node knows, product names, places, rules and the block list. Chains, messages, known peers and
+followed authors are not, because a node that requests the same authors or connects to the same
+peers would be recognised.
 
 The new directory is completed next to the old one before either is renamed. After a crash between
 the two renames, `finish` completes the renewal.

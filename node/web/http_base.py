@@ -132,9 +132,10 @@ async def read_form(
 
     Args:
         request: the request that contains the form.
-        hand_in: stores each file named "photo" and returns its photo reference. The field
-            "pictures" then lists these references after any that the form already had, separated by
-            spaces. None for forms that do not accept photos.
+        hand_in: stores a file named "photo" and returns its photo reference. The field "pictures"
+            then lists these references after any that the form already had, separated by spaces.
+            Uploads beyond `PICTURES_MAX` photos in total are ignored. None for forms that do not
+            accept photos.
         read_code: decodes the barcode in a file named "code-photo", which becomes the field "code".
 
     Raises:

@@ -43,7 +43,10 @@ class Tally(NamedTuple):
 
 
 async def tally_of(visit: RequestContext, lot: dict[str, Any]) -> Tally | None:
-    """Recount an offer's stock if the query string has `count=again`. Otherwise return None."""
+    """Recount an offer's stock if the query string has `count=again`.
+
+    Returns None without that parameter, or if the listing is a request.
+    """
     if visit.query.get("count") != "again" or lot["side"] != "offer":
         return None
     recount = await visit.node.recounting.count(lot["entry"])

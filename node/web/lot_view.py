@@ -90,7 +90,11 @@ class HowMuch(NamedTuple):
 
 
 def bars_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> tuple[Bar, ...]:
-    """Return the chart bars for an offer whose price will fall, or () for any other offer."""
+    """Return the chart bars for an offer whose price will fall, or () for any other offer.
+
+    The result is also empty if the price changes over too long a period to chart (12 weeks or
+    more).
+    """
     price = price_from(lot["price"])
     ends_ms = min(price.knots[-1][0], lot["until_ms"]) if price.knots else 0
     if ends_ms <= now_ms or price.minor_at(ends_ms) >= price.minor_at(now_ms):

@@ -3,7 +3,8 @@
 Any program on the machine can reach the web app's port, and any website that the user opens can
 send requests to it. A request must therefore name this node in its `Host` header (against DNS
 rebinding), must come from the app's own origin if it changes anything (against CSRF), and must
-carry a session token.
+carry a session token. Static files and the public pages of features need neither a particular
+`Host` nor a token.
 """
 
 from __future__ import annotations

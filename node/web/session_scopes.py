@@ -155,8 +155,8 @@ class _RestrictedNode:
 class _RestrictedComponent:
     """A proxy for one API component or feature that enforces a scope's allowlist.
 
-    Allowed methods have private fields removed from their results. Other read-only methods return
-    empty results, and other methods that write raise `RefusedError`.
+    Allowed methods have the private fields in their results set to None. Any other method raises
+    `RefusedError` if it is a POST route, and otherwise runs but returns an empty result.
     """
 
     def __init__(self, part: object, name: str, allowed: frozenset[str]) -> None:

@@ -2,8 +2,9 @@
 
 A form carries the terms that its page displayed in a hidden field, `seen`.
 
-The node compares the field with the current terms when the user agrees, and uses it for nothing
-else. A user who tampers with it therefore only misleads themselves.
+The node compares the field with the current terms when the user agrees. Its only other use is to
+compute the price of the user's own bid for a later pickup time. A user who tampers with the field
+therefore only misleads themselves.
 """
 
 from __future__ import annotations

@@ -148,7 +148,7 @@ def _parse_deadline(visit: RequestContext, typed: str) -> int:
 
 
 async def _same_cell_listings(visit: RequestContext, lot: dict[str, Any]) -> list[ThingView]:
-    """Return other listings in the same cell, which a buyer could collect on the same trip."""
+    """Return a few other offers in the same cell, which a buyer could collect on one trip."""
     book = await visit.node.lots.book(own=False, cell=lot["cell"], limit=SHOWN_NEW + 1)
     others = [other for other in book["lots"] if other["id"] != lot["id"]]
     return await with_stars(visit, others[:SHOWN_NEW])

@@ -139,7 +139,10 @@ async def near(visit: RequestContext) -> Response:
 async def _related_offers(
     visit: RequestContext, text: str, cell: str | None
 ) -> list[dict[str, Any]]:
-    """Return offers of related products that are not exact matches: racing bikes for "Fahrrad"."""
+    """Return nearby offers of the product in `text` or a related one.
+
+    For example, "Fahrrad" also finds racing bikes. The result is empty if the product is unknown.
+    """
     names = listed_names()
     if (product_type := names.meaning(text).thing) is None:
         return []

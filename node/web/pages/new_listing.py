@@ -130,7 +130,11 @@ async def _quote_to_requester(visit: RequestContext, request: str, lot_id: str) 
 
 
 async def _nearby_price_range(visit: RequestContext, preview: Understood) -> str:
-    """Return the price range of similar offers nearby, such as "€ 2 to € 4", or "" if none."""
+    """Return the per-piece price range of similar offers nearby, such as "€ 2 to € 4".
+
+    Returns "" if there are no such offers, if their currencies differ, or if the draft is not
+    counted in pieces.
+    """
     if (lot := preview.lot) is None:
         return ""
     book = await visit.node.lots.book(own=False, text=lot["name"], limit=SHOWN_NEAR)

@@ -342,7 +342,10 @@ _PASSED_LABELS: Final = lines_of(_TABLES["well"])
 
 
 def findings(checks: list[dict[str, Any]], status: dict[str, Any], now_ms: int) -> list[Worry]:
-    """Return the problems in the `/v1/doctor` checks, and any stale backup, most severe first."""
+    """Return the problems in the `/v1/doctor` checks, and any stale backup, most severe first.
+
+    Failed checks that have no description in `_PROBLEM_TEXTS` are omitted.
+    """
     failed = {check["name"]: check for check in checks if not check["ok"]}
     if status["chains"] > 1 and last_copy(status) < now_ms - _BACKUP_STALE_MS:
         failed["backup"] = {"detail": "", "mend": ""}

@@ -176,12 +176,12 @@ async def longer(visit: RequestContext) -> Response:
 
 
 async def pause(visit: RequestContext) -> Response:
-    """Pause one of the user's listings, so that nobody can request it until it is resumed."""
+    """Pause one of the user's offers, so that nobody can request it until it is resumed."""
     return await _apply_and_redirect(visit, "paused", visit.node.lots.pause)
 
 
 async def resume(visit: RequestContext) -> Response:
-    """Resume one of the user's paused listings."""
+    """Resume one of the user's paused offers."""
     return await _apply_and_redirect(visit, "resumed", visit.node.lots.resume)
 
 

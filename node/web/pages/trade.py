@@ -202,7 +202,10 @@ async def _reschedule(visit: RequestContext, trade_id: str) -> None:
 
 
 def _addresses(trade_json: dict[str, Any], places: list[dict[str, Any]]) -> list[dict[str, str]]:
-    """Return the newest pickup or delivery address per party, each with a caption."""
+    """Return the newest pickup or delivery address per party, each with a caption.
+
+    In a trade with carriers, addresses that the goods have already left are omitted.
+    """
     has_carrier, party_keys = (
         is_carried(trade_json),
         [message.author for message in parties_of(trade_json)],
