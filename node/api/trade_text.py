@@ -54,7 +54,7 @@ def shown_marks(node: Participant, trade: Trade, me: bytes) -> list[Json]:
             "put_right": mark.is_put_right,
             "said": mark.said or None,
             "came": mark.came if mark.said else None,
-            "words": _words(node, trade, mark),
+            "words": _describe_mark(node, trade, mark),
             "command": None if mark.is_put_right else _mark_command(node, trade, mark, me),
         }
         for mark in node.reputations.marks_in(trade)
@@ -104,7 +104,7 @@ def _settle_command(node: Participant, trade: Trade, number: int) -> str:
     return f"passby accept {short_id}"
 
 
-def _words(node: Participant, trade: Trade, mark: Mark) -> str:
+def _describe_mark(node: Participant, trade: Trade, mark: Mark) -> str:
     match mark.kind:
         case MarkKind.LATE:
             delay = show_span((mark.back_ms or node.clock()) - mark.since_ms)

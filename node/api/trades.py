@@ -169,7 +169,7 @@ class TradesApi(ApiComponent):
             "pay": self._pay,
             "refund": self._refund,
             "rate": self._rate,
-            "later": self._later,
+            "later": self._reschedule,
             "queue": self._queue,
         }
 
@@ -444,7 +444,7 @@ class TradesApi(ApiComponent):
     async def _rate(self, trade_id: bytes, body: StepBody) -> None:
         await self._node.kept_ratings.give(trade_id, body.stars or 0, body.text)
 
-    async def _later(self, trade_id: bytes, body: StepBody) -> None:
+    async def _reschedule(self, trade_id: bytes, body: StepBody) -> None:
         """Request a new handover or return date, or agree to one that another party requested."""
         node = self._node
         trade = node.desk.trade(trade_id)

@@ -200,15 +200,17 @@ class RollbackGuard:
         slots = _parse_slots(raw)
         if not slots:
             raise _copied_error(f"the file {self._path} is not readable")
-        newest_slot, self._newest_position = max(slots, key=lambda entry_id: entry_id[0].seq)
+        newest_slot, self._newest_position = max(
+            slots, key=lambda slot_and_position: slot_and_position[0].seq
+        )
         self._open()
         seq = head.seq if head is not None else 0
         if newest_slot.seq > seq:
             raise _restored_error(
                 f"its own chain ends at entry {seq}, though {newest_slot.seq} were written"
             )
-        pair = id_at(newest_slot.seq) if newest_slot.seq else None
-        if newest_slot.seq and (pair is None or pair.hex() != newest_slot.id_hex):
+        stored_id = id_at(newest_slot.seq) if newest_slot.seq else None
+        if newest_slot.seq and (stored_id is None or stored_id.hex() != newest_slot.id_hex):
             raise _restored_error(
                 f"its own entry {newest_slot.seq} is another than the one written"
             )

@@ -58,7 +58,7 @@ class Live:
         self._run_id = run
         self._number = 0
         self._last: deque[tuple[int, str]] = deque(maxlen=LIVE_KEPT)
-        self._moved = trio.Event()
+        self._wake_streams = trio.Event()
         self._streams = 0
 
     @property
@@ -87,8 +87,8 @@ class Live:
 
     def look_again(self) -> None:
         """Wake all event streams so that they check for new events and for revoked sessions."""
-        self._moved.set()
-        self._moved = trio.Event()
+        self._wake_streams.set()
+        self._wake_streams = trio.Event()
 
     def check_room(self) -> None:
         """Raise `RefusedError` if the maximum number of event streams is already open."""
@@ -111,7 +111,7 @@ class Live:
             position = self._parse_event_number(seen)
             while kinds := hears():
                 previous, missed = position, self._missed(position, kinds)
-                position, changed = self._number, self._moved
+                position, changed = self._number, self._wake_streams
                 for number, kind in enumerate(missed, 1):
                     # Advance the ID only on the last event, so that a browser that disconnects in
                     # the middle of a batch receives the whole batch again.

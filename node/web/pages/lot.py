@@ -135,10 +135,10 @@ def _validated_amount(visit: RequestContext, lot: dict[str, Any]) -> int:
     return int(typed)
 
 
-def _typed_amount(visit: RequestContext, otherwise: str = "") -> str:
+def _typed_amount(visit: RequestContext, default: str = "") -> str:
     """Return the quantity entered in the form, in the listing's own unit: "1500" for 1.5 kg."""
     if "thousands" not in visit.form:
-        return visit.form.get("amount", otherwise).strip()
+        return visit.form.get("amount", default).strip()
     number = re.fullmatch(r"([0-9]{0,12})(?:\.([0-9]{0,3}))?", visit.form["thousands"].strip())
     return f"{number[1]}{number[2] or '':0<3}" if number else ""
 

@@ -208,9 +208,12 @@ def _addresses(trade_json: dict[str, Any], places: list[dict[str, Any]]) -> list
     """
     has_carrier, party_keys = (
         is_carried(trade_json),
-        [message.author for message in parties_of(trade_json)],
+        [trade_party.author for trade_party in parties_of(trade_json)],
     )
-    newest = {(party["state"] == "in", party["other"]): party for party in places}
+    newest = {
+        (place_message["state"] == "in", place_message["other"]): place_message
+        for place_message in places
+    }
     addresses = []
     for (is_incoming, other), message in newest.items():
         if has_carrier and message["author"] in party_keys[: holder_at(trade_json)]:
