@@ -4,9 +4,9 @@
     NAME.back-N       will be restored at the next start of the node
     NAME.kept-N       is only archived, because the user dismissed it or restored another version
 
-Only the node that runs on a data directory sets files aside there. Any other process gets the read
-error instead. Files are renamed and never copied or overwritten, so recovery needs no disk space
-and a crash loses nothing.
+Only the node that runs on a data directory sets unreadable files aside there. Any other process
+gets the read error instead, though it may use `make_way` before writing. Files are renamed and
+never copied or overwritten, so recovery needs no disk space and a crash loses nothing.
 """
 
 from __future__ import annotations
