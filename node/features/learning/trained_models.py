@@ -99,11 +99,15 @@ class KindDemand(msgspec.Struct, frozen=True):
 class KindPrice(msgspec.Struct, frozen=True):
     """The typical local price of one product type, in minor currency units per base unit.
 
+    Free offers and the user's own are not counted.
+
     Attributes:
         kind: the product type. See `passby.geo.product_kinds`.
         coin: the currency and unit. For example, "EUR/MLT" means euro cents per millilitre.
-        usual, low, high: the median and the lower and upper quartiles of the offered prices. Each
-        seller has the same total weight, however many offers they made.
+        usual: the median of the offered prices. Each seller has the same total weight, however many
+            offers they made.
+        low: the lower quartile, weighted in the same way.
+        high: the upper quartile, weighted in the same way.
         offers: the number of offers behind the estimate.
         people: the number of distinct sellers behind the estimate.
     """
@@ -149,12 +153,13 @@ class Learned(msgspec.Struct, frozen=True):
         at_ms: the time of training in Unix milliseconds.
         rows: the number of market events in the training data.
         demand: the demand forecasts, highest first.
-        cells: the number of requests in each H3 cell during the last `HEAT_WEEKS` weeks.
-        prices: the typical price of each product type.
+        cells: the number of other people's requests and proposals during the last `HEAT_WEEKS`
+            weeks, for up to `CELLS_MAX` of the busiest H3 cells.
+        prices: the typical price of each product type that has at least `PRICES_MIN` offers.
         chances: the probability of selling within a day, by stage and price level. See
             `PastSales.chances`.
         judged: the evaluation of each model.
-        own: the user's own requests and proposals, oldest first. They never leave the node.
+        own: the user's newest requests and proposals, oldest first. They never leave the node.
     """
 
     at_ms: int
@@ -383,7 +388,10 @@ def _recalls(early: NDArray[Any], late: NDArray[Any]) -> list[tuple[float, float
 def _prices(
     known: History, rows: NDArray[Any], mine: NDArray[Any]
 ) -> tuple[list[KindPrice], dict[tuple[int, int], float]]:
-    """Return the typical prices in other people's offers, and the medians by (kind, coin) index."""
+    """Return the typical prices in other people's offers, and the medians by (kind, coin) index.
+
+    Free offers are ignored. So is any (kind, coin) pair with fewer than `PRICES_MIN` offers.
+    """
     priced = rows[
         (rows["deed"] == MarketDeed.OFFERED) & (rows["price"] > 0) & ~np.isin(rows["person"], mine)
     ]

@@ -213,7 +213,11 @@ class Looks:
         }
 
     async def _median_price(self, name: str) -> MedianPrice | None:
-        """Return neighbours' median price per piece, or None if most are free or none is listed."""
+        """Return the median price per piece in other people's listings of the product `name`.
+
+        Loans and other currencies are ignored. Returns None if there are no such listings, or if at
+        least half are free.
+        """
         currency = self._node.settings.currency
         prices = [
             lot["price"]["minor"] // lot["price"]["per_amount"]

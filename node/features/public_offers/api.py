@@ -75,9 +75,10 @@ class PublicOffersFeature(NodeFeature):
 
     @route("GET /v1/shared/{id}")
     def shown(self, id: str) -> Json:
-        """Return the shared offer with this URL id, or null if it is not shared or has ended.
+        """Return the shared offer with this URL id, and the link to its public page.
 
-        The response also has `come`, the guest sign-up URL, which is null unless sign-up is open.
+        `offer` is null if the offer is not shared or has ended, or if the node has no address for
+        public pages. `come` is the guest sign-up URL, which is null unless sign-up is open.
         """
         has_valid_length = len(id) == _URL_ID_DIGITS
         original_id = next(

@@ -446,7 +446,10 @@ class Phones:
         return f"https://{origin.hostname}" if is_named else _LOCAL_CONTACT
 
     def _schedule_retry(self, phone: ToldPhone, response: HttpResponse | None) -> str:
-        """Schedule a retry with exponential backoff, and return "later" or "given_up"."""
+        """Schedule a retry and return "later", or return "given_up" after PUSH_TRIES_MAX tries.
+
+        The delay is the response's `Retry-After` if it has one, and otherwise grows exponentially.
+        """
         if phone.tries + 1 >= PUSH_TRIES_MAX:
             self._update(phone, due_ms=0, tries=0)
             return "given_up"

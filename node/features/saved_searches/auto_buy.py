@@ -187,8 +187,9 @@ class AutoBuy:
     def _is_certain_match(self, wish: Wish, offer: BookLot) -> bool:
         """Return whether an offer is certainly the searched product, in the same unit.
 
-        A similar name is good enough for a notification, but not for a purchase. Numbers in the
-        name must match exactly: a 3 m ladder is not a 5 m ladder.
+        An equal GTIN (barcode number) is sufficient. A similar name is good enough for a
+        notification, but not for a purchase. Numbers in the name must match exactly: a 3 m ladder
+        is not a 5 m ladder.
         """
         if wish.listed.unit is not offer.unit:
             return False
@@ -437,9 +438,10 @@ class AutoBoughtTrades:
         return None
 
     def spent(self, since_ms: int, counts: Callable[[str], bool]) -> tuple[int, int]:
-        """Return (number, total price in minor units) of the purchases since `since_ms`.
+        """Return (number, total price in minor units) of the purchases proposed since `since_ms`.
 
-        Includes only the saved searches for whose id `counts` returns true.
+        Includes only the saved searches for whose id `counts` returns true. A trade counts in any
+        state, even if it was cancelled.
         """
         count = total_minor = 0
         for bought, trade in self.all():

@@ -1,8 +1,8 @@
 """The garage: a private list of the user's vehicles and devices, for finding compatible products.
 
-An offer can state what it fits, such as "VW Golf 2003-2009". That text is compared with the
-garage locally, so nobody learns what the user owns. All of its words must occur in the item's
-name, in any order, and a range of years matches any year within it.
+An offer can state what it fits, such as "VW Golf 2003-2009". That text is compared with the garage
+locally, so nobody learns what the user owns. Apart from years and model generations, all of its
+words must occur in the item's name, in any order. A range of years matches any year within it.
 """
 
 from __future__ import annotations

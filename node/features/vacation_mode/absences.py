@@ -84,9 +84,13 @@ class Absence:
     async def go(self, from_ms: int, until_ms: int) -> list[Json]:
         """Start, plan or change an absence, and return the state of each affected offer.
 
+        Times are in Unix milliseconds. A `from_ms` in the past means now, and an `until_ms` of 0
+        means until further notice. At most PAUSED_MAX offers are paused.
+
         Raises:
             UsageError: the end is in the past or not after the start.
-            RefusedError: the user is away now, and the new period starts after the current one.
+            RefusedError: the user is away now, and the new period starts after the current one
+                ends, or in the future while the current one has no end.
         """
         now_ms = self._node.clock()
         from_ms = max(from_ms, now_ms)
@@ -186,7 +190,11 @@ class Absence:
         return results
 
     async def _restore_offer(self, days: DaysAway, lot: str) -> Json | None:
-        """Resume an offer. If it expired during the absence, extend it by the time it lost."""
+        """Resume an offer, unless it is also paused for another reason, which then still applies.
+
+        A non-repeating offer that expired during the absence is extended by the time it lost. The
+        extension is at least LEFT_MIN_MS, but does not go beyond `_latest_end_ms`.
+        """
         result, original_id, now_ms = None, bytes.fromhex(lot), self._node.clock()
         listing, return_ms = self._listing(lot), min(now_ms, days.until_ms or now_ms)
         is_repeated = original_id in self._node.repeats.held()
@@ -216,7 +224,10 @@ class Absence:
         return None
 
     def _latest_end_ms(self, lot: str) -> int:
-        """Return the latest possible end of an offer: its best-before date or window's end."""
+        """Return the earlier of an offer's best-before date and the end of its pickup window.
+
+        Returns AT_MS_MAX if it has neither.
+        """
         listing = self._listing(lot) or {}
         ends = (listing.get("best_before_ms"), (listing.get("window") or {}).get("until_ms"))
         return min(filter(None, ends), default=AT_MS_MAX)

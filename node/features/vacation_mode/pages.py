@@ -82,7 +82,10 @@ def _status_text(visit: RequestContext, days: dict[str, Any]) -> str:
 
 
 async def _link_slot(visit: RequestContext, *, is_on: bool | None = None) -> Markup:
-    """Render the link to vacation mode. With `is_on`, only if the mode is in that state."""
+    """Render the link to vacation mode for the node's owner, and nothing for other visitors.
+
+    With `is_on`, the link is shown only if the mode is in that state.
+    """
     if not visit.is_owner:
         return Markup("")
     days = await visit.node.feature(VacationModeFeature).show()
