@@ -113,14 +113,14 @@ class Looks:
         ]
         similarities = await self._similarities(sighting, stored_photos)
         matches: list[LikeThing] = []
-        for photo in items:
-            similarity = similarities.get(photo_by_item[photo["id"]])
-            if photo["id"] in name_matches or (similarity or 0) >= SAME_THING:
-                place = photo["notes"].get("place", [])
+        for inventory_item in items:
+            similarity = similarities.get(photo_by_item[inventory_item["id"]])
+            if inventory_item["id"] in name_matches or (similarity or 0) >= SAME_THING:
+                place = inventory_item["notes"].get("place", [])
                 matches.append(
                     {
-                        "id": photo["id"],
-                        "name": photo["product"]["name"],
+                        "id": inventory_item["id"],
+                        "name": inventory_item["product"]["name"],
                         "place": place,
                         "likeness": similarity,
                     }

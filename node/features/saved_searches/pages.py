@@ -46,7 +46,7 @@ async def _found(visit: RequestContext) -> list[HomeRow]:
     return rows
 
 
-async def _wanted(visit: RequestContext) -> Markup:
+async def _searches_slot(visit: RequestContext) -> Markup:
     """Render the list of the user's saved searches, each with its best match."""
     now_ms, zone = visit.now_ms, visit.zone
     return visit.piece(
@@ -76,7 +76,7 @@ async def _save_search(visit: RequestContext, lot: dict[str, Any]) -> str:
 PATHS: Final[list[Path]] = [("POST", "/things/{id}/forget", forget)]
 SLOTS: Final[Slots] = {
     "home": _found,
-    "wanted": _wanted,
+    "wanted": _searches_slot,
     "look": _private_option_slot,
     "look_alone": _save_search,
 }
