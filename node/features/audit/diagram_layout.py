@@ -30,7 +30,8 @@ from passby.protocol.entry_types import TRADE_TYPES
 PICTURE_MARKS_MAX: Final = 480
 """Maximum number of symbols in the audit diagram, shared equally among its lanes.
 
-That makes about 20 strips and half a megabyte of HTML.
+That makes about 20 strips and half a megabyte of HTML. Entries that are known only from a proof are
+drawn in addition.
 """
 PICTURE_LINKS_MAX: Final = 800
 """Maximum number of reference lines in the audit diagram.

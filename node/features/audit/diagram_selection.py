@@ -72,8 +72,8 @@ class ChainTrace(msgspec.Struct, frozen=True):
     """The entries, gaps and stray entries that the diagram shows for one chain.
 
     `points` are the entries in order. `strays` are entries known only from proofs: the other branch
-    of a fork, and entries that were rejected for breaking a rule. `word` describes a revocation or
-    fork resolution of the chain, if any.
+    of a fork, and entries that were rejected for breaking a rule. `name` is the author's display
+    name, or "". `word` describes a revocation or fork resolution of the chain, if any.
     """
 
     author: bytes
@@ -128,7 +128,7 @@ def trace_store(
         trace = _trace_chain(source, author, heads.get(author), seqs, root_status, trusted)
         chosen[author] = trace
         if not rank.get(author):
-            # Draw the trading partners of a proven cheater next.
+            # For a proven cheater (rank 0) or an unranked author, draw the trading partners next.
             queue.extendleft(reversed(_partners(source, trace, set(authors))))
     return Traced(tuple(chosen.values()), len(authors) - len(chosen), findings)
 

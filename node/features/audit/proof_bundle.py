@@ -95,7 +95,8 @@ class Bundle(msgspec.Struct, frozen=True):
 class Checked(msgspec.Struct, frozen=True):
     """Result of verifying a proof bundle: its content is authentic, and `report` has the findings.
 
-    `lots` has the final stock of each offer whose changes the bundle contains from the start.
+    `proven` has the verified misbehaviour proofs. `lots` has the final stock of each offer whose
+    changes the bundle contains from the start, without a gap or a breach of the stock rules.
     `state` is the trade's state if the bundle is about a trade.
     """
 
@@ -388,12 +389,12 @@ def _check_trades(
 def gather(reader: SqliteReader, about: About, subject: bytes) -> Bundle:
     """Build a proof bundle about `subject` from the local ledger.
 
-    Includes the genesis entry of each chain involved, and the misbehaviour proofs of any that is
-    frozen.
+    Includes the genesis entry of each chain involved, if it is stored, and the misbehaviour proofs
+    of any chain that is frozen (at most `BUNDLE_PROOFS_MAX` proofs in total).
 
     Raises:
-        LocalError: the subject is not stored, nothing is proven against the author, or the database
-            is corrupt.
+        LocalError: the subject is not stored or is of the wrong kind, entries of the offer were
+            pruned, nothing is proven against the author, or the database is corrupt.
     """
     wanted: dict[bytes, set[int]] = {}
     proofs: list[Proof] = []

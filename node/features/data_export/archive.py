@@ -225,7 +225,10 @@ class CopyFiles:
         (self._folder / name).write_text(page, encoding="utf-8")
 
     def add(self, kind: str, record: dict[str, Any]) -> None:
-        """Write one record in all formats, including a trade's receipt and payments."""
+        """Write one record in all formats, including a trade's receipt and payments.
+
+        A record of an unknown `kind` is ignored.
+        """
         if kind not in KINDS:
             return  # a newer node may export more kinds
         rows = list(self._formatter.rows(kind, record))

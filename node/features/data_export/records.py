@@ -1,7 +1,8 @@
 """Collects all of the user's data as a stream of records, for an export.
 
 The records contain no secrets, such as keys or handover codes. They are generated one at a time, so
-that a long trading history needs no more memory than a short one.
+that a long trading history is not loaded into memory at once. The user's messages are the
+exception, because they are sorted and grouped by trade first.
 """
 
 from __future__ import annotations
@@ -162,7 +163,7 @@ class EverythingApi:
         return message_json
 
     def _messages(self) -> Iterator[StoredMessage]:
-        """Yield the messages exchanged with other people, oldest first."""
+        """Yield the messages exchanged with other people, oldest first, except transient ones."""
         messages = (
             stored
             for stored in self._node.messenger.every()

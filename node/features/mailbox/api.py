@@ -69,7 +69,10 @@ class MailboxFeature(NodeFeature):
     async def serve(
         self, whom: Literal["nobody", "vouched"] = "vouched", author: str | None = None
     ) -> Mailboxes:
-        """Run a mailbox for nobody, for the whole web of trust, or for one more named `author`.
+        """Run a mailbox for nobody, for the whole web of trust, or only for named devices.
+
+        If `author` is given, `whom` is ignored. That device is added to the named devices, and the
+        rest of the web of trust is no longer served.
 
         Raises:
             RefusedError: `author` is unknown or ambiguous, or too many devices are served.

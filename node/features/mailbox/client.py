@@ -86,8 +86,8 @@ class MailboxClient(NamedMailboxes):
     """Fetches messages from this device's mailbox, and deposits messages in others' mailboxes.
 
     `sealing` looks up the recipients' encryption keys, and `joining` connects through invites.
-    `key` is the device key, which authenticates to mailboxes. `talk` receives the fetched messages,
-    and passes on those that it cannot deliver directly.
+    `key` is the device key, which authenticates to mailboxes. `talk` is the messenger. It receives
+    the fetched messages, and calls `post` for outgoing messages that it cannot deliver directly.
     """
 
     def __init__(
@@ -188,7 +188,10 @@ class MailboxClient(NamedMailboxes):
         self._restart_fetching()
 
     async def _find_another(self, mailbox: Posted) -> None:
-        """Try to switch to another connected peer, because our mailbox has stopped serving us."""
+        """Try to switch to another connected peer, because our mailbox has stopped serving us.
+
+        Does nothing if the last attempt was less than `MAIL_ASK_AGAIN_S` seconds ago.
+        """
         now_s = trio.current_time()
         if now_s - self._last_search_s < MAIL_ASK_AGAIN_S:
             return
@@ -304,6 +307,9 @@ class MailboxClient(NamedMailboxes):
     async def post(self, message: Message, errand: MailboxErrand) -> MailStatus:
         """Deposit, check on or withdraw a message at its recipient's mailbox.
 
+        A status query within `MAIL_ASK_AGAIN_S` seconds of the last HELD response returns HELD
+        without contacting the mailbox.
+
         Args:
             message: a message from this device.
             errand: whether to deposit the message, to query its status (depositing it again if it
@@ -365,7 +371,10 @@ class MailboxClient(NamedMailboxes):
         return lambda size: hashlib.blake2b(message.raw, key=secret, digest_size=size).digest()
 
     async def _connect(self, mailbox: Posted) -> bool:
-        """Connect to a mailbox at its announced addresses, and return whether that succeeded."""
+        """Connect to a mailbox at its announced addresses, and return whether it is connected.
+
+        After a failure, another device's mailbox is not dialled for `MAIL_DIAL_AGAIN_S` seconds.
+        """
         if mailbox.peer in self._network.peers():
             return True
         now_s = trio.current_time()

@@ -115,7 +115,7 @@ class MailboxServer:
         return self._served
 
     def serve(self, served: MailboxUsers) -> None:
-        """Change and save which devices are served. Stored messages remain until fetched."""
+        """Change and save which devices are served. Stored messages are not deleted."""
         self._file.write(served)
         self._served = served
 
@@ -147,7 +147,7 @@ class MailboxServer:
                 return has_capacity and self._is_vouched(owner)
 
     def users(self) -> set[bytes]:
-        """Return the devices that use this mailbox: those connected, or with recent messages."""
+        """Return the devices that are connected, or have stored messages or delivery results."""
         return self.room.owners() | self._fetching.keys()
 
     def turn_away(self) -> None:
@@ -215,7 +215,10 @@ class MailboxServer:
         return is_admitted
 
     async def _deliver_all(self, stream: Stream, owner: bytes) -> None:
-        """Deliver stored and new messages until the owner disconnects or opens a newer stream."""
+        """Deliver stored and new messages to the device `owner` for as long as it is connected.
+
+        Also ends if the device opens a newer stream, or if `turn_away` closes this one.
+        """
         if (old_scope := self._fetching.get(owner)) is not None:
             old_scope.cancel()
         with trio.CancelScope() as scope:

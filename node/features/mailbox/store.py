@@ -59,9 +59,9 @@ MAIL_CROWD_ALL_MAX: Final = 1024
 At four megabytes, this leaves room for vouched-for senders.
 """
 MAIL_PEER_MAX: Final = 8
-"""Maximum number of anonymous messages that one peer may deposit for one device.
+"""Maximum number of messages from one peer for one device in the shared quota.
 
-Stops a single peer from using up the shared quota.
+That quota is for anonymous and unvouched senders. This limit stops a single peer from using it up.
 """
 MAIL_TOLD_MAX: Final = 4096
 """Maximum number of delivery results stored per device, at 57 bytes each.
@@ -168,11 +168,18 @@ class MailboxStore:
     ) -> tuple[MailStatus, bytes]:
         """Store a message and return (status, receipt). With HELD, the message is on disk.
 
+        The status is CROWDED if the quota shared by anonymous and unvouched senders is used up, and
+        NOT_NOW if another limit is reached. A message that was already delivered is not stored
+        again, and the recipient's response is returned.
+
         Args:
             owner: the recipient's device key.
             sealed: the encrypted message.
             peer: the peer that deposited it.
             author: the sender's key if it is verified and vouched for, otherwise None.
+
+        Raises:
+            LocalError: writing to disk failed.
         """
         async with self._write_lock:
             await self._expire()
@@ -219,7 +226,10 @@ class MailboxStore:
         return MailStatus.HELD, b""
 
     async def take_back(self, owner: bytes, message: bytes) -> tuple[MailStatus, bytes]:
-        """Delete a message that has not been fetched, and return its (status, receipt).
+        """Delete a message that has not been fetched, and return (TAKEN_BACK, b"").
+
+        If the message is not stored or is being delivered right now, nothing is deleted and its
+        current (status, receipt) is returned, as by `answer`.
 
         Raises:
             LocalError: the file cannot be deleted. The message stays stored.
