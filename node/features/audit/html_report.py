@@ -285,17 +285,19 @@ class Drawing:
             ],
         }
 
-    def _links(self, tops: dict[int, int], here: dict[int, DrawnMark]) -> Iterator[tuple[str, str]]:
+    def _links(
+        self, lane_ys: dict[int, int], strip_marks: dict[int, DrawnMark]
+    ) -> Iterator[tuple[str, str]]:
         for link in self._picture.links:
-            if link.source not in here:
+            if link.source not in strip_marks:
                 continue
-            x, y = self._position(here[link.source], tops)
+            x, y = self._position(strip_marks[link.source], lane_ys)
             kind = "link grave" if link.grave else "link"
-            if link.target not in here:
+            if link.target not in strip_marks:
                 # The target is in another strip, so draw only a stub.
                 yield f"M {x - 10} {y - 7} q -9 -4 -13 -13", f"{kind} stub"
                 continue
-            from_x, from_y = self._position(here[link.target], tops)
+            from_x, from_y = self._position(strip_marks[link.target], lane_ys)
             bend = max(14, abs(x - from_x) // 2)
             yield f"M {from_x} {from_y} C {from_x + bend} {from_y} {x - bend} {y} {x} {y}", kind
 

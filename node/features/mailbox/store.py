@@ -72,7 +72,7 @@ oldest are dropped first.
 
 _ANONYMOUS: Final = bytes(KEY_BYTES)
 _mail_header = struct.Struct(f">Q{KEY_BYTES}s")
-_answer = struct.Struct(f">{ID_BYTES}sQ{ANSWER_MAX}s")
+_result_record = struct.Struct(f">{ID_BYTES}sQ{ANSWER_MAX}s")
 _RESULTS_FILE: Final = "answers"
 _VALID_STATUSES: Final = frozenset(MailStatus)
 log = logging.getLogger(__name__)
@@ -330,7 +330,7 @@ class MailboxStore:
             write(
                 path,
                 b"".join(
-                    _answer.pack(id_, result_ms, response)
+                    _result_record.pack(id_, result_ms, response)
                     for id_, (result_ms, response) in results.items()
                 ),
             )
@@ -339,8 +339,8 @@ class MailboxStore:
         at_ms, response = results[message]
         with path.open("ab") as file:
             # Drop a partial record left by a crash, which would misalign all later ones.
-            file.truncate(path.stat().st_size // _answer.size * _answer.size)
-            file.write(_answer.pack(message, at_ms, response))
+            file.truncate(path.stat().st_size // _result_record.size * _result_record.size)
+            file.write(_result_record.pack(message, at_ms, response))
             file.flush()
             os.fsync(file.fileno())
 
@@ -371,12 +371,12 @@ class MailboxStore:
                 self._mail[mail.id] = mail
 
     def _load_results(self, owner: bytes, data: bytes) -> None:
-        valid_length = len(data) // _answer.size * _answer.size
+        valid_length = len(data) // _result_record.size * _result_record.size
         results = self._results.setdefault(owner, {})
-        for message_id, at_ms, response in _answer.iter_unpack(data[:valid_length]):
+        for message_id, at_ms, response in _result_record.iter_unpack(data[:valid_length]):
             if response[0] in _VALID_STATUSES:
                 results[message_id] = (at_ms, response)
-        self._results_on_disk[owner] = valid_length // _answer.size
+        self._results_on_disk[owner] = valid_length // _result_record.size
 
 
 def _unhex(text: str, size: int) -> bytes | None:
