@@ -194,8 +194,9 @@ class WayBack:
     ) -> list[PeerId]:
         """Return the connected peers to which a queued message should be offered now.
 
-        This is normally the preferred next hop. An answer, but not a reply, may go to any other
-        peer if that hop has no route or is still offline after `MAIL_OTHER_WAY_S`.
+        This is normally the preferred next hop. An answer, but not a reply, may go to other peers
+        if that hop has no route or is still offline after `MAIL_OTHER_WAY_S`. It is then not
+        offered to the peer that delivered it, or to peers that have no route.
         """
         if queued.to in connected and queued.to not in queued.not_to:
             return [queued.to]

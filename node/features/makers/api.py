@@ -97,7 +97,7 @@ class MakersFeature(NodeFeature):
         return {"makers": [self._maker_json(author) for author in self._makers.muted()]}
 
     @route("POST /v1/muted-makers")
-    # an API parameter
+    # `muted` is a positional boolean because it is an API parameter.
     async def mute(self, maker: str, muted: bool = True) -> Json:  # noqa: FBT001, FBT002
         """Mute or unmute the maker whose public key starts with the hex prefix `maker`."""
         senders = {notice.author for notice in self._makers.notices} | {*self._makers.muted()}
@@ -139,7 +139,7 @@ class MakersFeature(NodeFeature):
 
     @route("GET /v1/own-notices")
     async def own_notices(self) -> Json:
-        """List this device's unexpired notices, newest first, with owner counts and answers."""
+        """List this device's stored notices, newest first, with owner counts and answers."""
         return {"notices": [self._own(notice) for notice in self._makers.own()]}
 
     @route("POST /v1/own-notices")
@@ -251,7 +251,7 @@ class MakersFeature(NodeFeature):
         return {"mints": [_mint_json(record) for record in self._makers.minting.entries()]}
 
     @route("GET /v1/mints/{id}")
-    # an API parameter
+    # `short` is a positional boolean because it is an API parameter.
     async def minted(self, id: str, short: bool = False) -> Json:  # noqa: FBT001, FBT002
         """Return one registered batch of serial numbers (a mint) with all of its numbers.
 

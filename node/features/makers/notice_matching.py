@@ -138,9 +138,11 @@ class Concerned:
                     callback(concern)
 
     async def every(self) -> list[Concern]:
-        """Return all notices that apply to the user's items, most urgent first.
+        """Return the credible notices that apply to the user's items, most urgent first.
 
-        Among notices of one kind, those from an item's own maker come first, and then the newest.
+        A notice is credible if it comes from an affected item's own maker, or if `is_heard` accepts
+        it. Notices from muted makers are included. Among notices of one kind, those from an item's
+        own maker come first, and then the newest.
         """
         return await self.find(self._notices, self._inventory.every())
 

@@ -7,7 +7,7 @@ immediately. The fetch is repeated every hour, to recover notices lost to a brok
 full disk.
 
 Each notice is validated on its own, without the maker's chain. When there are too many, notices
-from makers unknown to the user are evicted first, starting with the oldest.
+from makers unknown to the user are evicted first (see `NOTICES_OF_UNKNOWN_MAX`).
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ NOTICES_ASKED_AGAIN_S: Final = 3600
 NOTICES_ASKED_IN_A_ROW_MAX: Final = 64
 """Maximum number of consecutive fetch requests to one peer.
 
-This is enough to transfer twice the number of notices that a peer may store.
+This is enough to transfer all the notices that a peer may store, even at their maximum size.
 """
 NOTICES_RETRY_S: Final = 60
 """Seconds to wait before retrying a peer that failed or could not accept notices."""
@@ -162,8 +162,9 @@ class NoticeSet:
     def add(self, notices: Iterable[SignedNotice], brought_by: str) -> list[SignedNotice]:
         """Store notices whose signatures the caller has verified.
 
-        Returns the notices that are new and survived replacement and eviction. They are not durable
-        until the maps are saved, so call `tell` only after saving.
+        Notices that have expired or are dated in the future are skipped. Returns the notices that
+        are new and survived replacement and eviction. They are not durable until `KeptMaps.save`
+        has run, so call `tell` only after that.
         """
         now_ms, added = self._clock(), []
         for notice in notices:

@@ -59,7 +59,7 @@ def tell_concern(book: NoticeStore, concern: Concern, now_ms: int) -> None:
     """Add a user notification for a maker notice that applies to the user's items.
 
     Items that an earlier notification covered are skipped, so the user is notified again only for
-    items added since.
+    items added since. Only the first `THINGS_NOTICED_MAX` affected items are considered.
     """
     notice, content = concern.notice, concern.notice.said
     affected = list(concern.things.values())[:THINGS_NOTICED_MAX]

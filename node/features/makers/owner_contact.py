@@ -166,10 +166,10 @@ class MakerContact:
     def _contribute_counts(
         self, new_notices: Sequence[SignedNotice], concerns: Sequence[Concern]
     ) -> None:
-        """Contribute to the owner count of each newly received notice (see `anonymous_replies`).
+        """Contribute to the owner counts of newly received notices (see `owner_counts`).
 
-        The contribution is 1 only if the maker is not muted and an item that was not counted
-        recently definitely matches.
+        Notices older than `COUNT_NEWS_S` are skipped. The contribution is 1 only if the maker is
+        not muted and an item that was not counted recently definitely matches.
         """
         now_ms = self._clock()
         items_by_notice = {concern.notice.id: concern.things for concern in concerns}

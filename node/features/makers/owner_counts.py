@@ -106,7 +106,8 @@ class Counting:
         self._gathered: OrderedDict[bytes, HomesCounted] = OrderedDict()
         """Partial sums that are waiting to be forwarded, by notice ID.
 
-        They are stored only in memory, so a restart loses two minutes of reports.
+        They are stored only in memory, so a restart loses them. That is two minutes of reports, or
+        more if the upstream peer is offline.
         """
         self._sent: dict[bytes, CountReport] = {}
         """Outgoing count reports that the upstream peer has not acknowledged yet, by report ID."""

@@ -160,7 +160,10 @@ class Minting:
             mint: the mint that registered the items.
             serials: the serial numbers of the items to add.
             amount: the content of each item in the product's unit, or None for the content stated
-                in the mint.
+                in the mint (1 if it states none).
+
+        Raises:
+            UsageError: a serial number is not part of the mint.
         """
         leaf_indexes = {serial: index for index, serial in enumerate(mint.serials)}
         if missing := [serial for serial in serials if serial not in leaf_indexes]:

@@ -85,7 +85,10 @@ class RidesFeature(NodeFeature):
 
     @route("POST /v1/rides/{id}/stop")
     async def stop(self, id: str) -> Json:
-        """Close the listings that were published for a route, and delete the route."""
+        """Close the listings that were published for a route, and delete the route.
+
+        An offer stays open if part of it is reserved for a trade.
+        """
         ride = self.rides.find(id)
         taken_back = await self._listings.take_back(ride)
         self.rides.stop(ride.id)

@@ -1,9 +1,10 @@
 """The listings that a user can choose to publish for a route: a request, and spare space.
 
-A request along a route is published once in each topic cell that the route crosses, with a window
-of whole hours. Readers learn those cells (about 250 km² each), those hours and this device's key.
-They learn no points, no track, and not where the route begins and ends within its first and last
-cell.
+A request along a route is published once in each topic cell that the route crosses (up to
+`WISH_CELLS_MAX`), with a window of whole hours. If the departure time is flexible, the slack is
+added to the end of each window without rounding. Readers learn those cells (about 250 km² each),
+those windows and this device's key. They learn no points, no track, and not where the route begins
+and ends within its first and last cell.
 
 Space (seats or a boot) is offered from the cell where the route begins to the cell where it ends.
 These cells are as small as those of other listings, so offering seats reveals that much to
@@ -11,7 +12,7 @@ everyone.
 
 The requests for one route share no ID. Their common author links them anyway, and withdraws the
 rest once one is fulfilled. No request has a cell finer than a topic cell, so two routes through the
-same cells in the same hours publish identical requests.
+same cells in the same hours, with the same slack, publish identical requests.
 """
 
 from __future__ import annotations
@@ -58,8 +59,8 @@ class RideListings:
     def drafts(self, ride: Ride, wish: Listing | None, rooms: Sequence[Listing]) -> list[Draft]:
         """Build the entry drafts for the request `wish` along a route and the offers `rooms`.
 
-        There is one request per topic cell on the route. `rooms` are offers of seats or cargo
-        space.
+        There is one request per topic cell on the route, up to `WISH_CELLS_MAX`. `rooms` are offers
+        of seats or cargo space.
 
         Raises:
             UsageError: `wish` is not a request, one of `rooms` is not an offer, or space is offered

@@ -209,7 +209,7 @@ class Rides:
             [*stored.ends, *(commute.track for commute in stored.commutes)] if more else []
         )
         trips_by_start = {trip[0][2]: trip for trip in (*earlier_trips, *trips) if trip}
-        # more than just the two end points
+        # A trip with only two points has just its start and end, not a full track.
         full_trips = [trip for trip in trips_by_start.values() if len(trip) > 2]
         commutes = [
             self._with_full_track(commute, full_trips)
@@ -242,7 +242,7 @@ class Rides:
             for candidate in candidates
             if is_same_way(commute, candidate, self._weekday_and_minute)
         )
-        # more than just the two end points
+        # A track with more than two points is already a full one.
         return commute if len(commute.track) > 2 else next(matches, commute)
 
     def learn_more(self, trips: Sequence[Sequence[Fix]], kept_ms: int) -> None:
@@ -299,8 +299,9 @@ class Rides:
     def stops(self, ride: Ride, limit: int, least: float = LIKELY) -> list[Stop]:
         """Return the offers that can be collected along a route, shortest detour first.
 
-        If more than `RIDE_LOTS_MAX` offers lie along the route, only those nearest to its start are
-        checked.
+        This device's own offers, and those whose minimum quantity exceeds the route's capacity, are
+        left out. If more than `RIDE_LOTS_MAX` offers lie along the route, only those nearest to its
+        start are checked.
 
         Args:
             ride: one of the user's routes.

@@ -210,9 +210,12 @@ class WaylessTableError(ValueError):
 def table_trips(text: str) -> dict[str, list[TrackPoint]]:
     """Parse a CSV table and return the points of each trip, by trip name.
 
+    Rows with an empty position and repeated header rows are skipped. Without a trip column, all
+    points form one trip named "".
+
     Raises:
-        WaylessTableError: the text is not CSV, a column is missing, or a row has no valid position
-            and time.
+        WaylessTableError: the text is not CSV, a column is missing, or a row has an invalid
+            position or time.
     """
     columns, delimiter, start = _find_header(text)
     rows = csv.reader(io.StringIO(text, newline=""), delimiter=delimiter)

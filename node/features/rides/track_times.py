@@ -30,7 +30,7 @@ _MONTH_NAME_DATE: Final = re.compile(
     r"([0-9]{1,2})[-. ]+([^\W\d_]+)[-. ]+([0-9]{4})[ ,T]+"
     r"([0-9]{2}:[0-9]{2}(?::[0-9]{2}(?:\.[0-9]+)?)?)"
 )
-"""Matches a timestamp with a month name in any language: "21-Nov-2026 19:37:41.123"."""
+"""Matches a timestamp with a month name, such as "21-Nov-2026 19:37:41.123"."""
 _JAVA_DATE: Final = re.compile(
     r"[^\W\d_]+\.? ([^\W\d_]+)\.? ([0-9]{1,2}) ([0-9]{2}:[0-9]{2}:[0-9]{2})"
     r" (?:[A-Z]{2,5})?([+-][0-9]{2}:[0-9]{2})? ?([0-9]{4})"
