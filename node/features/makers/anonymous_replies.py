@@ -94,54 +94,54 @@ class WayBack:
         self._notices = notices
         self._store = kept
         self._clock = clock
-        self._ways = kept.map("ways", str, WAYS_MAX)
-        self._waiting = kept.map("mail", _QueuedMail, MAIL_MAX)
+        self._return_routes = kept.map("ways", str, WAYS_MAX)
+        self._queue = kept.map("mail", _QueuedMail, MAIL_MAX)
         self._wakeup = trio.Event()
 
     def is_for_own(self, notice: bytes) -> bool:
         return self._notices.brought_by(notice) == OWN
 
     def is_own(self, answer: bytes) -> bool:
-        return self._ways.get(answer) == OWN
+        return self._return_routes.get(answer) == OWN
 
     def leads_to(self, answer: bytes) -> bool:
         """Return whether the route back to the sender of the answer with this ID is known."""
-        return answer in self._ways
+        return answer in self._return_routes
 
     async def answer(self, mail: AnswerMail, came_from: PeerId) -> NoticeStatus:
         """Queue an answer for forwarding towards the maker. Durable on return.
 
         Returns `NO_WAY` if the notice is unknown or another peer has already delivered this answer.
         """
-        previous_sender = self._ways.get(mail.id)
+        previous_sender = self._return_routes.get(mail.id)
         if previous_sender is not None:
             # A repeat from the same peer means that it missed our acknowledgement.
             return NoticeStatus.TAKEN if previous_sender == came_from else NoticeStatus.NO_WAY
         upstream = self._notices.brought_by(mail.notice)
         if upstream is None:
             return NoticeStatus.NO_WAY
-        self._ways.put(mail.id, came_from)
-        await self._send(mail, upstream)
+        self._return_routes.put(mail.id, came_from)
+        await self._enqueue(mail, upstream)
         return NoticeStatus.TAKEN
 
     def note(self, answer: bytes, came_from: PeerId) -> None:
         """Record which peer delivered an answer addressed to this node, to route replies later."""
-        self._ways.put(answer, came_from)
+        self._return_routes.put(answer, came_from)
 
     async def reply(self, mail: ReplyMail) -> NoticeStatus:
         """Queue a maker's reply for forwarding to the owner who answered. Durable on return.
 
         Returns `NO_WAY` if the route of the answer is unknown.
         """
-        next_hop = self._ways.get(mail.answer)
+        next_hop = self._return_routes.get(mail.answer)
         if next_hop is None:
             return NoticeStatus.NO_WAY
-        await self._send(mail, next_hop)
+        await self._enqueue(mail, next_hop)
         return NoticeStatus.TAKEN
 
-    async def _send(self, mail: AnswerMail | ReplyMail, towards: PeerId) -> None:
+    async def _enqueue(self, mail: AnswerMail | ReplyMail, towards: PeerId) -> None:
         encoded = encode_notice_message(mail)
-        self._waiting.put(mail.id, _QueuedMail(encoded, towards, self._clock()))
+        self._queue.put(mail.id, _QueuedMail(encoded, towards, self._clock()))
         await self._store.save()
         self._wakeup.set()
 
@@ -150,27 +150,27 @@ class WayBack:
         while True:
             self._wakeup = trio.Event()
             busy_peers: set[PeerId] = set()
-            for key, queued in list(self._waiting.items()):
-                await self._try(spreading, key, queued, busy_peers)
+            for key, queued in list(self._queue.items()):
+                await self._try_forward(spreading, key, queued, busy_peers)
             await self._store.try_save()
-            with trio.move_on_after(MAIL_RETRY_S if len(self._waiting) else float("inf")):
+            with trio.move_on_after(MAIL_RETRY_S if len(self._queue) else float("inf")):
                 await self._wakeup.wait()
 
-    async def _try(
-        self, spreading: Spreading, key: bytes, one: _QueuedMail, tired: set[PeerId]
+    async def _try_forward(
+        self, spreading: Spreading, key: bytes, queued: _QueuedMail, busy_peers: set[PeerId]
     ) -> None:
         """Try to forward one queued message, or drop it if it has expired.
 
         `tired` is the set of peers to skip in this pass. Any peer that fails or cannot accept
         messages now is added to it.
         """
-        if self._clock() - one.since_ms > MAIL_KEPT_S * 1000:
-            self._waiting.drop(key)
+        if self._clock() - queued.since_ms > MAIL_KEPT_S * 1000:
+            self._queue.drop(key)
             return
-        mail = parse_notice_message(one.mail)
+        mail = parse_notice_message(queued.mail)
         assert isinstance(mail, AnswerMail | ReplyMail), "nothing else waits here"
-        for peer in self._next_hops(mail, one, spreading.neighbours()):
-            if peer in tired:
+        for peer in self._next_hops(mail, queued, spreading.neighbours()):
+            if peer in busy_peers:
                 continue
             try:
                 status = await spreading.say(peer, mail)
@@ -179,13 +179,13 @@ class WayBack:
                 status = NoticeStatus.NOT_NOW
             match status:
                 case NoticeStatus.TAKEN:
-                    self._waiting.drop(key)
+                    self._queue.drop(key)
                     return
                 case NoticeStatus.NOT_NOW:
-                    tired.add(peer)
+                    busy_peers.add(peer)
                 case NoticeStatus.NO_WAY:
-                    one = msgspec.structs.replace(one, not_to=(*one.not_to, peer))
-                    self._waiting.put(key, one)
+                    queued = msgspec.structs.replace(queued, not_to=(*queued.not_to, peer))
+                    self._queue.put(key, queued)
                 case _:
                     assert_never(status)
 
@@ -203,7 +203,7 @@ class WayBack:
         is_late = self._clock() - queued.since_ms > MAIL_OTHER_WAY_S * 1000
         if isinstance(mail, ReplyMail) or not (is_late or queued.to in queued.not_to):
             return []
-        came_from = self._ways.get(mail.id)
+        came_from = self._return_routes.get(mail.id)
         return [peer for peer in connected if peer != came_from and peer not in queued.not_to]
 
 
@@ -229,7 +229,7 @@ class MakerNotices:
         self.held = NoticeSet(kept, chains.now_ms, lambda notice: is_trusted(notice.author))
         self.counting = Counting(self.held, kept, chains.draw)
         self.way_back = WayBack(self.held, kept, chains.now_ms)
-        self.spreading = Spreading(network, self.held, kept, self._take)
+        self.spreading = Spreading(network, self.held, kept, self._receive)
         self._rate_limit = Buckets[PeerId](MAIL_PEER_PER_S, MAIL_PEER_BURST, PEERS_METERED_MAX)
 
     async def run(self) -> None:
@@ -238,7 +238,7 @@ class MakerNotices:
             nursery.start_soon(self.way_back.run, self.spreading)
             nursery.start_soon(self.counting.run, self.spreading)
 
-    async def _take(self, passed: Passed, peer: PeerId) -> NoticeStatus:
+    async def _receive(self, passed: Passed, peer: PeerId) -> NoticeStatus:
         if not self._rate_limit.take(peer, trio.current_time()):
             return NoticeStatus.NOT_NOW
         return await self.carry(passed, peer)
@@ -266,5 +266,5 @@ class MakerNotices:
                 assert_never(passed)
 
 
-async def _no_route(_rate_limit: AnswerMail | ReplyMail, _came_from: PeerId) -> NoticeStatus:
+async def _no_route(_mail: AnswerMail | ReplyMail, _came_from: PeerId) -> NoticeStatus:
     return NoticeStatus.NO_WAY

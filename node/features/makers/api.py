@@ -132,7 +132,7 @@ class MakersFeature(NodeFeature):
             "name": None if product is None else product.name,
             "sure": fit.name == "SURE",
             "is_makers_word": product is not None and product.maker in notice.makers,
-            "answer": _given(self._makers.answers.given(notice.id, thing.id)),
+            "answer": _answer_json(self._makers.answers.given(notice.id, thing.id)),
         }
 
     # --- as a maker --------------------------------------------------------------------------
@@ -140,7 +140,7 @@ class MakersFeature(NodeFeature):
     @route("GET /v1/own-notices")
     async def own_notices(self) -> Json:
         """List this device's stored notices, newest first, with owner counts and answers."""
-        return {"notices": [self._own(notice) for notice in self._makers.own()]}
+        return {"notices": [self._own_notice_json(notice) for notice in self._makers.own()]}
 
     @route("POST /v1/own-notices")
     async def notify(
@@ -189,9 +189,11 @@ class MakersFeature(NodeFeature):
         except (msgspec.ValidationError, ValueError) as error:
             raise UsageError(_("This notice cannot be read: {error}.", error=error)) from None
         latest_ms = self._node.clock() + MAKER_NOTICE_LASTS_MAX_S * 1000
-        return self._own(await self._makers.notify(content, until_ms or latest_ms, replaced_ids))
+        return self._own_notice_json(
+            await self._makers.notify(content, until_ms or latest_ms, replaced_ids)
+        )
 
-    def _own(self, notice: SignedNotice) -> Json:
+    def _own_notice_json(self, notice: SignedNotice) -> Json:
         count = self._makers.counting.total(notice.id)
         return {
             **_notice_json(notice),
@@ -313,7 +315,7 @@ def _notice_json(notice: SignedNotice) -> Json:
     }
 
 
-def _given(answer: GivenAnswer | None) -> Json | None:
+def _answer_json(answer: GivenAnswer | None) -> Json | None:
     if answer is None:
         return None
     return {

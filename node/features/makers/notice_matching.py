@@ -110,29 +110,29 @@ class Concerned:
         while True:
             if trio.current_time() >= next_full_scan_s:
                 next_full_scan_s = trio.current_time() + CONCERNED_LOOK_S
-                self._tell(await self.every())
+                self._emit_concerns(await self.every())
             with trio.move_on_at(next_full_scan_s):
                 await self._wakeup.wait()
                 await trio.sleep(CONCERNED_GATHER_S)
             started_s = trio.current_time()
-            await self._look()
+            await self._match_changes()
             await trio.sleep(CONCERNED_RESTS * (trio.current_time() - started_s))
 
-    async def _look(self) -> None:
+    async def _match_changes(self) -> None:
         """Match the notices that arrived and the items that changed since the previous pass."""
         self._wakeup = trio.Event()
         new_notices, self._new_notices = self._new_notices, []
         changed, self._changed = list(self._changed.values()), {}
         if changed:
-            self._tell(await self.find(self._notices, changed))
+            self._emit_concerns(await self.find(self._notices, changed))
         if new_notices:
             concerns = await self.find(new_notices, self._inventory.every())
-            self._tell(concerns)
+            self._emit_concerns(concerns)
             for callback in self.on_looked:
                 callback(new_notices, concerns)
 
-    def _tell(self, found: Iterable[Concern]) -> None:
-        for concern in found:
+    def _emit_concerns(self, concerns: Iterable[Concern]) -> None:
+        for concern in concerns:
             if not self._is_muted(concern.notice.author):
                 for callback in self.on_concerned:
                     callback(concern)

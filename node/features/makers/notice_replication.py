@@ -277,7 +277,7 @@ class Spreading:
                 for peer in connected:
                     if peer not in self._peer_scopes:
                         self._peer_scopes[peer] = scope = trio.CancelScope()
-                        nursery.start_soon(self._keep, peer, scope)
+                        nursery.start_soon(self._run_peer_task, peer, scope)
                 await trio.sleep(PEERS_LOOK_S)
 
     async def add(self, notices: Iterable[SignedNotice], brought_by: PeerId) -> None:
@@ -295,7 +295,7 @@ class Spreading:
 
     # --- client side -------------------------------------------------------------------------
 
-    async def _keep(self, peer: PeerId, scope: trio.CancelScope) -> None:
+    async def _run_peer_task(self, peer: PeerId, scope: trio.CancelScope) -> None:
         with scope:
             try:
                 await self._sync_peer(peer)

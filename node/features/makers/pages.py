@@ -59,7 +59,7 @@ class MakerWord(NamedTuple):
     is_muted: bool
 
 
-async def _words(visit: RequestContext, thing: dict[str, Any]) -> Markup:
+async def _render_notices(visit: RequestContext, thing: dict[str, Any]) -> Markup:
     """Render the maker notices for the page of an inventory item, most urgent first."""
     views = [
         _word(visit, notice, item)
@@ -151,4 +151,4 @@ PATHS: Final[list[Path]] = [
     ("POST", "/at-home/{id}/answer", answer),
     ("POST", "/at-home/{id}/mute", mute),
 ]
-SLOTS: Final[Slots] = {"home": _open_recall_rows, "thing-told": _words}
+SLOTS: Final[Slots] = {"home": _open_recall_rows, "thing-told": _render_notices}

@@ -104,7 +104,7 @@ class Rides:
         self._file = PrivateFile(path, OwnWays, OwnWays())
         self._kept = PrivateList(
             lambda: self._current().rides,
-            self._keep,
+            self._save_rides,
             RIDES_MAX,
             what="rides",
             drop="passby ride --drop",
@@ -174,7 +174,7 @@ class Rides:
             )
         if new_ride.is_moving:
             # A new live position replaces the previous one.
-            self._keep(tuple(other for other in self._current().rides if not other.is_moving))
+            self._save_rides(tuple(other for other in self._current().rides if not other.is_moving))
         self._kept.keep(new_ride)
         self._update_topics()
         return new_ride
@@ -182,7 +182,7 @@ class Rides:
     def note(self, ride: Ride, listed: Sequence[str]) -> Ride:
         """Record the IDs of the listings published for a route, and return the updated route."""
         updated = msgspec.structs.replace(ride, listed=tuple(listed))
-        self._keep(
+        self._save_rides(
             tuple(updated if other.id == ride.id else other for other in self._current().rides)
         )
         return updated
@@ -350,7 +350,7 @@ class Rides:
         rides = tuple(ride for ride in stored.rides if self.times_ms(ride)[1] >= now_ms)
         return msgspec.structs.replace(stored, rides=rides)
 
-    def _keep(self, rides: tuple[Ride, ...]) -> None:
+    def _save_rides(self, rides: tuple[Ride, ...]) -> None:
         self._file.write(msgspec.structs.replace(self._current(), rides=rides))
 
     def _weekday_and_minute(self, at_ms: int) -> tuple[int, int]:
