@@ -150,7 +150,7 @@ class SensorsFeature(NodeFeature):
 
     @route("GET /v1/drafts")
     async def proposed(self) -> Json:
-        """List the drafts that the user's inventory rules have created, newest first."""
+        """List the drafts of the user's inventory rules, most recently changed first."""
         return {"drafts": [draft_json(draft) for draft in self.drafts.proposed()]}
 
     @route("POST /v1/drafts/{id}/{step}")

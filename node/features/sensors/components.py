@@ -86,7 +86,8 @@ def _is_answered(node: Participant, request: bytes) -> bool:
 def tell_draft(book: NoticeStore, draft: RuleDraft, now_ms: int) -> None:
     """Add a user notification for a rule's draft, once per draft and state.
 
-    The notification asks for approval or, if the rule acted on its own, explains how to undo that.
+    For a listing, the notification asks for approval or, if the rule acted on its own, explains how
+    to undo that. A reminder gives only the reason and any link.
     """
     text = f"{draft.name}: {draft.reason} {_action_text(draft)}".rstrip()
     notification_id = notice_id("rule", draft.id, draft.state)

@@ -1,7 +1,7 @@
 """Following files, pipes and folders for new sensor readings, like `tail -f`.
 
-Unlike `tail -f`, reading starts at the beginning. A source is a single file or all the files in a
-folder.
+Unlike `tail -f`, reading starts at the beginning. A source is a single file or the recent log files
+in a folder.
 
 Each line is a JSON object, a number, or a row of a car log.
 """
@@ -120,7 +120,10 @@ class FileLines:
 
 
 class FollowedFiles:
-    """Follows a single file, or all log files in a folder and its subfolders.
+    """Follows a single file, or the recent log files in a folder and its subfolders.
+
+    In a folder, only files with a suffix in `_LOG_SUFFIXES` that were modified in the last four
+    weeks are followed, up to `FILES_MAX`.
 
     Args:
         path: the file or folder. Sensors are named after it, so that each new file in a folder

@@ -154,12 +154,12 @@ class Proposal(NamedTuple):
 
     Attributes:
         is_open: whether the draft is waiting for the user's decision.
-        heading: the proposed action as a question, or the action that was taken.
+        heading: the proposed action as a question, the action that was taken, or a reminder.
         reason: why the rule fired.
-        path: the URL path of the item's page.
+        path: the URL path of the item's page, or "" if the item has been deleted.
         steps: the action buttons, with the most likely choice first.
-        maker: the URL of the maker's website or the path of the maker's offer, or "" if neither is
-            known.
+        maker: the URL of the maker's website or the path of the maker's offer, or "" unless the
+            draft suggests one.
     """
 
     is_open: bool

@@ -197,12 +197,6 @@ class Topics:
                 yield discovered
 
 
-# SenML (RFC 8428), the format for constrained devices: a list of records that share base fields.
-#
-# A time below 2**28 is relative to now. A field whose name ends in `_` must be understood, so a
-# message with an unknown one is rejected as a whole. In SenML's unit registry, `%` is a ratio: 0.4
-# means 40 per cent.
-
 # OwnTracks messages (owntracks.org/booklet/tech/json), which report a phone's position.
 #
 # `tst` is the time of the fix in seconds, `vel` is in km/h, `acc` in metres and `batt` in per cent.
@@ -241,7 +235,13 @@ _RATIO_UNITS: Final = frozenset({"/", "%"})
 
 
 def senml(topic: str, said: Any, now_ms: int) -> Iterator[SensorReading | NoReading]:
-    """Yield the readings in a parsed SenML pack (RFC 8428), or a `NoReading` if invalid."""
+    """Yield the readings in a parsed SenML pack (RFC 8428), or a `NoReading` if invalid.
+
+    SenML is a format for constrained devices: a list of records that share base fields. A time
+    below 2**28 is relative to `now_ms`. A field whose name ends in `_` must be understood, so a
+    pack with such a field is rejected as a whole. In SenML's unit registry, `%` is a ratio: 0.4
+    means 40 per cent.
+    """
     records = (
         [element for element in said if isinstance(element, Mapping)]
         if isinstance(said, list)

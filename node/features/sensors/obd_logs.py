@@ -222,7 +222,11 @@ class CarLog:
         self._last_fix_ms = 0
 
     def read(self, line: str) -> Iterator[Measured | NoReading]:
-        """Yield the position and readings in a row. A repeated header only updates the layout."""
+        """Yield the position and readings in a row, or a `NoReading` if the row is malformed.
+
+        A repeated header only updates the layout. Positions are yielded at most once every
+        `POSITIONS_EVERY_S` seconds of log time.
+        """
         titles = self._layout
         row = _split_row(line, titles.separator)
         if row is None:

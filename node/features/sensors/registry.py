@@ -270,7 +270,7 @@ class Sensors:
         for discovered in map(self._with_registered_name, sensors):
             previous = self._discovered.get(discovered.sensor)
             if previous is not None and discovered.value is None:
-                # re-announced
+                # A repeated announcement carries no value, so keep the last one.
                 discovered = msgspec.structs.replace(discovered, value=previous.value)  # noqa: PLW2901
             self._discovered[discovered.sensor] = discovered
             self._discovered.move_to_end(discovered.sensor)
@@ -278,9 +278,12 @@ class Sensors:
                 self._last_unregistered.pop(self._discovered.popitem(last=False)[0], None)
 
     async def take(self, readings: Sequence[SensorReading]) -> None:
-        """Validate and store readings, then call `on_value`. The readings are durable on return.
+        """Validate and store readings, then call `on_value`. Stored readings are durable on return.
 
-        A reading from an unregistered sensor only marks that sensor as discovered.
+        A reading from an unregistered sensor only marks that sensor as discovered. An implausible
+        reading is stored with the reason for rejecting it. These readings are not stored: an
+        undated one if the sensor already has a value, a repeated signed one, and one older than
+        `RAW_KEPT_S`.
 
         Raises:
             LocalError: writing to disk failed. No reading was stored.

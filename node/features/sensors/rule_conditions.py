@@ -255,8 +255,6 @@ def _describe_stock(left: LeftNow, thing: OwnThing, now_ms: int) -> str:
     )
 
 
-# Building a rule's listing: its amount and its price.
-
 USED_UP_MS: Final = 7 * 24 * 3_600_000
 """Milliseconds for which a used-up item can still trigger a request for more.
 
@@ -409,7 +407,7 @@ def _listing_price(rule: WhenRule, thing: OwnThing, amount: int, currency: str) 
 
 
 def _round_up(amount: int, limit: int) -> int:
-    """Round an amount up to one significant digit, capped at the second argument.
+    """Round an amount up to one significant digit, but not above `limit`.
 
     An exact amount in a public request would reveal the sensor's reading.
     """

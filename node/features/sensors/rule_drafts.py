@@ -204,11 +204,11 @@ class RuleDrafts:
             self._wakeup.set()
 
     def every(self) -> Iterator[RuleDraft]:
-        """Yield the stored drafts, newest first."""
+        """Yield the stored drafts, most recently created or changed first."""
         return reversed(self._file.read().drafts)
 
     def proposed(self) -> list[RuleDraft]:
-        """Return the drafts, newest first, after updating the open ones to the current stock.
+        """Return the drafts as `every` does, after updating the open ones to the current stock.
 
         An open draft whose condition has cleared is dismissed, for example because the milk was
         drunk or restocked.
@@ -369,7 +369,10 @@ class RuleDrafts:
             callback(reminder)
 
     def is_about(self, rule: WhenRule, thing: OwnThing) -> bool:
-        """Return whether a rule applies to an item, by the item's name or its product type."""
+        """Return whether a rule applies to an item, by the item's name or its product type.
+
+        A rule that names no item applies to every item that has a product description.
+        """
         product = thing.life.product
         if rule.thing is None or product is None:
             return product is not None

@@ -55,7 +55,7 @@ def sign_reading(
     unit: str,
     decimals: int = 0,
 ) -> bytes:
-    """Encode and sign a reading as a device would, in the format described above `PREFIX`."""
+    """Encode and sign a reading as a device would. See the module docstring for the format."""
     signed_value = _SignedValue(key.public, counter, at_ms, quantity, value, decimals, unit)
     message = PREFIX + _encode(signed_value)
     return key.sign(message) + message
