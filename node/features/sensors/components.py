@@ -58,11 +58,11 @@ def make_parts(service: Service) -> tuple[Sensors, SensorSources, RuleDrafts, Le
     ways = LearntWays(sensors, service.feature(RidesFeature).rides)
     language = service.spoken
 
-    def tell(draft: RuleDraft) -> None:
+    def notify_user(draft: RuleDraft) -> None:
         with use_catalogue(language):
             tell_draft(service.notices, draft, node.clock())
 
-    drafts.on_draft(tell)
+    drafts.on_draft(notify_user)
     service.at_end.append(sensors.close)
     for name, component in (
         *(("sensors", sensors), ("sources", sources), ("drafts", drafts), ("ways", ways)),

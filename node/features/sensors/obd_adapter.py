@@ -208,7 +208,7 @@ class CarAdapter:
         clock: Clock,
     ) -> None:
         self._address = address
-        self._take = take
+        self._store_readings = take
         self._clock = clock
         self._buffer = bytearray()
         self.fault: str | None = _("not connected yet")
@@ -256,7 +256,7 @@ class CarAdapter:
             if not readings:
                 self.fault = _("the car does not answer")
                 return
-            await self._take(readings)
+            await self._store_readings(readings)
             self.fault = None
             await trio.sleep(CAR_ASK_S)
 

@@ -190,7 +190,7 @@ def _split_row(line: str, separator: str) -> list[str] | None:
         return None
 
 
-def _began(file: str) -> datetime | None:
+def _log_start(file: str) -> datetime | None:
     """Parse the date, and the time if present, from a file name. Return None if undated."""
     day = _FILE_DATE.search(file)
     if day is None:
@@ -216,7 +216,7 @@ class CarLog:
         self._source = source
         self._layout = titles
         self._zone = zone
-        self._began = _began(file)
+        self._log_start = _log_start(file)
         self._base: datetime | None = None
         self._last_s = 0.0
         self._last_fix_ms = 0
@@ -312,7 +312,7 @@ class CarLog:
         The first row decides which of the two the log uses. Returns None if the file name has no
         date.
         """
-        started = self._began
+        started = self._log_start
         if not started:
             return None
         if self._base is None:

@@ -300,7 +300,7 @@ class Sensors:
             else:
                 if reading.sensor not in updated:
                     updated[reading.sensor], snapshots[reading.sensor] = state, state.state()
-                if (row := self._judge(state, reading, now_ms)) is not None:
+                if (row := self._validate_reading(state, reading, now_ms)) is not None:
                     rows.append(row)
         if rows:
             try:
@@ -310,7 +310,7 @@ class Sensors:
                     state.put_back(snapshots[name])
                 raise
         for name, state in updated.items():
-            status = self._now(name, state)
+            status = self._snapshot(name, state)
             for callback in self.on_value:
                 callback(status)
 
@@ -323,7 +323,7 @@ class Sensors:
                 and not state.said.own_id
                 and reading.own_id not in self._names_by_id
             ):
-                await self._say(
+                await self._save_settings(
                     reading.sensor, msgspec.structs.replace(state.said, own_id=reading.own_id)
                 )
 
@@ -395,43 +395,45 @@ class Sensors:
             self.find((discovered,))
         self._last_unregistered[reading.sensor] = reading
 
-    def _judge(self, held: _LiveSensor, reading: SensorReading, now_ms: int) -> KeptReading | None:
+    def _validate_reading(
+        self, state: _LiveSensor, reading: SensorReading, now_ms: int
+    ) -> KeptReading | None:
         """Validate a reading, update the sensor's state, and return the row to store.
 
         Returns None for a repeated signed reading, and for a reading too old to store. Repeats
         occur because a broker redelivers unacknowledged messages, for example after the node stops.
         """
-        quantity = held.said.quantity
-        if held.known.at_ms > now_ms + AHEAD_MAX_S * 1000:
+        quantity = state.said.quantity
+        if state.known.at_ms > now_ms + AHEAD_MAX_S * 1000:
             # This machine's clock was wrong earlier. Reset, or every new reading would look older
             # than the last.
-            held.known = Known(counter=held.known.counter)
-            held.recent.clear()
-            held.came_ms = 0
+            state.known = Known(counter=state.known.counter)
+            state.recent.clear()
+            state.came_ms = 0
         value = converted(reading.value, reading.unit, quantity)
         # A value of unknown age may be years old, so date it as stale: shown, but never current.
         at_ms = reading.at_ms if reading.at_ms is not None else now_ms - STALE_S * 1000 - 1
-        if reading.counter is not None and reading.counter == held.known.counter:
-            held.doubt = None if held.doubt is Doubt.REPLAY else held.doubt
+        if reading.counter is not None and reading.counter == state.known.counter:
+            state.doubt = None if state.doubt is Doubt.REPLAY else state.doubt
             return None
-        if held.came_ms <= at_ms <= held.known.at_ms and value != held.known.value:
-            at_ms = held.known.at_ms + 1
-        held.came_ms = max(held.came_ms, min(reading.at_ms or 0, now_ms))
+        if state.came_ms <= at_ms <= state.known.at_ms and value != state.known.value:
+            at_ms = state.known.at_ms + 1
+        state.came_ms = max(state.came_ms, min(reading.at_ms or 0, now_ms))
         if at_ms < now_ms - RAW_KEPT_S * 1000:
             # Show it if nothing newer is known, but do not store it. It would be pruned soon, and
             # then be counted again whenever a file or broker repeats it.
-            if held.known.value is None and value is not None:
-                held.known = after(held.known, value, at_ms, reading.counter, None)
+            if state.known.value is None and value is not None:
+                state.known = after(state.known, value, at_ms, reading.counter, None)
             return None
-        doubt = doubt_of(held.known, quantity, value, at_ms, reading.counter, now_ms)
-        if held.said.key is not None and reading.signed_by != held.said.key:
+        doubt = doubt_of(state.known, quantity, value, at_ms, reading.counter, now_ms)
+        if state.said.key is not None and reading.signed_by != state.said.key:
             doubt = Doubt.UNSIGNED
         stored_value = reading.value if value is None else value
-        if doubt is None and at_ms > held.known.at_ms:
-            held.note(at_ms, stored_value)
-        held.known = after(held.known, stored_value, at_ms, reading.counter, doubt)
-        held.doubt = doubt
-        return KeptReading(held.number, at_ms, stored_value, doubt, reading.proof or None)
+        if doubt is None and at_ms > state.known.at_ms:
+            state.note(at_ms, stored_value)
+        state.known = after(state.known, stored_value, at_ms, reading.counter, doubt)
+        state.doubt = doubt
+        return KeptReading(state.number, at_ms, stored_value, doubt, reading.proof or None)
 
     # --- registration ------------------------------------------------------------------------
 
@@ -467,19 +469,19 @@ class Sensors:
             said = msgspec.structs.replace(said, own_id=previous.own_id)
         if state is not None and state.said.quantity != said.quantity:
             await self.forget(sensor)
-        state = await self._say(sensor, said)
+        state = await self._save_settings(sensor, said)
         if (last_reading := self._last_unregistered.pop(sensor, None)) is not None:
             await self.take([last_reading])
             state.recent.clear()  # shown for now, but excluded from later medians
-        return self._now(sensor, state)
+        return self._snapshot(sensor, state)
 
-    async def _say(self, sensor: str, said: SensorSaid) -> _LiveSensor:
-        encoded = msgspec.msgpack.encode(said)
+    async def _save_settings(self, sensor: str, settings: SensorSaid) -> _LiveSensor:
+        encoded = msgspec.msgpack.encode(settings)
         number = await self._with_store(lambda: self._store.say(sensor, encoded))
-        state = self._registered.setdefault(sensor, _LiveSensor(number, said, Known(), None))
-        state.said = said
-        if said.own_id:
-            self._names_by_id[said.own_id] = sensor
+        state = self._registered.setdefault(sensor, _LiveSensor(number, settings, Known(), None))
+        state.said = settings
+        if settings.own_id:
+            self._names_by_id[settings.own_id] = sensor
         return state
 
     async def forget(self, sensor: str) -> None:
@@ -492,10 +494,10 @@ class Sensors:
     # --- queries -------------------------------------------------------------------------------
 
     def every(self) -> Iterator[SensorNow]:
-        return (self._now(name, state) for name, state in list(self._registered.items()))
+        return (self._snapshot(name, state) for name, state in list(self._registered.items()))
 
     def now(self, sensor: str) -> SensorNow:
-        return self._now(sensor, self._of(sensor))
+        return self._snapshot(sensor, self._of(sensor))
 
     async def series(self, sensor: str, from_ms: int, to_ms: int) -> list[Sum]:
         """Return a sensor's readings between two times, aggregated by minute, hour or day.
@@ -538,15 +540,15 @@ class Sensors:
             )
         return state
 
-    def _now(self, name: str, held: _LiveSensor) -> SensorNow:
-        known = held.known
+    def _snapshot(self, name: str, state: _LiveSensor) -> SensorNow:
+        known = state.known
         # A value dated far in the future stems from a time when this machine's clock was wrong.
         is_stale = not -AHEAD_MAX_S * 1000 <= self._clock() - known.at_ms <= STALE_S * 1000
         # Use a value that was really reported, and the higher of two, so that a single wrong
         # reading does not trigger a purchase.
-        steady = median_high(value for _, value in held.recent) if held.recent else known.value
+        steady = median_high(value for _, value in state.recent) if state.recent else known.value
         steady_ms = max(
-            (at_ms for at_ms, value in held.recent if value == steady), default=known.at_ms
+            (at_ms for at_ms, value in state.recent if value == steady), default=known.at_ms
         )
-        latest = known.value, known.at_ms, held.doubt
-        return SensorNow(name, held.number, held.said, *latest, is_stale, steady, steady_ms)
+        latest = known.value, known.at_ms, state.doubt
+        return SensorNow(name, state.number, state.said, *latest, is_stale, steady, steady_ms)

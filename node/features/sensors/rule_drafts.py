@@ -229,7 +229,7 @@ class RuleDrafts:
         thing = self._inventory.get(bytes.fromhex(draft.thing))
         if rule is None or thing is None or not (thing.is_here or rule.then == "ask"):
             return self._keep(msgspec.structs.replace(draft, state="no"))
-        verdict = self._judge(rule, thing, inputs, has_fired=True)
+        verdict = self._evaluate(rule, thing, inputs, has_fired=True)
         if not verdict.holds and not verdict.held_back:
             return self._keep(msgspec.structs.replace(draft, state="no"))
         sensors = inputs.measured.get(thing.id, [])
@@ -287,7 +287,7 @@ class RuleDrafts:
                 if not (thing.is_here or rule.then == "ask") or not self.is_about(rule, thing):
                     continue
                 key = _key(rule, thing)
-                verdict = self._judge(rule, thing, inputs, has_fired=key in fired)
+                verdict = self._evaluate(rule, thing, inputs, has_fired=key in fired)
                 if verdict.held_back:
                     held_back[thing.id.hex()] = verdict.held_back
                 elif not verdict.holds:
@@ -316,16 +316,16 @@ class RuleDrafts:
             measured.setdefault(sensor.said.thing, []).append(sensor)
         return _RuleInputs(measured, SameThings(things, measured))
 
-    def _judge(
-        self, rule: WhenRule, thing: OwnThing, seen: _RuleInputs, *, has_fired: bool
+    def _evaluate(
+        self, rule: WhenRule, thing: OwnThing, inputs: _RuleInputs, *, has_fired: bool
     ) -> Verdict:
         return judge_rule(
             rule,
             thing,
-            seen.measured.get(thing.id, []),
+            inputs.measured.get(thing.id, []),
             thing.life.last_ms,
             self._node.clock(),
-            seen.same.besides(thing) if rule.then == "ask" else (0, 0),
+            inputs.same.besides(thing) if rule.then == "ask" else (0, 0),
             self.lasts(thing.id),
             has_fired=has_fired,
         )
