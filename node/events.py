@@ -1,8 +1,8 @@
 """The node's event stream, and constructors for the events in it.
 
 Each event is a JSON object whose `kind` field gives its type. The functions in this module build
-all events except those about peers. Emitting an event never blocks: a subscriber that reads too
-slowly is disconnected.
+most events. Those about peers, follows, backups and trade warnings are built where they are
+emitted. Emitting an event never blocks: a subscriber that reads too slowly is disconnected.
 """
 
 from __future__ import annotations

@@ -167,7 +167,10 @@ def original() -> Snapshot | None:
 
 
 def is_replaced() -> bool:
-    """Return whether the installation differs from the one that this process started with."""
+    """Return whether the installation differs from the one that this process started with.
+
+    Always False in a process that does not track the installation (see `track`).
+    """
     guard = _guard()
     return guard is not None and snapshot() != guard.original
 

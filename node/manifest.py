@@ -211,7 +211,11 @@ class Manifest(NamedTuple):
 
 @cache
 def manifests() -> tuple[Manifest, ...]:
-    """Return the manifests of the enabled features in their listed order, then that of the lab."""
+    """Return the manifests of the enabled features in their listed order, then that of the lab.
+
+    A feature is left out if a feature that it `requires` is not enabled. The lab
+    (`passby.node.lab`) provides the demo, simulator and benchmark commands.
+    """
     enabled = {
         name: _load(f"passby.node.features.{name}")
         for name in import_module("passby.node.features").ENABLED

@@ -421,7 +421,11 @@ def _words(session: Session, answer: HeardAnswer, one: Matter) -> list[str] | No
 
 
 ALL: Final[tuple[Reading, ...]] = (_step, _words)
-"""All reply interpreters, in order. The last treats the reply as a plain chat message."""
+"""All reply interpreters, in order.
+
+The last treats the reply as a chat message if it names a time or begins with yes, no, sorry or
+thanks.
+"""
 INSTEAD: Final[dict[str, tuple[Reading, ...]]] = dict.fromkeys(
     words_in(
         "accept ask bid buy cancel close dispute handover later pay quote receive resume return say"

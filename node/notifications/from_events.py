@@ -90,7 +90,9 @@ class News:
     def see_trade(self, trade: Trade) -> None:
         """Handle a trade update: notify the seller of a proposal, or the buyer of its acceptance.
 
-        Also reminds the user to offer returned goods again, or to rate a settled purchase.
+        Also reminds the user to offer returned goods again, or to rate a purchase that the seller's
+        payment receipt has settled. Proposals from blocked buyers and events that are too old (see
+        `NoticeStore.is_news`) are not notified.
         """
         me = self._node.chains.author
         is_agreed = trade.state in _ACCEPTED
@@ -112,7 +114,11 @@ class News:
                 self._notify_proposal(trade, own_leg.lot, is_agreed=is_agreed)
 
     def _notify_follow_up(self, trade: Trade) -> None:
-        """Remind the user to offer returned goods again, or to rate a settled purchase."""
+        """Remind the user to offer returned goods again, or to rate a settled purchase.
+
+        The rating reminder is sent only if the seller's payment receipt came last
+        (`_is_paid_last`).
+        """
         me, leg = self._node.chains.author, trade.legs[0]
         steps = self._node.desk.steps(trade) if trade.state is TradeState.RETURNED else []
         if leg.returned and any(
@@ -292,12 +298,14 @@ def _is_paid_last(leg: Leg) -> bool:
 OFFER_ENDS_MS: Final = 2 * 24 * 3600 * 1000
 """Milliseconds before one of the user's listings expires at which the user is notified.
 
-Two days is enough for people who check once a day.
+Two days is enough for people who check once a day. Listings that run for no more than twice this
+time get no notification.
 """
 ANSWER_DUE_MS: Final = 3 * 3600 * 1000
 """Milliseconds before the deadline for answering a proposal at which the seller is notified.
 
-Three hours leaves an evening to answer.
+Three hours leaves an evening to answer. Proposals that allow no more than twice this time get no
+reminder.
 """
 LOAN_DUE_MS: Final = 24 * 3600 * 1000
 """Milliseconds before a borrowed item is due back at which the borrower is notified.
@@ -374,7 +382,7 @@ def _enquired_offers(node: Participant, proposed: Collection[bytes]) -> dict[byt
 
 
 def _offer_change_notices(node: Participant, original_id: bytes, newest: bytes) -> Iterator[Notice]:
-    """Yield a notification with an edited offer's new amount and price, unless it is sold out."""
+    """Yield a notification with an edited offer's new amount and price, if it is available."""
     lot = node.market.offers.get(newest)
     if lot is None or not lot.remaining:
         return

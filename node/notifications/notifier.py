@@ -169,7 +169,8 @@ class Notifier:
     def check(self) -> tuple[bool, str]:
         """Return whether the last deliveries succeeded, together with a status message.
 
-        The message lists the working channels on success, and the errors otherwise.
+        Only enabled channels count, and a desktop failure counts only if the `notify` setting is
+        "on". The message lists the working channels on success, and the errors otherwise.
         """
         channels = self.ways()
         # A missing desktop is an error only if the user explicitly enabled desktop notifications.

@@ -1,8 +1,8 @@
 """Decode the barcodes in a photo, as a subprocess that is started once per photo.
 
 The program reads the photo from stdin and writes a JSON list of the decoded texts to stdout, with
-the most central barcode first. `features/items/qr_links.py` starts it, and `sandbox.py` explains
-why it runs in a separate process.
+the most central barcode first. `features/items/product_barcodes.py` starts it, and `sandbox.py`
+explains why it runs in a separate process.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ larger size.
 
 
 def read_codes(data: bytes) -> list[str]:
-    """Return the distinct texts of the barcodes in a photo, most central first.
+    """Return the distinct texts of up to `CODES_MAX` barcodes in a photo, most central first.
 
     Raises:
         ValueError, OSError: the data is not a supported image, or the image has too many pixels.

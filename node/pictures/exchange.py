@@ -1,9 +1,10 @@
 """Serve listing photos to peers, and fetch photos on demand when the user views them.
 
-Offers are replicated to every node, but photos are transferred only to nodes that display them: the
-small size for lists, and the large size for a listing's own page. The seller is asked first, then
-other peers that may have cached the photo. If none of them has it, they are asked to forward the
-request to their own peers, because a seller is rarely connected to everyone who can see the offer.
+Offers are replicated to every node, but photos are transferred only to nodes that display them or
+forward a request for them: the small size for lists, and the large size for a listing's own page.
+The seller is asked first if connected, then other peers that may have cached the photo. If none of
+them has it, they are asked to forward the request to their own peers, because a seller is rarely
+connected to everyone who can see the offer.
 """
 
 from __future__ import annotations
@@ -151,7 +152,12 @@ class Pictures:
     async def add(self, data: bytes) -> bytes:
         """Resize an image file, strip its metadata, store it, and return its photo reference.
 
-        The reference is the hash and colour sketch that an offer contains.
+        The reference is the hash and colour sketch that an offer contains. Unless it is used, the
+        photo expires after `PICTURE_UNUSED_S`.
+
+        Raises:
+            UsageError: the file is too large or cannot be read as an image.
+            RefusedError: the store has no room.
         """
         file_hash = sha256(data).digest()
         until_ms = self._chains.now_ms() + PICTURE_UNUSED_S * 1000
@@ -203,6 +209,8 @@ class Pictures:
 
     def note(self, pictures: Iterable[bytes], lister: bytes, until_ms: int) -> None:
         """Record the seller of some photos, and retain them until 30 days after the offer ends.
+
+        The expiry is at most `PICTURE_AHEAD_MAX_S` from now.
 
         Args:
             pictures: the photo references from the offer.
@@ -261,8 +269,9 @@ class Pictures:
     async def _fetch(self, key: _Key, hops: int, asker: PeerId | None) -> bytes | None:
         """Request a photo from peers, then store and return the first response that has it.
 
-        The seller is asked first, then other peers. If none has the photo, they are asked again
-        with permission to forward the request. Returns None if that fails too.
+        Up to `PICTURE_PEERS_ASKED` connected peers are asked, the seller first. If none has the
+        photo and `hops` is not 0, those that responded are asked again with permission to forward
+        the request. Returns None if no peer supplies the photo.
 
         Args:
             key: the photo's hash and size.
@@ -381,7 +390,7 @@ class Photo(NamedTuple):
 
 
 class Shrinking:
-    """Resizes uploaded photos in a subprocess, one at a time."""
+    """Resizes uploaded photos in a subprocess, one at a time, unless the browser already has."""
 
     def __init__(self) -> None:
         self._limiter = trio.CapacityLimiter(SHRUNK_AT_ONCE)
@@ -408,7 +417,8 @@ async def ask_reader(module: str, photo: bytes) -> bytes | None:
     Returns None if the subprocess fails or times out.
 
     Raises:
-        CodeReplacedError: the subprocess failed, and passby was upgraded while running.
+        CodeReplacedError: passby was upgraded while this node was running, so the subprocess could
+            not start or has failed.
     """
     with trio.move_on_after(SHRINK_WITHIN_S):
         process = await trio.run_process(

@@ -1,7 +1,7 @@
 """Limits for untrusted photos, and the restricted process in which they are decoded.
 
 Image decoders are a common target for malicious files. The decoding process therefore cannot open
-files, and its memory and CPU time are limited.
+files, and its CPU time is limited. On Linux, so is its memory.
 """
 
 from __future__ import annotations

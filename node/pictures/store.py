@@ -122,8 +122,13 @@ class PictureStore:
     ) -> None:
         """Store a photo that the caller has validated, evicting other people's photos if needed.
 
+        `answer` is the protocol response (the other size's hash, then the JPEG), and `until_ms` the
+        expiry in Unix milliseconds. If the photo is already stored, only its expiry is extended,
+        unless `is_own` turns a cached copy into the user's own.
+
         Raises:
             RefusedError: the user's own photos and pinned photos leave no room.
+            LocalError: the file cannot be written.
         """
         key = picture, size
         async with self._write_lock:

@@ -8,7 +8,8 @@ Times are medians of `STARTS` runs:
 
 Memory covers the daemon and its subprocesses:
 
-- `rest`: idle, after connecting to a peer, publishing an offer and serving every web page once.
+- `rest`: idle, after connecting to a peer, publishing an offer and serving each core web page that
+  has no path parameter.
 - `day`: idle, after syncing a busy neighbourhood's offers of one day and training the models on
   them.
 - `peak_mib`: the highest private memory during that day.

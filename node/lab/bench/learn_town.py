@@ -292,9 +292,10 @@ def _training_cost(home: Path, now_ms: int) -> dict[str, float]:
 
 
 def year_records(entries: int, now_ms: int) -> Iterator[Record]:
-    """Yield `entries` signed offers, requests and proposals, spread over the year to `now_ms`.
+    """Yield `entries` signed records, dated within the year before `now_ms`.
 
-    The records form one chain per household, of up to `SAID` entries including the genesis entry.
+    The records form one chain per household, of up to `SAID` entries: a genesis entry, followed by
+    random offers, requests and proposals.
     """
     rng = random.Random(entries)  # noqa: S311  # a workload, not a secret
     names = [

@@ -232,7 +232,11 @@ class Node:
                 self._dispatch(selling, messages)
 
     def left(self, lot: bytes, who: bytes) -> None:
-        """Handle the withdrawal of bidder `who` from an offer, and notify the outbid bidders."""
+        """Handle the withdrawal of the request `who` from the auction of our offer `lot`.
+
+        The auction's resulting messages are sent to the bidders. A seller that vanishes does
+        nothing.
+        """
         selling = self.sellings[lot]
         if self.kind is not Behaviour.VANISHES:
             self._dispatch(selling, selling.counter.left(who, self._events.now_ms))
@@ -318,10 +322,10 @@ class Node:
         return self._reputation.is_doubted(other.number, self.number)
 
     def _may_match(self, seeking: _BuyerState, offer: _RemoteOffer) -> bool:
-        """Return whether an offer satisfies all hard constraints of a request.
+        """Return whether an offer satisfies the hard constraints of a request.
 
         For a buyer with a route, the distance check is skipped, because `meeting` checks the detour
-        instead.
+        instead. A dishonest buyer's price limit is multiplied by `OVERSTATED`.
         """
         request = seeking.request
         if self._town.people[self.number].way is not None:

@@ -162,7 +162,10 @@ def build(seed: int, data: Path) -> Town:
 
 
 def true_trip(town: Town, wish: TakerWish, lot: Lot, now_ms: int = OPENS_MS) -> Trip | None:
-    """Return the buyer's trip to an offer's exact location, or None if it cannot be in time."""
+    """Return the buyer's trip to an offer's exact location.
+
+    Returns None if the buyer cannot arrive within the pickup window.
+    """
     person, window = town.people[wish.taker], _window(lot, now_ms)
     if window is None:
         return None

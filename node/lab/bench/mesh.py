@@ -91,8 +91,8 @@ def run_at(
 def two_process_live(progress: Progress) -> dict[str, Any]:
     """Measure how fast one node can forward incoming entries of many authors to a second node.
 
-    Both nodes verify and store each entry. Returns the result at the highest sustained rate, with
-    all attempts under `tried`.
+    Both nodes verify and store each entry. Returns the result at the highest sustained rate, or at
+    the lowest rate if none was sustained. All attempts are listed under `tried`.
     """
     tried: list[dict[str, Any]] = []
     with _mesh("mesh_nodes", 2, 2, progress, fed=FED_AUTHORS) as mesh:

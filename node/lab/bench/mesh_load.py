@@ -114,6 +114,8 @@ def outcome(
 ) -> dict[str, Any]:
     """Return the achieved rate, delivery ratio, latency and CPU cost of one load test.
 
+    If nothing was delivered, the result has only `entries_per_s` and `delivery`, both zero.
+
     Args:
         nodes: the number of nodes. Each entry should reach all nodes except its author's.
         start_ms: the start of the load, in Unix milliseconds.

@@ -182,7 +182,7 @@ def fill_shelf(
 def _report_until(
     sensor: ShelfSensor, level: int, description: str, poll: Callable[[], Any]
 ) -> Any:
-    """Report `level` repeatedly until `look` returns a truthy value, and return that value."""
+    """Report `level` repeatedly until `poll` returns a truthy value, and return that value."""
 
     def report_and_poll() -> Any:
         sensor.say(level)

@@ -127,7 +127,10 @@ class MarketDay(msgspec.Struct, kw_only=True):
 
 
 def market_day(size: int, seed: int, note: Callable[[str], None] = lambda _text: None) -> MarketDay:
-    """Run the second-hand fraud scenario with `size` households, at least `HOMES_LEAST`."""
+    """Run the second-hand fraud scenario with `size` households, and return the result.
+
+    `size` must be at least `HOMES_LEAST`. `note` receives progress messages.
+    """
 
     async def story(dice: random.Random) -> MarketDay:
         with at_once(dice):

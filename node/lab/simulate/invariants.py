@@ -55,9 +55,10 @@ def disagreements(seen: Mapping[str, SeenMarket]) -> list[str]:
 
 
 def lost(name: str, before: SeenMarket, after: SeenMarket) -> list[str]:
-    """Return a description of each trade, trade step or offer that a node lost in a restart.
+    """Return a description of each trade, trade step or listing that a node lost in a restart.
 
-    `before` and `after` are the snapshots of the user `name` around the restart.
+    `before` and `after` are the snapshots of the user `name` around the restart. Listings that have
+    expired in between do not count as lost.
     """
     trades = {trade["id"]: trade for trade in after.trades}
     offers = {lot["id"] for lot in after.own}
@@ -125,7 +126,11 @@ def _differences(
 
 
 def _check_turns(label: str, view: Mapping[str, Json], names: Mapping[str, str]) -> Iterator[str]:
-    """Check that each step a user is waiting for is offered to the party who must take it."""
+    """Check that each step a user is waiting for is offered to the party who must take it.
+
+    Users who have a step of their own to take, other than in `_EXIT_STEPS`, do not count as
+    waiting. Also checks that the codes for due handovers and returns exist.
+    """
     for name, trade in view.items():
         has_turn = any(step["step"] not in _EXIT_STEPS for step in trade["your_turn"])
         for wait in () if has_turn else trade["waiting_for"]:
@@ -166,7 +171,10 @@ def _check_handover_code(
 
 
 def _stuck_reason(view: Mapping[str, Json], now_ms: int) -> str | None:
-    """Return a message if an open trade has no possible step and no pending deadline, else None."""
+    """Return a message if an open trade cannot advance and has no pending deadline, else None.
+
+    Steps in `_EXIT_STEPS`, such as cancelling, do not count as advancing.
+    """
     trade = next(iter(view.values()))
     if trade["state"] not in OPEN:
         return None

@@ -31,7 +31,7 @@ class Curve(msgspec.Struct, frozen=True):
 
 
 class Chart(msgspec.Struct, frozen=True, kw_only=True):
-    """A line chart of one or more curves that share their axes.
+    """A line chart of up to five curves that share their axes. Further curves are not drawn.
 
     Attributes:
         title: the chart title, including the unit of the y axis.
@@ -111,9 +111,9 @@ def _number(value: float) -> str:
 
 
 def nice_step(most: float) -> float:
-    """Return the smallest round tick interval of which four reach at least `most`.
+    """Return the smallest round tick interval for a four-interval axis that reaches `most`.
 
-    Round intervals are 1, 2, 2.5 or 5 times a power of ten.
+    Round intervals are 1, 2, 2.5 or 5 times a power of ten. Returns 0.25 if `most` is not positive.
     """
     if most <= 0:
         return 0.25

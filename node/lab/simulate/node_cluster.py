@@ -176,7 +176,10 @@ class Village:
         """
 
     async def settle(self, nursery: trio.Nursery, degree: int) -> None:
-        """Start all nodes, connecting each to its predecessor and `degree - 1` earlier nodes."""
+        """Start all nodes, and connect each to the node before it.
+
+        Each node also connects to up to `degree - 1` random earlier nodes.
+        """
         for villager in self.villagers:
             await villager.start(nursery)
         for number, villager in enumerate(self.villagers[1:], 1):

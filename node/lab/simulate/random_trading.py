@@ -2,7 +2,7 @@
 
 A few users take random actions on full nodes, on virtual time. After each burst of actions,
 `invariants` checks that their views agree. A failing run is shrunk by replaying it with fewer
-moves, until every remaining move is needed to reproduce the failure.
+moves, until no move can be removed or the limit on replays is reached.
 """
 
 from __future__ import annotations
@@ -112,7 +112,10 @@ class VirtualTown:
         await trio.sleep(1)
 
     async def settle(self, look: Callable[[], Awaitable[list[str]]]) -> list[str]:
-        """Call `look` after growing pauses until it finds nothing, and return its last result."""
+        """Call `look` after growing pauses until it finds no problems, and return its last result.
+
+        Gives up after the last pause in `_SETTLE_S`, in which case the result is not empty.
+        """
         problems: list[str] = []
         for pause_s in _SETTLE_S:
             await trio.sleep(pause_s)

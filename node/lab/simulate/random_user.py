@@ -228,7 +228,10 @@ def _edit_actions(own: Json, draw: int) -> Iterator[PossibleStep]:
 def _buy_actions(
     lot: Json, near: list[Json], own: list[Json], draw: int, now_ms: int
 ) -> Iterator[PossibleStep]:
-    """Yield the actions that bid for or propose a trade on another user's offer."""
+    """Yield the actions that bid for or propose a trade on another user's offer.
+
+    Yields nothing for a carrier's transport offer, which is booked only together with goods.
+    """
     name, rng = lot["name"], _dice(draw, lot["name"])
     if lot["carry_to"] is not None:
         return

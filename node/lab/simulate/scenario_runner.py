@@ -242,7 +242,7 @@ class _SimulatedTown:
             self._dial_known(villager, nursery)
 
     async def _split_network(self) -> None:
-        """Split the network at random `partitions` times, each for `partition_s` seconds."""
+        """Split the network in two, `partitions` times at random moments, for `partition_s` each."""
         began_s, slot_s = (
             trio.current_time(),
             self.scenario.duration_s / max(1, self.scenario.partitions),
