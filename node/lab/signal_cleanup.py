@@ -154,12 +154,12 @@ def _stop_descendants(spared: set[int]) -> None:
     while time.monotonic() < kill_at_s + _KILL_WAIT_S:
         parents = _parents()
         running &= parents.keys()
-        while found := {
+        while descendants := {
             pid
             for pid, parent in parents.items()
             if (parent in running or parent == os.getpid()) and pid not in running | spared
         }:
-            running |= found
+            running |= descendants
         if not running:
             return
         for pid in running:

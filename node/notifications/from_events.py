@@ -70,14 +70,14 @@ class News:
             if stored.unread:
                 self._on_message(stored.message)
         while True:
-            self._look()
+            self._add_state_notices()
             await self._book.try_save()
             with trio.move_on_after(NEWS_LOOK_S):
                 await self._moved.wait()
                 await trio.sleep(LOT_SETTLES_S)
             self._moved = trio.Event()
 
-    def _look(self) -> None:
+    def _add_state_notices(self) -> None:
         with use_catalogue(self._language):
             for notice in (
                 *things_spoken_of(self._node, set(self._purchased_offers.values())),

@@ -80,7 +80,7 @@ class Notifier:
     ) -> None:
         self._book = book
         self._read_config = config
-        self._last = config()
+        self._last_valid_config = config()
         self._pause_s = pause_s
         self._delivery_lock = trio.Lock()
         self._desktop = Desktop()
@@ -189,10 +189,10 @@ class Notifier:
     def _config(self) -> Config:
         """The current settings, or the last valid ones while the settings file has an error."""
         try:
-            self._last = self._read_config()
+            self._last_valid_config = self._read_config()
         except LocalError as error:
             log.warning("%s %s", error.message, error.hint)
-        return self._last
+        return self._last_valid_config
 
     def is_quiet(self) -> bool:
         """Return whether the local time is within the user's configured quiet hours."""

@@ -54,7 +54,7 @@ def shrink(data: bytes) -> bytes:
     )
 
 
-def _encode_jpeg(picture: Image.Image, side: int, most: int) -> bytes:
+def _encode_jpeg(picture: Image.Image, side: int, max_bytes: int) -> bytes:
     """Encode a JPEG of at most `side` pixels per side and `most` bytes.
 
     The quality is lowered first, and the dimensions only if that is not enough.
@@ -65,7 +65,7 @@ def _encode_jpeg(picture: Image.Image, side: int, most: int) -> bytes:
         for quality in _QUALITIES:
             buffer = io.BytesIO()
             resized.save(buffer, "JPEG", quality=quality, optimize=True)
-            if buffer.tell() <= most:
+            if buffer.tell() <= max_bytes:
                 return buffer.getvalue()
         side = side * 3 // 4
 

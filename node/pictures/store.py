@@ -155,17 +155,17 @@ class PictureStore:
                 stream.write(response)
         _set_expiry(file, stored.until_ms)
 
-    def _eviction_candidates(self, more: int, *, is_own: bool) -> list[_Key]:
+    def _eviction_candidates(self, needed_bytes: int, *, is_own: bool) -> list[_Key]:
         """Return the photos to evict so that `more` additional bytes fit in the store."""
         free, victims = PICTURES_BYTES_MAX - self._total_bytes, list[_Key]()
-        pinned = self.stay() if free < more else ()
+        pinned = self.stay() if free < needed_bytes else ()
         for key, stored in self._kept.items():
-            if free >= more:
+            if free >= needed_bytes:
                 break
             if not stored.is_own and key[0] not in pinned:
                 victims.append(key)
                 free += stored.size
-        if free < more:
+        if free < needed_bytes:
             if is_own:
                 raise RefusedError(
                     "The photos of your offers leave no room for another.",

@@ -180,7 +180,7 @@ def _book_figures(lots: int, resolution: int) -> dict[str, Any]:
     for wish in wishes[:WISHES]:
         best_for(book, wish, NOW_MS, TOP)
     query_times = min(
-        (_asked(book, wishes[WISHES:]) for _ in range(ROUNDS)),
+        (_query_times(book, wishes[WISHES:]) for _ in range(ROUNDS)),
         key=statistics.median,
     )
     column = np.arange(lots, dtype=np.float32)
@@ -199,7 +199,7 @@ def _book_figures(lots: int, resolution: int) -> dict[str, Any]:
     }
 
 
-def _asked(book: Book, wishes: Sequence[BookLot]) -> list[float]:
+def _query_times(book: Book, wishes: Sequence[BookLot]) -> list[float]:
     """Return the seconds that each query took. The queries differ, to keep caches cold."""
     times = []
     for wish in wishes:

@@ -77,7 +77,7 @@ def run(progress: Progress, entries: int = ENTRIES, rounds: int = ROUNDS) -> dic
         cluster = _SyncCluster(Path(name), records, progress)
         try:
             figures |= _rates(cluster, progress, rounds)
-            figures["news_ms"] = _news(cluster, progress)
+            figures["news_ms"] = _offer_latencies_during_sync(cluster, progress)
             figures["resume"] = {
                 side: _resume(cluster, side, progress) for side in ("receiver", "sender")
             }
@@ -213,18 +213,18 @@ def _rates(cluster: _SyncCluster, progress: Progress, rounds: int) -> dict[str, 
     }
 
 
-def _news(street: _SyncCluster, progress: Progress) -> list[int]:
+def _offer_latencies_during_sync(cluster: _SyncCluster, progress: Progress) -> list[int]:
     """Return the milliseconds that a third node's offers take to arrive during a bulk sync."""
     progress("news of a third node amid the bulk")
-    receiver = street.new_receiver()
-    receiver.post("/v1/join", {"address": street.teller.address})
+    receiver = cluster.new_receiver()
+    receiver.post("/v1/join", {"address": cluster.teller.address})
     time.sleep(1)
-    receiver.post("/v1/join", {"address": street.sender.address})
+    receiver.post("/v1/join", {"address": cluster.sender.address})
     took_ms: list[int] = []
     for eighths in range(1, 8, 2):
-        street.wait_until(street.entries * eighths // 8)
-        took_ms.append(round(_offer_latency_ms(street)))
-    street.wait_until(street.entries)
+        cluster.wait_until(cluster.entries * eighths // 8)
+        took_ms.append(round(_offer_latency_ms(cluster)))
+    cluster.wait_until(cluster.entries)
     return took_ms
 
 

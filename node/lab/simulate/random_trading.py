@@ -424,16 +424,16 @@ class Play:
                 return
         await self._end()
 
-    async def _choose(self, user: str, dice: random.Random, draw: int) -> PossibleStep | str | None:
+    async def _choose(self, user: str, rng: random.Random, draw: int) -> PossibleStep | str | None:
         if not self.town.is_up(user):
-            return "comes back" if dice.random() < 0.5 else None
-        roll = dice.random()
+            return "comes back" if rng.random() < 0.5 else None
+        roll = rng.random()
         if roll < 0.04:
-            return dice.choice(("goes off", "is killed"))
+            return rng.choice(("goes off", "is killed"))
         if roll < 0.12:
-            return dice.choices(tuple(_TIME_JUMPS), (5, 3, 1))[0]
+            return rng.choices(tuple(_TIME_JUMPS), (5, 3, 1))[0]
         actions = await self.town.people[user].could(draw, self.town.now_ms())
-        return dice.choices(actions, [action.weight for action in actions])[0] if actions else None
+        return rng.choices(actions, [action.weight for action in actions])[0] if actions else None
 
     async def _make(self, move: Move, action: PossibleStep | None = None) -> None:
         user, name, draw = move[:3]

@@ -140,7 +140,7 @@ class RandomPerson:
             for lot in own_requests
         ]
         if not own_requests:
-            rng = _dice(draw, "a request")
+            rng = _seeded_rng(draw, "a request")
             names = rng.choice((THINGS, [lot["name"] for lot in near] or THINGS))
             lot = _lot(rng.choice(names), rng.choice((1, 2)), 2000, side="request")
             name = f"look for {lot['amount']} {lot['name']}"
@@ -168,7 +168,7 @@ class RandomPerson:
             yield PossibleStep(name, "/v1/lots", carriage, is_offered=True, weight=0.3)
         unlisted = [name for name in self._things if name not in listed]
         for name in unlisted if len(listed) < OWN_MAX else ():
-            rng = _dice(draw, name)
+            rng = _seeded_rng(draw, name)
             suffix, terms = rng.choice(_terms(now_ms))
             lot = _lot(name, rng.choice((1, 1, 2, 5)), rng.choice((0, 200, 1500)), **terms)
             if rng.random() < 0.2:
@@ -203,7 +203,7 @@ def _edit_actions(own: Json, draw: int) -> Iterator[PossibleStep]:
     """Yield the actions that edit, pause, close, repeat or resume the user's own listings."""
     paused = {paused_lot["id"] for paused_lot in own.get("paused", ())}
     for lot in own["lots"]:
-        path, name, rng = f"/v1/lots/{lot['id']}", lot["name"], _dice(draw, lot["name"])
+        path, name, rng = f"/v1/lots/{lot['id']}", lot["name"], _seeded_rng(draw, lot["name"])
         if lot["id"] in paused:
             continue
         minor, amount = rng.choice((0, 100, 900)), rng.choice((1, 3))
@@ -232,7 +232,7 @@ def _buy_actions(
 
     Yields nothing for a carrier's transport offer, which is booked only together with goods.
     """
-    name, rng = lot["name"], _dice(draw, lot["name"])
+    name, rng = lot["name"], _seeded_rng(draw, lot["name"])
     if lot["carry_to"] is not None:
         return
     max_amount = min(
@@ -286,7 +286,7 @@ def _quote_actions(negotiations: Json, draw: int) -> Iterator[PossibleStep]:
     for bid in negotiations["bids"]:
         if bid["answered"] or bid["refused"]:
             continue
-        bidder, minor = bid["author_name"], _dice(draw, bid["id"]).choice((50, 80))
+        bidder, minor = bid["author_name"], _seeded_rng(draw, bid["id"]).choice((50, 80))
         body = {"about": bid["about"], "lot": bid["about"], "total_minor": minor, "to": bidder}
         yield PossibleStep(
             f"quote {bid['name']} {minor / 100:.2f} for {bidder}", "/v1/quotes", body, weight=2
@@ -310,7 +310,7 @@ def _trade_actions(trade: Json, draw: int, now_ms: int) -> Iterator[PossibleStep
     if trade["fulfilled"]:
         yield PossibleStep(f"rate {label}", f"{path}/rate", {"stars": 1 + draw % 5}, weight=0.2)
     if trade["can_ask_later"]:
-        days = _dice(draw, trade["id"]).choice((1, 3, 9))
+        days = _seeded_rng(draw, trade["id"]).choice((1, 3, 9))
         last_ms = max(now_ms, trade["legs"][0]["handover_until_ms"])
         until = {"until_ms": last_ms + days * DAY_MS}
         later = f"later {label}: {days} days"
@@ -378,6 +378,6 @@ def _price(minor: int) -> dict[str, Any]:
     return {"minor": minor, "per_amount": 1, "currency": "EUR"}
 
 
-def _dice(draw: int, about: str) -> random.Random:
+def _seeded_rng(draw: int, about: str) -> random.Random:
     """Return a random generator seeded by `draw` and `about`, independent of other actions."""
     return random.Random(f"{draw} {about}")  # noqa: S311 - reproducible run
