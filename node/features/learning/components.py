@@ -118,7 +118,7 @@ class KindsAtHome:
         self._kinds = None
 
     def __call__(self) -> frozenset[str]:
-        """Return the known product types of the newest `HOME_THINGS_MAX` items that the user has."""
+        """Return the product types of the newest `HOME_THINGS_MAX` items that the user has."""
         if self._kinds is None:
             items = deque((item for item in self._things.every() if item.is_here), HOME_THINGS_MAX)
             names = self._classifier.names
