@@ -136,6 +136,7 @@ def _download_range(source: HubFile, begin: int, end: int) -> Iterator[bytes]:
         headers = {"Range": f"bytes={begin}-{end - 1}", "User-Agent": "passby"}
         request = Request(url, headers=headers)  # noqa: S310 - the URL is the user's own setting
         timeout = int(timeout_setting) if timeout_setting.isdigit() else HUB_SILENT_S
+        # S310: as above, the URL is the user's own setting.
         with urlopen(request, timeout=timeout, context=tls_context) as response:  # noqa: S310
             # A proxy's HTML page would corrupt the partial download.
             if response.headers.get_content_type() == "text/html":
