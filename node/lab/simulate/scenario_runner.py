@@ -242,7 +242,7 @@ class _SimulatedTown:
             self._dial_known(villager, nursery)
 
     async def _split_network(self) -> None:
-        """Split the network in two, `partitions` times at random moments, for `partition_s` each."""
+        """Cause `partitions` two-way splits at random moments, each lasting `partition_s`."""
         began_s, slot_s = (
             trio.current_time(),
             self.scenario.duration_s / max(1, self.scenario.partitions),
