@@ -161,7 +161,7 @@ class WayBack:
     ) -> None:
         """Try to forward one queued message, or drop it if it has expired.
 
-        `tired` is the set of peers to skip in this pass. Any peer that fails or cannot accept
+        `busy_peers` is the set of peers to skip in this pass. Any peer that fails or cannot accept
         messages now is added to it.
         """
         if self._clock() - queued.since_ms > MAIL_KEPT_S * 1000:
