@@ -94,7 +94,7 @@ class WayBack:
         self._notices = notices
         self._store = kept
         self._clock = clock
-        self._return_routes = kept.map("ways", str, WAYS_MAX)
+        self._ways = kept.map("ways", str, WAYS_MAX)
         self._queue = kept.map("mail", _QueuedMail, MAIL_MAX)
         self._wakeup = trio.Event()
 
@@ -102,38 +102,38 @@ class WayBack:
         return self._notices.brought_by(notice) == OWN
 
     def is_own(self, answer: bytes) -> bool:
-        return self._return_routes.get(answer) == OWN
+        return self._ways.get(answer) == OWN
 
     def leads_to(self, answer: bytes) -> bool:
         """Return whether the route back to the sender of the answer with this ID is known."""
-        return answer in self._return_routes
+        return answer in self._ways
 
     async def answer(self, mail: AnswerMail, came_from: PeerId) -> NoticeStatus:
         """Queue an answer for forwarding towards the maker. Durable on return.
 
         Returns `NO_WAY` if the notice is unknown or another peer has already delivered this answer.
         """
-        previous_sender = self._return_routes.get(mail.id)
+        previous_sender = self._ways.get(mail.id)
         if previous_sender is not None:
             # A repeat from the same peer means that it missed our acknowledgement.
             return NoticeStatus.TAKEN if previous_sender == came_from else NoticeStatus.NO_WAY
         upstream = self._notices.brought_by(mail.notice)
         if upstream is None:
             return NoticeStatus.NO_WAY
-        self._return_routes.put(mail.id, came_from)
+        self._ways.put(mail.id, came_from)
         await self._enqueue(mail, upstream)
         return NoticeStatus.TAKEN
 
     def note(self, answer: bytes, came_from: PeerId) -> None:
         """Record which peer delivered an answer addressed to this node, to route replies later."""
-        self._return_routes.put(answer, came_from)
+        self._ways.put(answer, came_from)
 
     async def reply(self, mail: ReplyMail) -> NoticeStatus:
         """Queue a maker's reply for forwarding to the owner who answered. Durable on return.
 
         Returns `NO_WAY` if the route of the answer is unknown.
         """
-        next_hop = self._return_routes.get(mail.answer)
+        next_hop = self._ways.get(mail.answer)
         if next_hop is None:
             return NoticeStatus.NO_WAY
         await self._enqueue(mail, next_hop)
@@ -203,7 +203,7 @@ class WayBack:
         is_late = self._clock() - queued.since_ms > MAIL_OTHER_WAY_S * 1000
         if isinstance(mail, ReplyMail) or not (is_late or queued.to in queued.not_to):
             return []
-        came_from = self._return_routes.get(mail.id)
+        came_from = self._ways.get(mail.id)
         return [peer for peer in connected if peer != came_from and peer not in queued.not_to]
 
 
