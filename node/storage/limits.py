@@ -19,7 +19,7 @@ SYNC_STALL_S: Final = 1.0
 
 # --- the writer thread -------------------------------------------------------------------
 WRITE_GROUP_RECORDS_MAX: Final = 5000
-"""Maximum number of records per transaction.
+"""Number of records at which no further queued tasks are added to a transaction.
 
 A larger transaction gains little and delays this device's own appends.
 """

@@ -124,7 +124,8 @@ class Pruner:
 
         Args:
             keep_ms: the retention period in milliseconds.
-            dry: if true, only report what would be deleted.
+            dry: if true, only report what would be deleted. Missing cosignatures are still
+                requested.
             within_s: the approximate time budget in seconds. Up to half of it is spent on
                 requesting missing cosignatures.
 
@@ -176,7 +177,8 @@ def prune_alone(
 ) -> dict[bytes, Freed]:
     """Prune a store that no node has open, and return the amount freed per author.
 
-    Unlike `Pruner.prune`, this uses only the checkpoints that are already stored.
+    Unlike `Pruner.prune`, this uses only the checkpoints that are already stored. See `choose` for
+    the arguments and errors. With `dry`, nothing is deleted.
     """
     choices = list(choose(store, kept, policy, before_ms, now_ms))
     if dry:

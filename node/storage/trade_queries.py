@@ -49,7 +49,8 @@ _ENDING: Final = frozenset({EntryType.RELEASE, EntryType.CANCEL})
 def fold_of(chains: Chains, trade_id: bytes, now_ms: int) -> Trade:
     """Compute a trade's state at `now_ms` from the stored entries.
 
-    Entries about the trade by non-parties are not read, unless a party cites them.
+    Entries about the trade by non-parties are not read, unless a release or cancel cites them or
+    they come from another device of a revoked party's owner.
 
     Raises:
         RefusedError: no proposal with this id is stored.
@@ -80,7 +81,10 @@ def fold_of(chains: Chains, trade_id: bytes, now_ms: int) -> Trade:
 
 
 def _other_devices(chains: Chains, party: bytes) -> list[bytes]:
-    """Return the other devices of a party's owner, which may issue receipts for that party."""
+    """Return the other devices of a party's owner, which may issue receipts for that party.
+
+    Only the newest `DEVICES_HEARD_MAX` are returned.
+    """
     devices = chains.reader.devices(chains.reader.person_of(party))
     return [device.key for device in devices if device.begun and device.key != party][
         -DEVICES_HEARD_MAX:
@@ -253,7 +257,7 @@ def marks_in(chains: Chains, trade: Trade, later_ms: int | None) -> tuple[Mark, 
     """Return a trade's late returns, no-shows and short deliveries, including future ones.
 
     `later_ms` is the postponed deadline on which the parties have agreed, if this device knows of
-    one. See `passby.protocol.trade_turns.marks`.
+    one. See `passby.protocol.trade_marks.marks`.
     """
     return marks(trade, lent_in(trade, chains.reader.record), later_ms)
 
@@ -333,8 +337,9 @@ def receipts_for(chains: Chains, parties: Collection[bytes]) -> bytes:
 def readers_for(chains: Chains, party: bytes) -> list[bytes]:
     """Return the devices to which messages for `party` should be sent.
 
-    This is `party` itself unless it is revoked, because whoever found or stole that device must not
-    read its owner's messages. The owner's other devices are then used, if any are known.
+    This is `party` itself unless it is revoked, because someone who found or stole that device must
+    not read its owner's messages. Up to `DEVICES_TOLD_MAX` of the owner's devices that are neither
+    revoked nor frozen are then used. If none is known, the result is still `party`.
     """
     if party not in chains.sealed:
         return [party]

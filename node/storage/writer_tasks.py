@@ -174,7 +174,11 @@ class Admission(Judged[Sequence[Outcome]]):
 
 
 class EvidenceTask(Judged[bool]):
-    """A task that stores a verified proof's evidence. Its result is whether that was needed."""
+    """A task that stores a verified proof's evidence and so freezes its author.
+
+    Its result is whether the evidence was stored. See `passby.ledger.ingest.accuse` for when it is
+    skipped.
+    """
 
     def __init__(self, evidence: Evidence) -> None:
         super().__init__()

@@ -53,7 +53,7 @@ BULK_IDLE_S: Final = 20
 GUARD_SYNC_EVERY_S: Final = 1.0
 """Minimum seconds between disk syncs of the rollback guard.
 
-Otherwise the guard is synced right after each append.
+Within this limit, the guard is synced as soon as possible after each append.
 """
 
 log = logging.getLogger(__name__)
@@ -125,7 +125,11 @@ class Storage(ABC):
         return await self._execute(Admission(records, check))
 
     async def accuse(self, evidence: Evidence) -> bool:
-        """Store a verified proof's evidence and freeze its author. Return False if not needed."""
+        """Store a verified proof's evidence and freeze its author. Return whether it was stored.
+
+        It is skipped if the author's chain is not stored or is already frozen from the same or an
+        earlier seq, or if it shows only a resolved fork.
+        """
         return await self._execute(EvidenceTask(evidence))
 
     async def append(self, author: bytes, make: Composer) -> list[Record]:

@@ -222,10 +222,11 @@ class Quotas:
     # --- allowances --------------------------------------------------------------------
 
     def wanted_to(self, author: bytes) -> int:
-        """Return the highest seq of the author's chain to request, or 0 for none.
+        """Return the highest seq of the author's chain to request. `SEQ_MAX` means no limit.
 
-        For a stranger, this assumes that every new record has the maximum size. The result
-        therefore rises as smaller records arrive.
+        A result at or below the stored head means that nothing is to be requested. For a stranger,
+        this assumes that every new record has the maximum size. The result therefore rises as
+        smaller records arrive.
         """
         share, head_seq = self.share(author), self._chains.head_seq(author)
         if not self._is_stranger(author):

@@ -126,7 +126,11 @@ class HeadClaims:
         return self.are_callers_believed(now_s)
 
     def are_callers_believed(self, now_s: float) -> bool:
-        """Return whether claims by inbound peers currently block appends."""
+        """Return whether claims by inbound peers are currently believed, and so can block appends.
+
+        False once their shared time to deliver has run out, until `OWN_HEAD_DOUBTED_S` after their
+        claim began.
+        """
         if self._inbound_claim is None:
             return True
         elapsed_s = now_s - self._inbound_claim.since_s

@@ -1,7 +1,7 @@
 """Trust in other people: vouches, invites, blocking, reputation and witnesses.
 
-web_of_trust                     the people whom the user trusts or has blocked
-display_names                    authors' names, and this device's identity
+web_of_trust, blocked_authors    the people whom the user trusts or has blocked
+display_names, device_identity   authors' names, and this device's identity
 invite_link, invite_redemption   invites for new neighbours
 reputation                       ratings, and trust earned through fulfilled trades
 witness, witness_key             cosigning other nodes' checkpoints

@@ -1,10 +1,10 @@
 """Blocking: hiding another person from the user.
 
-A blocked author's new entries are not stored, its listings leave the order books, its messages
-are refused and its nodes may not connect. No one is notified. Peers that forward its entries are
-not penalised, because their users may judge differently. There is one exception: the other
-parties of an open trade that binds this device are heard until it ends, so that the user can keep
-their promise.
+A blocked author's new entries are not stored, its listings leave the order books, its messages are
+refused and its nodes may not connect. No one is notified. Peers that forward its entries are not
+penalised, because their users may judge differently. There is one exception: communication with the
+other parties of an open trade that binds this device continues until the trade ends, so that the
+user can keep their promise.
 """
 
 from __future__ import annotations
@@ -54,7 +54,8 @@ class BlockedAuthors:
     def introduced(self, peer: PeerId, author: bytes | None) -> None:
         """Record the device key that a peer claims, and block the peer if that key is blocked.
 
-        Pass None as `author` when the peer has disconnected.
+        A peer that is needed for an open trade (`is_needed`) is not blocked. Pass None as `author`
+        when the peer has disconnected.
         """
         self._peer_authors.pop(peer, None)
         if author is not None:
@@ -66,7 +67,7 @@ class BlockedAuthors:
         return self._peer_authors.get(peer)
 
     def _block_peers(self, authors: Iterable[bytes]) -> None:
-        """Block the connected peers of any of `authors` that are blocked."""
+        """Block the connected peers of the blocked `authors`, unless an open trade needs them."""
         candidates = set(authors)
         for peer, author in list(self._peer_authors.items()):
             block = self._authors.get(author)

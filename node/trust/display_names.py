@@ -115,8 +115,9 @@ class Names:
     def find(self, text: str, among: Iterable[bytes]) -> bytes:
         """Return the one author in `among` whose name is `text` or whose hex key starts with it.
 
-        Case and accents are ignored. If several devices of one person match, the most recently
-        active one is returned.
+        A key prefix needs at least `PREFIX_MIN` digits. Case and accents are ignored, but a name
+        with the same accents is preferred. If several devices of one person match, the most
+        recently active one is returned.
 
         Raises:
             RefusedError: no author matches, or several do. The error lists up to `SAME_NAME_SHOWN`

@@ -226,16 +226,18 @@ class Joining:
 
         Args:
             address: a full multiaddr or an invite link.
-            prove: dial a multiaddr even if its peer is already connected, to check that it works.
+            prove: dial a direct multiaddr even if its peer is already connected, to check that it
+                works.
 
         Returns:
             The peer and its response to the invite's token. The response is None if there was no
-            token, or the peer does not support invites. After WELCOME, both sides have vouched for
-            each other.
+            token, or the peer does not support invites. It is NOT_NOW if the peer did not respond.
+            After WELCOME, both sides have vouched for each other.
 
         Raises:
             UsageError: `address` is neither a valid address nor an invite, or is this node's own
                 invite.
+            LocalError: the peer cannot be reached.
         """
         if Invite.is_link(address):
             invite = Invite.parse(address)

@@ -117,7 +117,8 @@ class NeighbourWitnesses:
         """Return the neighbours who confirm at least the first `least` entries of our copy.
 
         The query runs in the background. If the caller is cancelled, the result is still cached for
-        the next call.
+        the next call. The result is empty if `run` is not running or `SEEN_CHAINS_MAX` queries are
+        already pending.
         """
         while (result := self._cached_result(author, least)) is None:
             if self._nursery is None:
@@ -156,9 +157,10 @@ class NeighbourWitnesses:
             self._pending.pop((author, least)).set()
 
     def _trusted_peers(self, author: bytes) -> dict[PeerId, bytes]:
-        """Return the peers to ask, with their device keys, longest connected first.
+        """Return up to `NEIGHBOURS_ASKED_MAX` peers to ask, with their device keys.
 
-        Picks one device per directly trusted person, excluding the author's and the user's devices.
+        Picks one device per directly trusted person, longest connected first, excluding the
+        author's and the user's devices.
         """
         person_of = self._chains.reader.person_of
         excluded = {person_of(author), person_of(self._chains.author)}

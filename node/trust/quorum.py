@@ -128,7 +128,7 @@ class Quorum:
         return self._read_policy()
 
     async def known(self) -> dict[PeerId, VerifierKey]:
-        """Return the witness key that each connected peer claims. The claims are unverified."""
+        """Return the unverified witness keys of the connected peers that report one."""
         return await self.witness_peers.keys()
 
     # --- counting --------------------------------------------------------------------
@@ -366,7 +366,9 @@ class Quorum:
                 return
 
     async def _collect(self, author: bytes, since_s: int) -> bool:
-        """Request a cosignature from every reachable witness that has not provided one.
+        """Request a cosignature from each reachable policy witness that has not provided one.
+
+        Stops as soon as the quorum is reached.
 
         Returns:
             Whether any of them has already cosigned a longer chain.

@@ -74,7 +74,10 @@ class Rating(NamedTuple):
 
 
 class _Marked(NamedTuple):
-    """A trade's proposal time, whether this device is a party, and its present and future marks."""
+    """A trade with deviations from the agreement ("marks"), whether present or still to come.
+
+    `at_ms` is the time of the proposal, and `is_own` is whether this device is a party.
+    """
 
     at_ms: int
     is_own: bool

@@ -93,8 +93,8 @@ class WebOfTrust:
     def has(self, author: bytes) -> bool:
         """Return whether an author is trusted.
 
-        That means one of the user's devices, followed or vouched for, and neither frozen nor
-        blocked.
+        That means one of the user's devices, followed, a partner in a settled trade or vouched for,
+        and neither frozen nor blocked.
         """
         is_member = author in self._own or author in self._followed or author in self._shares
         return is_member and not self._is_excluded(author)

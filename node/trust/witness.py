@@ -384,7 +384,7 @@ class WitnessPeers:
         self._key_cache: dict[PeerId, _CachedKey] = {}
 
     async def keys(self) -> dict[PeerId, VerifierKey]:
-        """Return the witness key that each connected peer claims. The claims are unverified."""
+        """Return the unverified witness keys of the connected peers that report one."""
         keys_by_peer: dict[PeerId, VerifierKey] = {}
 
         async def query_peer(peer: PeerId) -> None:
@@ -405,6 +405,10 @@ class WitnessPeers:
         """Return the witness key that `peer` claims, or None if it is not a witness.
 
         Results are cached. Pass None as `peer` for this node's own witness.
+
+        Raises:
+            RemoteError: the request failed. The failure is cached, and later calls return None
+                until it expires.
         """
         if peer is None:
             return self._own.verifier
