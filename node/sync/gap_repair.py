@@ -217,13 +217,13 @@ async def keep_whole(refill: GapFiller, links: Iterable[GapNeighbour], pace: Bat
         links: a live view of the current sessions.
         pace: reports whether the node is overloaded.
     """
-    looked_s = trio.current_time()
+    last_round_s = trio.current_time()
     while True:
         await refill.until_due(links)
         await trio.sleep(REFILL_EVERY_S)
-        if pace.is_behind and trio.current_time() < looked_s + REFILL_LATEST_S:
+        if pace.is_behind and trio.current_time() < last_round_s + REFILL_LATEST_S:
             continue
-        looked_s = trio.current_time()
+        last_round_s = trio.current_time()
         try:
             await refill.look(list(links))
         except LocalError as error:

@@ -149,7 +149,7 @@ class Quorum:
             covered = False
             if place is not None:
                 author, seq, _ = place
-                self._want(author, seq)
+                self._request_collection(author, seq)
         return covered
 
     def cover(self, trade: Trade) -> Cover | None:
@@ -258,9 +258,9 @@ class Quorum:
             propose = self._chains.reader.record(body.refs[0])
             is_own_purchase = propose is not None and propose.entry.author == self._chains.author
             if is_own_purchase and self.policy.quorum != NONE:
-                self._want(body.author, body.seq)
+                self._request_collection(body.author, body.seq)
 
-    def _want(self, author: bytes, seq: int) -> None:
+    def _request_collection(self, author: bytes, seq: int) -> None:
         until_ms = self._chains.now_ms() + QUORUM_WANTED_S * 1000
         wanted = self._wanted.get(author)
         if wanted is None:

@@ -75,7 +75,7 @@ class WebOfTrust:
         chains.on_bulk(self._on_bulk)
         chains.on_frozen(self._schedule_recompute)
         chains.on_freed(self._schedule_recompute)
-        chains.on_forgotten(lambda gone: self._others.difference_update(gone.authors))
+        chains.on_forgotten(lambda evicted: self._others.difference_update(evicted.authors))
         self._compute()
 
     # --- queries ---------------------------------------------------------------------
