@@ -220,7 +220,7 @@ class NewsExchange:
         return AddressNews(str(peer_ip or ""), tuple(own_addresses), tuple(records), missed)
 
     def _sign(self, key: SigningKey, addresses: Sequence[str], now_ms: int) -> list[PeerRecord]:
-        """Return a signed record for each address, all with one timestamp at most NEWS_EVERY_S old."""
+        """Return a signed record per address, all with one timestamp at most NEWS_EVERY_S old."""
         at_ms = next((record.at_ms for record in self._own_records.values()), now_ms)
         if not now_ms - NEWS_EVERY_S * 1000 < at_ms <= now_ms:
             self._own_records.clear()

@@ -243,7 +243,7 @@ class SourceChoice:
             self._last_switch_s = now_s
 
     def introduced(self, link: SourceNeighbour) -> None:
-        """Make a peer the source of the chain that it claims as its own.
+        """Try to make a peer the source of the chain that it claims as its own.
 
         No other peer gets those entries earlier. A peer that claims someone else's chain and
         withholds it is exposed by other peers' announcements, like any other source.
@@ -520,7 +520,7 @@ class SourceChoice:
         return True
 
     def move(self, author: bytes, link: SourceNeighbour) -> bool:
-        """Make this peer the chain's only source. Return whether the source changed."""
+        """Try to make this peer the chain's only source. Return whether the source changed."""
         old_source = self._links.get(self.at.get(author, ""))
         if old_source is link or not self._subscribe(link, author):
             return False
