@@ -137,9 +137,9 @@ def _adjusts(chains: Chains, offer: Entry, known: dict[bytes, Entry]) -> Iterato
     """
     seller_entries = [entry for entry in known.values() if entry.author == offer.author]
     reserves = [
-        e.seq
-        for e in seller_entries
-        if e.body.type == EntryType.RESERVE and offer.id in e.body.refs
+        seller_entry.seq
+        for seller_entry in seller_entries
+        if seller_entry.body.type == EntryType.RESERVE and offer.id in seller_entry.body.refs
     ]
     stock = chains.reader.lot(offer.id)
     if stock is None or not reserves or not any(map(_may_be_answered_by_adjust, known.values())):

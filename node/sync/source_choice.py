@@ -191,19 +191,19 @@ class SourceChoice:
 
     def _note_announcement(self, link: SourceNeighbour, author: bytes) -> None:
         now_s = trio.current_time()
-        behind = self._lagging.get(author)
-        if behind is None:
+        lagging = self._lagging.get(author)
+        if lagging is None:
             head_seq = self._chains.head_seq(author)
-            behind = self._lagging[author] = _LaggingChain(
+            lagging = self._lagging[author] = _LaggingChain(
                 {}, _ChainEnd(now_s, head_seq), _ChainEnd(now_s, head_seq)
             )
-        behind.named_by[link.peer] = None
+        lagging.named_by[link.peer] = None
         self.is_due.set()
         named_seq, short_id = link.session.named_head(author)
         # Track the lowest head, or announcing an entry that never comes would mask all other
         # announcements.
-        if named_seq and (behind.first is None or named_seq < behind.first.seq):
-            behind.first = _EarlyAnnouncement(link.peer, named_seq, short_id, now_s)
+        if named_seq and (lagging.first is None or named_seq < lagging.first.seq):
+            lagging.first = _EarlyAnnouncement(link.peer, named_seq, short_id, now_s)
 
     def came(self, authors: Iterable[bytes]) -> None:
         """Handle chains that have grown, switching to a peer that announced the entry earlier.
@@ -227,11 +227,11 @@ class SourceChoice:
             _release(source, author)
 
     def _switch_if_faster(self, author: bytes) -> None:
-        behind = self._lagging[author]
-        announced = behind.first
+        lagging = self._lagging[author]
+        announced = lagging.first
         if announced is None or self._chains.head_seq(author) < announced.seq:
             return
-        behind.first = None
+        lagging.first = None
         now_s, link = trio.current_time(), self._links.get(announced.peer)
         if (
             link is not None
@@ -360,29 +360,29 @@ class SourceChoice:
             self.is_due = trio.Event()
 
     def _check_source(self, author: bytes, now_s: float) -> None:
-        behind = self._lagging[author]
+        lagging = self._lagging[author]
         seq, stall_s = self._chains.head_seq(author), self._chains.pace.stall_s
-        for peer in list(behind.named_by):
+        for peer in list(lagging.named_by):
             link = self._links.get(peer)
             if link is None or link.session.can_fetch(author) is None:
-                del behind.named_by[peer]
-        if not behind.named_by or self._chains.is_frozen(author):
+                del lagging.named_by[peer]
+        if not lagging.named_by or self._chains.is_frozen(author):
             del self._lagging[author]
-        elif seq > behind.grew.seq:
-            behind.grew = _ChainEnd(now_s, seq)
-            if now_s - behind.measured.at_s >= _SLOW_STALLS * stall_s:
-                is_late = behind.first is not None and now_s - behind.first.at_s >= stall_s
-                if is_late and seq - behind.measured.seq < _SLOW_ENTRIES:
-                    self._fetch_in_parallel(author, behind)
-                behind.measured = _ChainEnd(now_s, seq)
-        elif now_s - behind.grew.at_s >= stall_s or self._is_mutual_subscription(author):
+        elif seq > lagging.grew.seq:
+            lagging.grew = _ChainEnd(now_s, seq)
+            if now_s - lagging.measured.at_s >= _SLOW_STALLS * stall_s:
+                is_late = lagging.first is not None and now_s - lagging.first.at_s >= stall_s
+                if is_late and seq - lagging.measured.seq < _SLOW_ENTRIES:
+                    self._fetch_in_parallel(author, lagging)
+                lagging.measured = _ChainEnd(now_s, seq)
+        elif now_s - lagging.grew.at_s >= stall_s or self._is_mutual_subscription(author):
             # Try the announcing peers in turn, so that no liar is tried twice before an honest
             # peer.
-            peer = next(iter(behind.named_by))
-            del behind.named_by[peer]
-            behind.grew.at_s = now_s
+            peer = next(iter(lagging.named_by))
+            del lagging.named_by[peer]
+            lagging.grew.at_s = now_s
             # The delay caused by the old source must not count against the new one.
-            behind.first = None
+            lagging.first = None
             self._replace_source(author, self._links[peer])
 
     def _is_mutual_subscription(self, author: bytes) -> bool:
@@ -390,13 +390,13 @@ class SourceChoice:
         source = self._links.get(self.at.get(author, ""))
         return source is not None and source.session.is_sending(author)
 
-    def _fetch_in_parallel(self, author: bytes, behind: _LaggingChain) -> None:
+    def _fetch_in_parallel(self, author: bytes, lagging: _LaggingChain) -> None:
         """Request the missing entries from another peer too. It becomes the source if it delivers.
 
         The current source continues meanwhile, so a false announcement changes nothing.
         """
-        peer = next(iter(behind.named_by))
-        del behind.named_by[peer]
+        peer = next(iter(lagging.named_by))
+        del lagging.named_by[peer]
         link = self._links[peer]
         available, wanted_to = link.session.can_fetch(author), self._wanted_to(author)
         if available is not None and link.session.can_ask and available.from_seq <= wanted_to:
