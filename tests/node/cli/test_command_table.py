@@ -186,8 +186,10 @@ HINTED = sorted(
 
 @pytest.mark.parametrize("hinted", HINTED)
 def test_every_command_that_a_text_names_exists_with_its_options(hinted: str) -> None:
-    known = dict(EVERY)
     name, *words = shlex.split(hinted)
+    if not words and name in COMMANDS:
+        return  # a command or a whole group, with no options to check
+    known = dict(EVERY)
     if f"{name} {words[0] if words else ''}" in known:
         name = f"{name} {words[0]}"
     flags = {flag for parameter in known[name].params for flag in parameter.opts}

@@ -48,7 +48,10 @@ def test_a_chest_is_asked_about_haggled_for_paid_and_complained_about(
     back = told(anna, capsys, "return Kommode").rpartition(": ")[2]
     assert "reads you four words" in refused(bo, capsys, "return Kommode")[0]
     assert "40.00 EUR paid" in told(anna, capsys, "got 40 euro from Bo")
-    told(bo, capsys, f"bring back the Kommode {back}")
+    # Code words that look like chat or a date are still checked as a code.
+    for wrong in ("deliver inspire august measure", "also media inside goose"):
+        assert "not the giver's code" in refused(bo, capsys, f"bring back the Kommode {wrong}")[0]
+    told(bo, capsys, f"return the Kommode {back}")
     until(lambda: anna.says(capsys, "trade", "show", "kommode")["legs"][0]["returned"])
     assert "you owe Bo  40.00 EUR  Kommode" in told(anna, capsys, "owed")
     told(anna, capsys, "refund Kommode 40 euro")
