@@ -128,7 +128,7 @@ def import_command(
                 command=session.line(f"import {shlex.quote(str(file))} --all-of-it"),
             ),
         )
-    from passby.node.features.imports.api import STOCK_ROWS_MAX
+    from passby.node.features.imports.limits import STOCK_ROWS_MAX
     from passby.node.features.imports.preview import agree_to_file
     from passby.node.features.imports.readers import (
         Columns,

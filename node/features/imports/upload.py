@@ -15,7 +15,7 @@ from passby.ledger.limits import UNVOUCHED_ENTRIES
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import taken_photos
 from passby.node.cli.framework import Session, clean
-from passby.node.features.imports.api import STOCK_ROWS_MAX
+from passby.node.features.imports.limits import STOCK_ROWS_MAX
 from passby.node.features.imports.preview import lot_line
 from passby.node.features.imports.readers import BadRow, GoneRow, LotDraft, TableLots
 from passby.node.features.imports.readers.api_payloads import keyed_rows

@@ -254,8 +254,8 @@ class Node:
                         again_ms = self._events.now_ms + attempt * ASKS_AGAIN_MS
                         # lambda default
                         self._events.at(
-                            again_ms, lambda w=bidder, n=node: self._invite(selling, w, n)
-                        )  # type: ignore[misc]
+                            again_ms, lambda w=bidder, n=node: self._invite(selling, w, n)  # type: ignore[misc]
+                        )
                 case Lapsed():
                     self._reputation.did_not_answer(node.number, self.number)
                 case _:
