@@ -48,7 +48,7 @@ Trust and freshness are excluded because they depend on the point of view.
 """
 
 
-class Bidder(NamedTuple):
+class AuctionBid(NamedTuple):
     """An all-or-nothing bid for part of an offer.
 
     Attributes:
@@ -62,7 +62,7 @@ class Bidder(NamedTuple):
     worth: int
 
 
-def share(capacity: Needs, bids: Iterable[Bidder]) -> list[Bidder]:
+def share(capacity: Needs, bids: Iterable[AuctionBid]) -> list[AuctionBid]:
     """Return the most valuable subset of `bids` that fits into `capacity`, sorted by bidder.
 
     Bids without a positive value are ignored. If two subsets have the same total value, the one
@@ -74,10 +74,10 @@ def share(capacity: Needs, bids: Iterable[Bidder]) -> list[Bidder]:
 
 
 def _knapsack(
-    capacity: Needs, bids: Iterable[Bidder]
-) -> dict[Needs, tuple[int, tuple[Bidder, ...]]]:
+    capacity: Needs, bids: Iterable[AuctionBid]
+) -> dict[Needs, tuple[int, tuple[AuctionBid, ...]]]:
     """Map each reachable capacity usage to its highest total value and the bids that achieve it."""
-    best_by_usage: dict[Needs, tuple[int, tuple[Bidder, ...]]] = {
+    best_by_usage: dict[Needs, tuple[int, tuple[AuctionBid, ...]]] = {
         tuple(0 for _ in capacity): (0, ())
     }
     for bid in sorted(bids):
@@ -92,7 +92,7 @@ def _knapsack(
     return best_by_usage
 
 
-def floors(capacity: Needs, bids: Sequence[Bidder], asked: Iterable[Needs]) -> list[int | None]:
+def floors(capacity: Needs, bids: Sequence[AuctionBid], asked: Iterable[Needs]) -> list[int | None]:
     """Return the price to beat for each quantity in `asked`, given the existing `bids`.
 
     The price to beat is the total bid value that would be displaced if a new bidder took that

@@ -5,10 +5,10 @@ indivisible quantity, and its value (`worth`) is the premium that the buyer will
 listed price. The seller's `Queue` retains the most valuable set of bids that fits into the stock.
 An outbid buyer is sent the *floors*: the value to beat for each quantity.
 
-A buyer (`Seeker`) plans across all offers that it knows, treating the floors as prices, and bids
-`STEP` above the floor wherever that gains the most. It withdraws a standing bid only for a clearly
-better plan. Bids are not binding: a trade is still agreed by the propose, reserve, confirm and
-commit entries.
+A buyer (`BiddingStrategy`) plans across all offers that it knows, treating the floors as prices,
+and bids `STEP` above the floor wherever that gains the most. It withdraws a standing bid only for a
+clearly better plan. Bids are not binding: a trade is still agreed by the propose, reserve, confirm
+and commit entries.
 
 With truthful bids, the outcome is close to the optimum that a central planner could find, as in the
 auction algorithm for assignment problems (Bertsekas, 1988). The module does no I/O.
@@ -26,7 +26,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final, NamedTuple, TypeAlias
 
-from passby.geo.allocation import Bidder, TakenAmount, floors, share, takes
+from passby.geo.allocation import AuctionBid, TakenAmount, floors, share, takes
 
 STEP: Final = 20
 """Minimum increment by which a bid exceeds the current price to beat.
@@ -48,7 +48,7 @@ class Moves(NamedTuple):
     """A buyer's next actions: the offers to withdraw bids from, and new bids by offer ID."""
 
     leave: list[bytes]
-    bids: dict[bytes, Bidder]
+    bids: dict[bytes, AuctionBid]
 
 
 class Queue:
@@ -63,10 +63,10 @@ class Queue:
     def __init__(self, amount: int, places_max: int) -> None:
         self.amount = amount
         self._places_max = places_max
-        self._winning_bids: dict[bytes, Bidder] = {}
+        self._winning_bids: dict[bytes, AuctionBid] = {}
 
     @property
-    def held(self) -> list[Bidder]:
+    def held(self) -> list[AuctionBid]:
         """The currently winning bids, sorted by bidder."""
         return [self._winning_bids[bidder] for bidder in sorted(self._winning_bids)]
 
@@ -80,7 +80,7 @@ class Queue:
         if not 1 <= amount <= self.amount or worth <= 0:
             self.leave(who)
             return [who]
-        bids = {**self._winning_bids, who: Bidder(who, (amount,), worth)}
+        bids = {**self._winning_bids, who: AuctionBid(who, (amount,), worth)}
         winners = share((self.amount,), bids.values())[: self._places_max]
         self._winning_bids = {bid.who: bid for bid in winners}
         return sorted(bids.keys() - self._winning_bids.keys())
@@ -117,7 +117,7 @@ class FirstCome(Queue):
         free = self.amount - sum(bid.needs[0] for bid in self.held)
         if who in self._winning_bids or not 1 <= amount <= free or worth <= 0:
             return [] if who in self._winning_bids else [who]
-        self._winning_bids[who] = Bidder(who, (amount,), worth)
+        self._winning_bids[who] = AuctionBid(who, (amount,), worth)
         return []
 
     def floors_of(self, amounts: Sequence[int]) -> dict[int, int]:
@@ -126,7 +126,7 @@ class FirstCome(Queue):
         return {amount: 0 for amount in amounts if amount <= free}
 
 
-class Seeker:
+class BiddingStrategy:
     """A buyer's bidding strategy for one saved search, across all offers that could satisfy it.
 
     Args:
@@ -137,7 +137,7 @@ class Seeker:
         self.wanted = wanted
         self.gains: dict[bytes, dict[int, int]] = {}
         """For each offer, the buyer's gain from each quantity, net of listed price and travel."""
-        self.held: dict[bytes, Bidder] = {}
+        self.held: dict[bytes, AuctionBid] = {}
         """The buyer's standing and in-flight bids, by offer ID."""
         self._floors: dict[bytes, dict[int, int]] = {}
         self._agreed_lots: set[bytes] = set()
@@ -206,9 +206,9 @@ class Seeker:
         self.held |= new_bids
         return Moves(leave, new_bids)
 
-    def _make_bid(self, me: bytes, take: TakenAmount) -> Bidder:
+    def _make_bid(self, me: bytes, take: TakenAmount) -> AuctionBid:
         floor = self._floor(take.lot, take.amount) or 0
-        return Bidder(me, (take.amount,), floor + STEP)
+        return AuctionBid(me, (take.amount,), floor + STEP)
 
     def _net_gains(self, lot: bytes) -> dict[int, int]:
         standing = self.held.get(lot)
@@ -261,7 +261,7 @@ def amounts_of(minimum: int, step: int, most: int) -> list[int]:
     return amounts[::-1]
 
 
-class Told(NamedTuple):
+class BidStatus(NamedTuple):
     """A status message for a bidder: whether their bid is winning, and the prices to beat."""
 
     who: bytes
@@ -273,7 +273,7 @@ class Invited(NamedTuple):
     """An invitation to the auction winner `who` to propose a trade for their bid by `until_ms`."""
 
     who: bytes
-    bid: Bidder
+    bid: AuctionBid
     until_ms: int
 
 
@@ -283,10 +283,10 @@ class Lapsed(NamedTuple):
     who: bytes
 
 
-QueueAnswer: TypeAlias = Told | Invited | Lapsed
+QueueAnswer: TypeAlias = BidStatus | Invited | Lapsed
 
 
-class QueueKeeper:
+class Auctioneer:
     """The seller's state machine for the auction of one offer.
 
     Methods return the messages to send to bidders and do no I/O.
@@ -452,7 +452,7 @@ class QueueKeeper:
         # Floors are the same for every bidder, so compute them all in one pass.
         floors = self.queue.floors_of(sorted(set().union(*amounts_per_taker)))
         return [
-            Told(
+            BidStatus(
                 taker,
                 taker in winners,
                 {amount: floors[amount] for amount in amounts if amount in floors},

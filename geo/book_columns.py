@@ -1,6 +1,6 @@
 """Compact storage for the order book.
 
-The module defines the NumPy row layouts and three containers: `Numbers` interns values as small
+The module defines the NumPy row layouts and three containers: `InternTable` interns values as small
 integers, `SlotById` maps listing IDs to slots (row indices), and `SlotsByKey` groups slots into
 buckets. Each container uses as little memory per listing as Python allows, because a million
 listings must fit in 400 MiB, and each reclaims the space of removed entries.
@@ -87,7 +87,7 @@ Slots = NDArray[np.uint32]
 W = TypeVar("W", bound=Hashable)
 
 
-class Numbers(Generic[W]):
+class InternTable(Generic[W]):
     """A reference-counted interning table that maps values ("words") to small integers.
 
     Numbers start at 1, and 0 stands for None. A number is reused once its last reference is
@@ -149,7 +149,7 @@ class Numbers(Generic[W]):
         self._free = [number for number, word in enumerate(self._word) if number and word is None]
         self._number = {word: number for number, word in enumerate(self._word) if word is not None}
 
-    def let_go(self, number: int) -> None:
+    def release(self, number: int) -> None:
         """Release one reference to the value interned as `number`.
 
         Releasing the last reference frees the number for reuse. Does nothing for 0.
@@ -163,6 +163,9 @@ class Numbers(Generic[W]):
             del self._number[word]
             self._word[number] = None
             self._free.append(number)
+
+    # Deprecated alias.
+    let_go = release
 
 
 class SlotById:

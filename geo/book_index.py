@@ -24,7 +24,7 @@ from typing import Final, NamedTuple, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
-from passby.geo.book_columns import UNIT_NUMBER, Numbers, Rows
+from passby.geo.book_columns import UNIT_NUMBER, InternTable, Rows
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.categories import ancestors
 from passby.geo.cells import (
@@ -256,9 +256,9 @@ def all_keys(
     side: Side,
     rest: Rows,
     places: tuple[NDArray[np.int64], Cells],
-    categories: Numbers[str],
-    kinds: Numbers[str],
-    labels: Numbers[str],
+    categories: InternTable[str],
+    kinds: InternTable[str],
+    labels: InternTable[str],
 ) -> tuple[NDArray[np.int64], NDArray[np.intp]]:
     """Compute the bucket keys of many listings at once, like `keys_of`.
 
@@ -353,7 +353,7 @@ def marked_rows(side: Side, slots: NDArray[np.uint32], rows: Rows, rest: Rows) -
     return marked_slots
 
 
-def suiting(lots: Marked, lot: BookLot, now_ms: int) -> Marked:
+def filter_by_unit_and_price(lots: Marked, lot: BookLot, now_ms: int) -> Marked:
     """Filter the marked slots `lots` down to those whose unit and price may suit the listing `lot`.
 
     `lots` must be from the opposite side of the market. If the name of `lot` has been classified,

@@ -79,7 +79,7 @@ def gtin14(gtin: str) -> str:
     return gtin.zfill(GTIN_DIGITS)
 
 
-def in_book(
+def to_book_lot(
     lot_id: bytes,
     author: bytes,
     at_ms: int,

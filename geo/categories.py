@@ -102,6 +102,6 @@ def ancestors(category: str) -> tuple[str, ...]:
     return tuple(SEPARATOR.join(segments[: size + 1]) for size in range(len(segments)))
 
 
-def takes_in(wide: str, narrow: str) -> bool:
+def includes_category(wide: str, narrow: str) -> bool:
     """Return whether the category `wide` is equal to `narrow` or is one of its ancestors."""
     return narrow == wide or narrow.startswith(wide + SEPARATOR)

@@ -268,10 +268,10 @@ def topics_around(home: int, *, wide: bool = False) -> tuple[int, ...]:
     cell to peers. With `wide`, all nodes in one cell of `WIDE_RESOLUTION` subscribe to the union of
     their default topics, which reveals only that larger cell.
     """
-    return disk(told_topic(home, wide=wide), TOPIC_RING_K + wide)
+    return disk(revealed_topic(home, wide=wide), TOPIC_RING_K + wide)
 
 
-def told_topic(home: int, *, wide: bool = False) -> int:
+def revealed_topic(home: int, *, wide: bool = False) -> int:
     """Return the topic cell at the centre of the subscriptions of a node located in `home`.
 
     This is the location that peers can infer. It is the node's own topic cell or, with `wide`, the

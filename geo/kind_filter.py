@@ -7,13 +7,13 @@ from collections.abc import Callable, Iterable
 import numpy as np
 from numpy.typing import NDArray
 
-from passby.geo.book_columns import Numbers, Rows, Slots
+from passby.geo.book_columns import InternTable, Rows, Slots
 from passby.geo.book_index import EVERYTHING, gtin_of, kind_label, kind_of_label, subtree_label
 from passby.geo.book_lots import BookLot, Side
-from passby.geo.categories import SEPARATOR, ancestors, takes_in
+from passby.geo.categories import SEPARATOR, ancestors, includes_category
 from passby.geo.lexicon.classify import is_listed
 from passby.geo.product_kinds import (
-    AskedCategory,
+    CategoryFilter,
     is_of,
     is_spelt_alike,
     is_unknown,
@@ -58,7 +58,9 @@ def are_labels_enough(lot: BookLot, *, has_unnamed: bool) -> bool:
     return not (has_unnamed or is_unknown(lot.kind) or is_whole(lot.kind))
 
 
-def same_kind(rows: Rows, lot: BookLot, categories: Numbers[str], kinds: Numbers[str]) -> Mask:
+def same_kind(
+    rows: Rows, lot: BookLot, categories: InternTable[str], kinds: InternTable[str]
+) -> Mask:
     """Return a mask of the `rows` whose product type matches that of the listing `lot`.
 
     Args:
@@ -71,7 +73,9 @@ def same_kind(rows: Rows, lot: BookLot, categories: Numbers[str], kinds: Numbers
 
     def in_category(own_category: str) -> Mask:
         def is_in(category: str) -> bool:
-            return takes_in(*((own_category, category) if is_request else (category, own_category)))
+            return includes_category(
+                *((own_category, category) if is_request else (category, own_category))
+            )
 
         return _where_value(rows["category"], categories, is_in)
 
@@ -90,7 +94,7 @@ def same_kind(rows: Rows, lot: BookLot, categories: Numbers[str], kinds: Numbers
         if is_listed(whole_category):
             known_kinds = np.where(unknown, 0, rows["kind"])
             matching |= _where_value(
-                known_kinds, kinds, lambda kind: takes_in(whole_category, kind)
+                known_kinds, kinds, lambda kind: includes_category(whole_category, kind)
             )
             matching |= unknown & in_category(whole_category)
         else:
@@ -102,14 +106,15 @@ def same_kind(rows: Rows, lot: BookLot, categories: Numbers[str], kinds: Numbers
 
 
 def in_category(
-    rows: Rows, asked: AskedCategory, categories: Numbers[str], kinds: Numbers[str]
+    rows: Rows, asked: CategoryFilter, categories: InternTable[str], kinds: InternTable[str]
 ) -> Mask:
     """Return a mask of the `rows` that belong to the category filter `asked`.
 
-    This is the vectorised form of `AskedCategory.takes`. The other arguments are as in `same_kind`.
+    This is the vectorised form of `CategoryFilter.takes`. The other arguments are as in
+    `same_kind`.
     """
     by_category = _where_value(
-        rows["category"], categories, lambda category: takes_in(asked.category, category)
+        rows["category"], categories, lambda category: includes_category(asked.category, category)
     )
     # A listing whose name is not in the lexicon is matched by its category alone.
     known_kinds = np.where(rows["letters"][:, 0] > 0, 0, rows["kind"])
@@ -126,7 +131,7 @@ def in_category(
 
 
 def _where_value(
-    numbers: NDArray[np.uint32], words: Numbers[str], suits: Callable[[str], bool]
+    numbers: NDArray[np.uint32], words: InternTable[str], suits: Callable[[str], bool]
 ) -> Mask:
     """Return a mask of the `numbers` whose interned value satisfies `suits`. 0 never matches."""
     # Deduplicate with a lookup table, because sorting thousands of rows takes ten times as long.
@@ -139,7 +144,7 @@ def _where_value(
     return lookup[numbers]
 
 
-def _similarly_spelt(rows: Rows, kind: str, kinds: Numbers[str]) -> Mask:
+def _similarly_spelt(rows: Rows, kind: str, kinds: InternTable[str]) -> Mask:
     """Return a mask of the `rows` whose name is not in the lexicon and is spelt like `kind`."""
     own_letters, letters = np.array(letters_of(kind), np.uint64), rows["letters"]
     shared = np.bitwise_count(letters & own_letters).sum(axis=1)
@@ -148,7 +153,7 @@ def _similarly_spelt(rows: Rows, kind: str, kinds: Numbers[str]) -> Mask:
     return _where_value(candidate_kinds, kinds, lambda other: is_spelt_alike(other, kind))
 
 
-def categories_under(label: str, side: Side, categories: Numbers[str]) -> list[int]:
+def categories_under(label: str, side: Side, categories: InternTable[str]) -> list[int]:
     """Return the interned numbers of the categories whose listings are indexed under `label`."""
     if side == Side.REQUEST:
         return [number] if (number := categories.find(label)) else []
@@ -156,7 +161,11 @@ def categories_under(label: str, side: Side, categories: Numbers[str]) -> list[i
 
 
 def rows_under(
-    labels: Iterable[str], side: Side, rest: Rows, categories: Numbers[str], kinds: Numbers[str]
+    labels: Iterable[str],
+    side: Side,
+    rest: Rows,
+    categories: InternTable[str],
+    kinds: InternTable[str],
 ) -> Slots:
     """Return the slots of the listings that have any of the index `labels`, by a full scan.
 

@@ -41,7 +41,7 @@ def map_around(home: int, resolution: int) -> tuple[int, ...]:
     return disk(index_cell(home, resolution), MAP_RINGS)
 
 
-def counted(
+def count_by_cell(
     book: Book, home: int, resolution: int, now_ms: int, without: Iterable[bytes]
 ) -> list[MapCell]:
     """Count the open listings in each cell of the map around `home`, omitting empty cells.

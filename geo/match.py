@@ -19,7 +19,7 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from passby.geo.book_columns import CONDITION_RANK, WORST
-from passby.geo.book_index import Marked, gtin_label, slots_of, suiting, units_of
+from passby.geo.book_index import Marked, filter_by_unit_and_price, gtin_label, slots_of, units_of
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.cells import distance_m, spread_m
 from passby.geo.kind_filter import labels_for
@@ -357,7 +357,7 @@ class _Search(NamedTuple):
             return np.empty(0, np.uint64)
         labels = [*labels_for(lot, has_unnamed=book.has_unnamed), *map(gtin_label, self.products())]
         radius_m = DEFAULT_RADIUS_M if lot.radius_m is None else lot.radius_m
-        return suiting(book.marked_near(labels, lot.cell, radius_m), lot, now_ms)
+        return filter_by_unit_and_price(book.marked_near(labels, lot.cell, radius_m), lot, now_ms)
 
     def ranked(self, lots: Marked, limit: int) -> list[_Ranked]:
         """Score the candidates `lots`, and return the sort keys of the best `limit` in order."""

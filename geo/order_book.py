@@ -31,7 +31,7 @@ from passby.geo.book_columns import (
     REST,
     UNIT_NUMBER,
     UNITS,
-    Numbers,
+    InternTable,
     Rows,
     SlotById,
     Slots,
@@ -91,13 +91,13 @@ class Book:
 
     def __init__(self, side: Side) -> None:
         self.side = side
-        self.authors: Numbers[bytes] = Numbers()
-        self.brands: Numbers[str] = Numbers()
-        self.currencies: Numbers[str] = Numbers()
-        self.categories: Numbers[str] = Numbers()
-        self.kinds: Numbers[str] = Numbers()
+        self.authors: InternTable[bytes] = InternTable()
+        self.brands: InternTable[str] = InternTable()
+        self.currencies: InternTable[str] = InternTable()
+        self.categories: InternTable[str] = InternTable()
+        self.kinds: InternTable[str] = InternTable()
         self._unclassified_count = 0
-        self._labels: Numbers[str] = Numbers()
+        self._labels: InternTable[str] = InternTable()
         self._ids = SlotById()
         self._matched: Rows = aligned(64, MATCHED)
         self._rest: Rows = np.zeros(64, REST)
@@ -231,7 +231,7 @@ class Book:
             heapq.heappop(self._expiry_hours)
         return expired_ids
 
-    def agree(self, opened: Iterable[tuple[T, bytes, int | None]]) -> list[T]:
+    def reconcile(self, opened: Iterable[tuple[T, bytes, int | None]]) -> list[T]:
         """Reconcile the book with the complete set of open listings.
 
         Removes every listing that is not in `opened`, and updates the remaining quantities of the
@@ -262,7 +262,7 @@ class Book:
 
     # --- Snapshots -----------------------------------------------------------------------
 
-    def copied(self, step: int) -> Iterator[dict[str, NDArray[np.uint8]]]:
+    def snapshot(self, step: int) -> Iterator[dict[str, NDArray[np.uint8]]]:
         """Yield a snapshot of the book for `unpack`, in chunks of named byte arrays.
 
         Each chunk covers up to `step` slots, and a final chunk has the metadata. The book may
@@ -300,7 +300,7 @@ class Book:
 
     @classmethod
     def unpack(cls, side: Side, parts: Mapping[str, NDArray[np.uint8]]) -> Self:
-        """Rebuild a book from the merged chunks of a snapshot made by `copied`.
+        """Rebuild a book from the merged chunks of a snapshot made by `snapshot`.
 
         Raises:
             ValueError, KeyError: `parts` is not a valid snapshot, or has another format version.
@@ -353,7 +353,7 @@ class Book:
         self._due.fill(hours, occupied.astype(np.uint64))
         self._expiry_hours = sorted(self._due.keys())
 
-    def _intern_tables(self) -> list[Numbers[Any]]:
+    def _intern_tables(self) -> list[InternTable[Any]]:
         return [self.authors, self.brands, self.currencies, self.categories, self.kinds]
 
     # --- Queries ------------------------------------------------------------------------
@@ -579,13 +579,13 @@ class Book:
         for key in keys_of(lot, self._labels.find):
             self._buckets.remove(key, marked(slot, lot))
         for label in labels_of(lot):
-            self._labels.let_go(self._labels.find(label))
+            self._labels.release(self._labels.find(label))
         self._count_by_grid[grid_of(lot)] -= 1
-        self.authors.let_go(int(self._matched["author"][slot]))
-        self.brands.let_go(int(self._rest["brand"][slot]))
-        self.currencies.let_go(int(self._matched["currency"][slot]))
-        self.categories.let_go(self.categories.find(lot.category))
-        self.kinds.let_go(int(self._rest["kind"][slot]))
+        self.authors.release(int(self._matched["author"][slot]))
+        self.brands.release(int(self._rest["brand"][slot]))
+        self.currencies.release(int(self._matched["currency"][slot]))
+        self.categories.release(self.categories.find(lot.category))
+        self.kinds.release(int(self._rest["kind"][slot]))
         self._unclassified_count -= lot.kind is None
         self._price_curves.pop(slot, None)
         self._rest["category"][slot] = _FREE
@@ -593,3 +593,7 @@ class Book:
         self._ids.drop(lot.id)
         self._free.append(slot)
         return lot.id
+
+    # Deprecated aliases.
+    agree = reconcile
+    copied = snapshot

@@ -23,10 +23,10 @@ from typing import Final, NamedTuple
 from zlib import crc32
 
 from passby.geo.book_lots import BookLot, Side
-from passby.geo.categories import SEPARATOR, ancestors, takes_in
-from passby.geo.lexicon.classify import SAME, SURE, ThingNames, alike_things, is_listed
+from passby.geo.categories import SEPARATOR, ancestors, includes_category
+from passby.geo.lexicon.classify import SAME, SURE, Lexicon, alike_things, is_listed
 from passby.geo.lexicon.name_index import slug
-from passby.geo.lexicon.stemming import edits
+from passby.geo.lexicon.stemming import edit_distance
 from passby.geo.ride_matching import is_taken_along, is_way
 from passby.protocol.text_folding import folded
 
@@ -54,7 +54,7 @@ Such listings are named after the route or the vehicle, so the category determin
 _LETTER_BITS: Final = 64
 
 
-def kind_of(side: Side, name: str, category: str, names: ThingNames) -> str:
+def kind_of(side: Side, name: str, category: str, names: Lexicon) -> str:
     """Classify a listing's name and return its kind (product type).
 
     Args:
@@ -64,7 +64,7 @@ def kind_of(side: Side, name: str, category: str, names: ThingNames) -> str:
         category: the category that the author chose.
         names: the product lexicon.
     """
-    if takes_in(_CARRIAGE, category):
+    if includes_category(_CARRIAGE, category):
         return category + SEPARATOR if side == Side.REQUEST else category
     if side == Side.REQUEST and (whole_category := names.whole_category(name)) is not None:
         return whole_category + SEPARATOR
@@ -127,7 +127,7 @@ def is_same(offer: BookLot, request: BookLot) -> bool:
     If either name has not been classified yet, the offer must instead be in the request's category.
     """
     if offer.kind is None or request.kind is None:
-        return takes_in(request.category, offer.category)
+        return includes_category(request.category, offer.category)
     return is_of(offer.kind, offer.category, request.kind)
 
 
@@ -135,7 +135,7 @@ def is_of(kind: str, category: str, asked: str) -> bool:
     """Return whether a listing of this `kind` and `category` matches the requested kind."""
     if is_whole(asked):
         asked_category = asked.removesuffix(SEPARATOR)
-        is_candidate = takes_in(asked_category, category) or takes_in(
+        is_candidate = includes_category(asked_category, category) or includes_category(
             asked_category, kind
         )  # cheap pre-check
         return is_candidate and asked in wholes_over(kind, category)
@@ -144,7 +144,7 @@ def is_of(kind: str, category: str, asked: str) -> bool:
     return kind in serving_as(asked)
 
 
-class AskedCategory(NamedTuple):
+class CategoryFilter(NamedTuple):
     """A category used on its own as a criterion, as in a search filter, a rule or a swap."""
 
     category: str
@@ -153,7 +153,7 @@ class AskedCategory(NamedTuple):
 
     def takes(self, category: str, kind: str | None) -> bool:
         """Return whether a listing passes this filter, by its `category` or by its `kind`."""
-        return takes_in(self.category, category) or (
+        return includes_category(self.category, category) or (
             kind is not None and is_of(kind, category, self.kind)
         )
 
@@ -218,7 +218,7 @@ def alike(one: str, other: str) -> bool:
 def is_spelt_alike(one: str, other: str) -> bool:
     """Return whether two kinds outside the lexicon are within the allowed edit distance.
 
-    This is the test that `ThingNames.same` applies to unrecognised names, without classifying them
+    This is the test that `Lexicon.same` applies to unrecognised names, without classifying them
     again. Callers first check that the trigram signatures overlap by half. Ride kinds are compared
     by route and time instead.
     """
@@ -226,4 +226,4 @@ def is_spelt_alike(one: str, other: str) -> bool:
         return is_way(one) and is_way(other) and is_taken_along(one, other)
     size = max(len(one), len(other)) - len(UNKNOWN)
     max_edits = (1 - SAME) * size
-    return abs(len(one) - len(other)) <= max_edits and edits(one, other) <= max_edits
+    return abs(len(one) - len(other)) <= max_edits and edit_distance(one, other) <= max_edits

@@ -1,7 +1,7 @@
 """Routes through space and time, and the detours to listings beside them.
 
-A traveller knows their own route (`Way`) exactly, but knows only the published cell of a listing. A
-possible stop therefore has a likelihood: the fraction of the cell's points that can be reached
+A traveller knows their own route (`Route`) exactly, but knows only the published cell of a listing.
+A possible stop therefore has a likelihood: the fraction of the cell's points that can be reached
 within the detour limit. All of this is computed locally and never leaves the node.
 
 A detour leaves the route at one point and rejoins it at the same or a later point. Its cost is the
@@ -69,7 +69,7 @@ Fix = tuple[float, float, int]
 """A GPS fix: latitude and longitude in degrees, and the time in Unix milliseconds."""
 
 
-class Way:
+class Route:
     """A route, as timed points in travel order that are normally at most `STEP_M` apart.
 
     Attributes:
@@ -109,7 +109,7 @@ class Meeting(msgspec.Struct, frozen=True):
     passing_ms: int
 
 
-def recorded(fixes: Iterable[Fix]) -> Way:
+def recorded(fixes: Iterable[Fix]) -> Route:
     """Build a route from recorded GPS fixes, which are first sorted by time.
 
     Raises:
@@ -126,7 +126,7 @@ def recorded(fixes: Iterable[Fix]) -> Way:
     return _resampled(points, at_ms, np.cumsum(steps))
 
 
-def planned(places: Sequence[tuple[float, float]], depart_ms: int, speed_km_h: float) -> Way:
+def planned(places: Sequence[tuple[float, float]], depart_ms: int, speed_km_h: float) -> Route:
     """Build a route through waypoints (latitude, longitude), travelled at a constant speed.
 
     Road distances are estimated as `CIRCUITY` times the straight-line distances.
@@ -140,7 +140,7 @@ def planned(places: Sequence[tuple[float, float]], depart_ms: int, speed_km_h: f
 
 def ahead(
     place: tuple[float, float], heading_deg: float, speed_km_h: float, from_ms: int, for_s: int
-) -> Way:
+) -> Route:
     """Predict the route of a traveller who continues straight on for `for_s` seconds.
 
     `place` is the current latitude and longitude in degrees. A heading of 0 is north.
@@ -159,7 +159,7 @@ def ahead(
     return planned([place, end], from_ms, speed_km_h)
 
 
-def stretches(way: Way, resolution: int) -> list[Stretch]:
+def stretches(way: Route, resolution: int) -> list[Stretch]:
     """Return the cells of `resolution` that a route passes through, in order and with times."""
     result: list[Stretch] = []
     for point, at_ms in zip(way.at, way.at_ms.tolist(), strict=True):
@@ -173,7 +173,7 @@ def stretches(way: Way, resolution: int) -> list[Stretch]:
     return result
 
 
-def topics_along(way: Way, aside_m: int) -> frozenset[int]:
+def topics_along(way: Route, aside_m: int) -> frozenset[int]:
     """Return the topic cells of all listings that could be within `aside_m` metres of a route.
 
     The result may include a few extra cells. H3 cells stick out over the edge of their parent, so a
@@ -193,7 +193,7 @@ def farthest_m(limit_s: int, speed_km_h: float) -> int:
 
 
 def meeting(
-    way: Way, cell: int, window: Window | None, limit_s: int, speed_km_h: float
+    way: Route, cell: int, window: Window | None, limit_s: int, speed_km_h: float
 ) -> Meeting | None:
     """Evaluate a detour to a listing in `cell`, or return None if no point of it is reachable.
 
@@ -223,7 +223,7 @@ def meeting(
 
 
 def meeting_at(
-    way: Way, place: tuple[float, float], window: Window | None, speed_km_h: float
+    way: Route, place: tuple[float, float], window: Window | None, speed_km_h: float
 ) -> Meeting | None:
     """Evaluate a detour to a listing whose exact latitude and longitude are known.
 
@@ -239,7 +239,7 @@ def meeting_at(
 
 
 def detours_m(
-    way: Way, points: Floats, window: Window | None, speed_km_h: float
+    way: Route, points: Floats, window: Window | None, speed_km_h: float
 ) -> tuple[Floats, NDArray[np.intp]]:
     """Compute the shortest detour from a route to each of `points`.
 
@@ -276,7 +276,7 @@ def detours_m(
     return shortest_m[exit_indices, np.arange(len(points))], exit_indices
 
 
-def wishes(way: Way) -> list[Stretch]:
+def wishes(way: Route) -> list[Stretch]:
     """Return the topic cells and times to publish for a request along a route.
 
     There is one stretch per topic cell, in travel order, up to `WISH_CELLS_MAX`. Times are widened
@@ -330,7 +330,7 @@ def _metres_per_ms(speed_km_h: float) -> float:
     return speed_km_h / 3600
 
 
-def _resampled(route_points: Floats, at_ms: NDArray[np.int64], way_m: Floats) -> Way:
+def _resampled(route_points: Floats, at_ms: NDArray[np.int64], way_m: Floats) -> Route:
     """Resample a route to points about `STEP_M` apart, or `WAY_POINTS_MAX` points if fewer."""
     total_m = float(way_m[-1])
     count = min(int(total_m // STEP_M) + 2, WAY_POINTS_MAX)
@@ -339,4 +339,4 @@ def _resampled(route_points: Floats, at_ms: NDArray[np.int64], way_m: Floats) ->
     points = np.stack(axes, axis=1)
     points /= np.linalg.norm(points, axis=1, keepdims=True)
     sample_ms = np.round(np.interp(sample_m, way_m, at_ms)).astype(np.int64)
-    return Way(points, sample_ms, sample_m)
+    return Route(points, sample_ms, sample_m)

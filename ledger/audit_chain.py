@@ -84,7 +84,7 @@ class Finding(msgspec.Struct, frozen=True):
     entries: tuple[bytes, ...] = ()
 
 
-class RootWord(msgspec.Struct, frozen=True):
+class DeviceStatusSummary(msgspec.Struct, frozen=True):
     """The revocation and fork resolution of one device, as listed in an audit report.
 
     Attributes:
@@ -149,7 +149,7 @@ class Report:
     statements: int = 0
     seals: int = 0
     heals: int = 0
-    root_words: list[RootWord] = field(default_factory=list)
+    root_words: list[DeviceStatusSummary] = field(default_factory=list)
     handovers: int = 0
     secrets: int = 0
     named: int = 0
@@ -175,7 +175,7 @@ class Report:
         else:
             self.unlisted += 1
 
-    def take(self, part: Report) -> None:
+    def merge(self, part: Report) -> None:
         """Merge the counts and findings of a partial report into this report."""
         for name in _COUNTS:
             setattr(self, name, getattr(self, name) + getattr(part, name))
@@ -196,6 +196,9 @@ class Report:
         if Severity.INCOMPLETE in self._severities:
             return AuditExit.INCOMPLETE
         return AuditExit.CLEAN
+
+    # Deprecated alias.
+    take = merge
 
 
 _COUNTS = [one.name for one in fields(Report) if one.default == 0]

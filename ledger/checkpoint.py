@@ -349,7 +349,7 @@ def parse_checkpoint(data: bytes) -> SignedCheckpoint:
     return SignedCheckpoint(head, note)
 
 
-def check_chain(signed: SignedCheckpoint) -> bytes:
+def verify_checkpoint(signed: SignedCheckpoint) -> bytes:
     """Verify the author's signature on a chain's checkpoint, and return the author.
 
     Cosignatures are not checked.
@@ -432,7 +432,7 @@ class RootClaim(msgspec.Struct, frozen=True):
 Claim = LeafClaim | RootClaim
 
 
-class Claimed(msgspec.Struct, frozen=True):
+class VerifiedClaim(msgspec.Struct, frozen=True):
     """The verified content of a claim: the hash at one position in an author's chain.
 
     If `is_root` is true, `place` is a tree size and `hash` is its Merkle root. Otherwise `place` is
@@ -445,7 +445,7 @@ class Claimed(msgspec.Struct, frozen=True):
     hash: bytes
 
 
-def check_claim(claim: Claim) -> Claimed:
+def check_claim(claim: Claim) -> VerifiedClaim:
     """Verify a claim and return the statement that it commits its author to.
 
     Raises:
@@ -455,14 +455,14 @@ def check_claim(claim: Claim) -> Claimed:
     if len(signed.note.signatures) != 1:
         # Otherwise anyone could add a meaningless line and turn one proof into many distinct ones.
         raise RemoteError(Code.NOT_CANONICAL, "a claim with more lines than its author's")
-    author, head = check_chain(signed), signed.head
+    author, head = verify_checkpoint(signed), signed.head
     match claim:
         case LeafClaim(_, seq, leaf, hashes):
             if not is_included(leaf, seq - 1, head.size, hashes, head.root):
                 raise RemoteError(Code.BAD_LINK, "an inclusion proof that shows nothing")
-            return Claimed(author, seq, is_root=False, hash=leaf)
+            return VerifiedClaim(author, seq, is_root=False, hash=leaf)
         case RootClaim():
-            return Claimed(author, head.size, is_root=True, hash=head.root)
+            return VerifiedClaim(author, head.size, is_root=True, hash=head.root)
         case _:
             assert_never(claim)
 

@@ -16,7 +16,7 @@ from typing import Any, Final
 
 import msgspec
 
-from passby.ledger.checkpoint import SignedCheckpoint, check_chain, parse_checkpoint
+from passby.ledger.checkpoint import SignedCheckpoint, parse_checkpoint, verify_checkpoint
 from passby.ledger.fraud_proof import evidence_of, proof_in, unpack_evidence
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.merkle import block_of
@@ -258,7 +258,7 @@ def _checkpoints(source: _DamagedDatabase) -> Iterator[SignedCheckpoint]:
     for _, note in source.rows("checkpoints", "author", "note"):
         with suppress(RemoteError, TypeError):
             signed = parse_checkpoint(note)
-            check_chain(signed)
+            verify_checkpoint(signed)
             yield signed
 
 
@@ -266,7 +266,7 @@ def _cosigned_trees(source: _DamagedDatabase) -> Iterator[CosignedTree]:
     for _, size, root, note, at_s in source.rows("witnessed", "number", "size, root, note, at_s"):
         with suppress(RemoteError, TypeError):
             signed = parse_checkpoint(note)
-            check_chain(signed)
+            verify_checkpoint(signed)
             if (signed.head.size, signed.head.root) == (size, root) and isinstance(at_s, int):
                 yield CosignedTree(size, root, note, at_s)
 
@@ -367,7 +367,9 @@ def recheck(store: SqliteStore, most: int) -> Rechecked:
     return Rechecked(done=not store.unchecked(1), garbled=count)
 
 
-def completed(held: Record, signature: bytes, carried: bytes) -> tuple[Entry | None, Record | None]:
+def repairs_from_copy(
+    held: Record, signature: bytes, carried: bytes
+) -> tuple[Entry | None, Record | None]:
     """Return the parts of a peer's copy of an entry that can repair the local record.
 
     Args:

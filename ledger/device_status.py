@@ -25,8 +25,8 @@ from passby.protocol.root_statements import (
     ForkResolution,
     Revocation,
     Statement,
-    counted_heal,
-    counted_seal,
+    effective_fork_resolution,
+    effective_revocation,
     may_be_abandoned,
     parse_statement,
 )
@@ -139,7 +139,7 @@ def has_say(statement: Statement, genesis: Record | None, person: bytes) -> bool
     return certificate is not None and certificate.root == statement.root
 
 
-def is_above(seal: Revocation, entry: Entry) -> bool:
+def is_revoked(seal: Revocation, entry: Entry) -> bool:
     """Return whether an entry of a revoked device falls under the revocation `seal`.
 
     That is the case if the entry comes after the last valid entry, or has the same seq but a
@@ -267,7 +267,7 @@ def stand_ins(
     return stands_in
 
 
-class Roots:
+class RootStatementIndex:
     """An in-memory index of root statements that computes and caches each device's status.
 
     Args:
@@ -298,7 +298,7 @@ class Roots:
         if statement.raw in by_raw:
             return False
         by_raw[statement.raw] = statement
-        self.look_again(statement.device)
+        self.invalidate(statement.device)
         return True
 
     def remove(self, statements: Iterable[Statement]) -> None:
@@ -308,7 +308,7 @@ class Roots:
             by_raw.pop(statement.raw, None)
             if not by_raw:
                 self._statements_by_device.pop(statement.device, None)
-            self.look_again(statement.device)
+            self.invalidate(statement.device)
 
     def __len__(self) -> int:
         """Return the total number of root statements."""
@@ -330,7 +330,7 @@ class Roots:
         """Return whether there is any root statement about this author."""
         return author in self._statements_by_device
 
-    def look_again(self, author: bytes) -> None:
+    def invalidate(self, author: bytes) -> None:
         """Invalidate an author's cached status after its genesis, proof or statements change."""
         self._standing.pop(author, None)
 
@@ -362,16 +362,25 @@ class Roots:
         if root is None:
             return FREE
         statements = self._statements_by_device[author].values()
-        seal, heal = counted_seal(statements, root, author), counted_heal(statements, root, author)
+        seal, heal = (
+            effective_revocation(statements, root, author),
+            effective_fork_resolution(statements, root, author),
+        )
         if heal is not None and not heals(
             heal, self._evidence(author), self._entries_from(author, heal.seq)
         ):
             heal = None
         return FREE if seal is None and heal is None else ChainStanding(seal, heal)
 
+    # Deprecated alias.
+    look_again = invalidate
+
 
 def devices_of(
-    root: bytes, authors: Iterable[bytes], genesis: Callable[[bytes], Record | None], roots: Roots
+    root: bytes,
+    authors: Iterable[bytes],
+    genesis: Callable[[bytes], Record | None],
+    roots: RootStatementIndex,
 ) -> list[Device]:
     """Return the devices of the person with root key `root`, oldest certificate first.
 

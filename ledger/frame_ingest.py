@@ -1,8 +1,8 @@
 """Decode and validate a peer's ENTRIES frames, and summarise the result.
 
-The code that transports the frames does not have to parse them. A `Digest` reports how many records
-were accepted, where each chain now ends, and any protocol error. If the frames are ingested in
-another process, the digest is sent back through a pipe.
+The code that transports the frames does not have to parse them. An `IngestSummary` reports how many
+records were accepted, where each chain now ends, and any protocol error. If the frames are ingested
+in another process, the digest is sent back through a pipe.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class FrameFault(msgspec.Struct, frozen=True):
         return RemoteError(self.code, self.detail, penalty=self.penalty)
 
 
-class Places(msgspec.Struct):
+class AffectedRecords(msgspec.Struct):
     """The listings, trades and authors affected by a batch of new records.
 
     Subscribers receive this summary instead of one notification per record.
@@ -49,7 +49,7 @@ class Places(msgspec.Struct):
     """Authors whose genesis entry is new or has just received its payload."""
 
 
-class Digest(msgspec.Struct):
+class IngestSummary(msgspec.Struct):
     """Summary of ingesting a peer's frames, up to the first frame that was rejected."""
 
     appended: int = 0
@@ -84,14 +84,14 @@ class Frames:
         """The records of all frames before the first malformed frame."""
         return [record for frame in self._decoded for record in frame]
 
-    def judge(self, view: View, spread: Spread | None = None) -> tuple[Batch, Digest]:
+    def judge(self, view: View, spread: Spread | None = None) -> tuple[Batch, IngestSummary]:
         """Validate the frames in order, stopping at the first that is rejected.
 
         Returns the batch to commit and a summary. `view` is not modified. `spread` verifies
         signatures in parallel, as in `admit`.
         """
         overlay = Overlay(view)
-        combined, digest = Batch(), Digest(fault=self._decode_error)
+        combined, digest = Batch(), IngestSummary(fault=self._decode_error)
         for records in self._decoded:
             try:
                 batch = admit(overlay, records, SignatureCheck.RUNS, spread)
@@ -124,7 +124,7 @@ def _add(whole: Batch, batch: Batch) -> None:
     whole.statements += batch.statements
 
 
-def _record_outcome(digest: Digest, record: Record, outcome: Outcome) -> None:
+def _record_outcome(digest: IngestSummary, record: Record, outcome: Outcome) -> None:
     match outcome:
         case Append():
             digest.appended += 1
@@ -148,7 +148,7 @@ def news_in(batch: Batch) -> list[Record]:
     return [appended.record for appended in batch.appended] + batch.payloads
 
 
-def places_in(batch: Batch) -> Places:
+def places_in(batch: Batch) -> AffectedRecords:
     """Return the listings, trades, statements and authors affected by a batch's new records."""
     lots = dict.fromkeys(batch.lots)
     requests: list[tuple[bytes, int]] = []
@@ -170,4 +170,4 @@ def places_in(batch: Batch) -> Places:
         elif body.type == EntryType.GENESIS:
             new_authors.append(body.author)
     statements = [statement.raw for statement in batch.statements]
-    return Places(list(lots), requests, list(trades), statements, new_authors)
+    return AffectedRecords(list(lots), requests, list(trades), statements, new_authors)

@@ -31,8 +31,8 @@ import msgspec
 
 from passby.ledger.checkpoint import (
     Claim,
-    Claimed,
     RootClaim,
+    VerifiedClaim,
     author_of,
     check_claim,
     encode_claim,
@@ -57,7 +57,7 @@ from passby.protocol.limits import (
 from passby.protocol.stock_accounting import StockRule, carries_stock, names_reserve
 from passby.protocol.sync_messages import FrameKind, frame
 from passby.protocol.trade import fold
-from passby.protocol.trade_parties import TradeFault
+from passby.protocol.trade_model import TradeFault
 
 RESERVE_SEQ: Final = 2
 AMOUNT: Final = 3
@@ -340,7 +340,8 @@ def _shows_breach(proof: Proof, accused: tuple[Entry, ...]) -> bool:
 
 def _check_claims(proof: Proof) -> Verified:
     statements = [
-        Claimed(entry.author, entry.seq, is_root=False, hash=entry.id) for entry in proof.accused
+        VerifiedClaim(entry.author, entry.seq, is_root=False, hash=entry.id)
+        for entry in proof.accused
     ]
     statements += map(check_claim, proof.claims)
     match statements:

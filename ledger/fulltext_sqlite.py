@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from passby.ledger import schema
-from passby.ledger.schema import SqliteError, faults
+from passby.ledger.schema import SqliteError, translate_errors
 from passby.protocol.text_folding import FOLDING, folded
 
 TEXT_INDEXED_MAX: Final = 2_000
@@ -58,7 +58,7 @@ def full_text_query(text: str) -> str | None:
     return " ".join(quoted) + "*"
 
 
-def speaks_of(text: str, wanted: str) -> bool:
+def contains_words(text: str, wanted: str) -> bool:
     """Return whether every word of `wanted` occurs in `text`, ignoring case and accents.
 
     A word is a sequence of letters and digits. Words of three or more characters also match if one
@@ -168,14 +168,14 @@ class TextIndex:
         self._recreate()
 
     def _recreate(self) -> None:
-        with faults(self._path):
+        with translate_errors(self._path):
             for suffix in ("", "-wal", "-shm"):
                 self._path.with_name(self._path.name + suffix).unlink(missing_ok=True)
             self._open()
 
     def put(self, lots: Iterable[LotText]) -> None:
         """Add listings to the index, skipping known ids because a listing's text is immutable."""
-        with faults(self._path), self._db:
+        with translate_errors(self._path), self._db:
             lots_by_id = {lot.id: lot for lot in lots}
             indexed = self._row_numbers(list(lots_by_id))
             rows: list[tuple[int, LotText]] = []
@@ -213,7 +213,7 @@ class TextIndex:
         If `wiped` is true, also purge their words from the file. This rewrites the whole index,
         which takes a few seconds for a million listings.
         """
-        with faults(self._path):
+        with translate_errors(self._path):
             with self._db:
                 rows = sorted(self._row_numbers(ids).items(), key=lambda row: row[1])
                 self._db.executemany("DELETE FROM lots WHERE id = ?", [(lot,) for lot, _ in rows])
@@ -247,7 +247,7 @@ class TextIndex:
 
     def ids(self) -> bytes:
         """Return the ids of all indexed listings, concatenated."""
-        with faults(self._path):
+        with translate_errors(self._path):
             return b"".join(row[0] for row in self._db.execute("SELECT id FROM lots"))
 
     def find(self, side: int, typed: str, most: int) -> Hits:
@@ -259,7 +259,7 @@ class TextIndex:
         if query is None:
             return Hits([], [], [], is_cut=False)
         table = _TABLES[side]
-        with faults(self._path):
+        with translate_errors(self._path):
             rows = self._db.execute(
                 # The table name is a constant.
                 f"SELECT rowid, -bm25({table}, {_WEIGHTS}) FROM {table} WHERE {table} MATCH ?"  # noqa: S608
@@ -286,7 +286,7 @@ class TextIndex:
         if query is None or number is None:
             return []
         first, table = number << _SERIAL_BITS, _TABLES[side]
-        with faults(self._path):
+        with translate_errors(self._path):
             rows = self._db.execute(
                 # The table name is a constant.
                 f"SELECT rowid FROM {table} WHERE {table} MATCH ?"  # noqa: S608
@@ -297,7 +297,7 @@ class TextIndex:
 
     def ids_of(self, numbers: Sequence[int]) -> dict[int, bytes]:
         """Map row numbers to listing ids, omitting rows that have been removed."""
-        with faults(self._path):
+        with translate_errors(self._path):
             execute = self._db.execute
             lookups = (
                 (

@@ -28,7 +28,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import Enum, auto
 from typing import Final, assert_never
 
-from passby.ledger.device_status import FREE, ChainStanding, is_above, statement_in
+from passby.ledger.device_status import FREE, ChainStanding, is_revoked, statement_in
 from passby.ledger.fraud_proof import FORK_RULE, Element, proof_in, survives
 from passby.ledger.verdicts import (
     Append,
@@ -219,7 +219,7 @@ def _check_frozen(
     if (
         seal is not None
         and seq > standing.obliged_to
-        and is_above(seal, entry)
+        and is_revoked(seal, entry)
         and not view.stands(entry)
     ):
         return Frozen(author, seal.seq + 1)

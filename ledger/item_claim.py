@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from passby.ledger.item_provenance import CheckedHistory, ThingHistory
-from passby.protocol.item_events import DESCRIBING, Happened, LifeStep
+from passby.protocol.item_events import DESCRIBING, ItemEventKind, LifeStep
 from passby.protocol.product_description import MINT_BYTES, Product, read_short_code
 
 
@@ -54,7 +54,7 @@ def left_its_maker(steps: Sequence[LifeStep], first_owner: bytes | None) -> bool
     original_identity = current_identity = None
     has_changed_owner = False
     for step in steps:
-        has_changed_owner = has_changed_owner or step.event.kind is Happened.RECEIVED
+        has_changed_owner = has_changed_owner or step.event.kind is ItemEventKind.RECEIVED
         if step.event.kind in DESCRIBING and isinstance(description := step.said, Product):
             current_identity = (
                 description.maker,
@@ -87,7 +87,9 @@ def claim_of(history: ThingHistory, checked: CheckedHistory) -> Claim:
         mint = product.minted.mint if product.minted else read_short_code(product.code or b"")[0]
         numbered = (product.maker or b"") + mint[:MINT_BYTES], product.serial
     first_owner = checked.owners[-1].thing.author
-    received_events = (step.event for step in history.steps if step.event.kind is Happened.RECEIVED)
+    received_events = (
+        step.event for step in history.steps if step.event.kind is ItemEventKind.RECEIVED
+    )
     return Claim(
         thing=life.thing,
         head=life.head,

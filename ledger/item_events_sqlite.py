@@ -19,12 +19,18 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from passby.ledger.item_provenance import join_openings, split_openings
-from passby.ledger.schema import damaged, faults
+from passby.ledger.schema import damaged, translate_errors
 from passby.ledger.side_databases import open_private, open_private_reader
 from passby.protocol.codec import decode, encode, encode_uvarint, read_bytes, read_uvarint
 from passby.protocol.entry import Entry, Record, encode_record, parse_entry, read_records
 from passby.protocol.errors import Code, DamagedError, RemoteError
-from passby.protocol.item_events import Life, LifeStep, encode_steps, live, read_steps
+from passby.protocol.item_events import (
+    ItemState,
+    LifeStep,
+    encode_steps,
+    read_steps,
+    replay_item_events,
+)
 
 VERSION: Final = 1
 _TABLES: Final = (
@@ -61,7 +67,7 @@ class KeptLife(msgspec.Struct, frozen=True):
     """
 
     number: int
-    life: Life
+    life: ItemState
     notes: bytes
     source: str
     published: bytes
@@ -77,7 +83,7 @@ class WholeLife(NamedTuple):
 
 
 class LifeChange(msgspec.Struct, frozen=True, kw_only=True):
-    """A change to one item's history. `LifeStore.write` applies a list of changes atomically.
+    """A change to one item's history. `ItemHistoryStore.write` applies a list of them atomically.
 
     Attributes:
         number: the item's row number, or 0 to create a new item.
@@ -92,7 +98,7 @@ class LifeChange(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     number: int = 0
-    life: Life
+    life: ItemState
     steps: Sequence[LifeStep] = ()
     notes: bytes | None = None
     source: str | None = None
@@ -102,20 +108,20 @@ class LifeChange(msgspec.Struct, frozen=True, kw_only=True):
 
 
 _encode: Final = msgspec.msgpack.Encoder().encode
-_decode: Final = msgspec.msgpack.Decoder(Life).decode
+_decode: Final = msgspec.msgpack.Decoder(ItemState).decode
 
 
 @contextmanager
 def _decoding_errors(path: Path) -> Iterator[None]:
     """Translate SQLite errors, and report undecodable rows as a damaged file."""
-    with faults(path):
+    with translate_errors(path):
         try:
             yield
         except (RemoteError, msgspec.MsgspecError) as error:
             raise damaged(path, str(error)) from error
 
 
-class LifeStore:
+class ItemHistoryStore:
     """SQLite database of the user's item histories.
 
     Args:
@@ -153,13 +159,13 @@ class LifeStore:
 
     def length(self, number: int) -> int:
         """Return the number of events in an item's history."""
-        with faults(self._path):
+        with translate_errors(self._path):
             cursor = self._db.execute("SELECT count(*) FROM steps WHERE life = ?", [number])
             return int(cursor.fetchone()[0])
 
     def erased(self) -> set[bytes]:
         """Return the ids of the handovers that delivered items which the user has since erased."""
-        with faults(self._path):
+        with translate_errors(self._path):
             if not self._db.execute("SELECT 1 FROM sqlite_schema WHERE name = 'erased'").fetchone():
                 return set()
             return {came_by for (came_by,) in self._db.execute("SELECT came_by FROM erased")}
@@ -183,7 +189,7 @@ class LifeStore:
             with suppress(DamagedError):
                 history = self.whole(number)
                 with _decoding_errors(self._path):
-                    life = live(history.steps)
+                    life = replay_item_events(history.steps)
                     (columns,) = self._db.execute(
                         "SELECT notes, source, published FROM lives WHERE number = ?", [number]
                     )
@@ -191,7 +197,7 @@ class LifeStore:
 
     def structure(self) -> str:
         """Run SQLite's quick check and return the first problem, or "ok" if there is none."""
-        with faults(self._path):
+        with translate_errors(self._path):
             return str(self._db.execute("PRAGMA quick_check(1)").fetchone()[0])
 
     def whole(self, number: int) -> WholeLife:
@@ -205,7 +211,7 @@ class LifeStore:
 
     def write(self, changes: Iterable[LifeChange]) -> list[int]:
         """Apply changes atomically and return their items' row numbers. Durable on return."""
-        with faults(self._path):
+        with translate_errors(self._path):
             self._db.execute("BEGIN IMMEDIATE")
             try:
                 numbers = [self._write(change) for change in changes]
@@ -248,9 +254,9 @@ class LifeStore:
         )
         return int(number)
 
-    def take_back(self, number: int, life: Life) -> None:
+    def take_back(self, number: int, life: ItemState) -> None:
         """Delete an item's last event and set its state to `life`, the state without that event."""
-        with faults(self._path):
+        with translate_errors(self._path):
             self._db.execute("BEGIN IMMEDIATE")
             try:
                 self._db.execute(
@@ -274,7 +280,7 @@ class LifeStore:
             came_by: the ids of the handovers that delivered them, to be returned by `erased`.
         """
         rows = [(number,) for number in numbers]
-        with faults(self._path):
+        with translate_errors(self._path):
             self._db.execute("BEGIN IMMEDIATE")
             try:
                 for statement in _DELETE_ITEM:
@@ -335,7 +341,7 @@ def read_copied(data: bytes) -> Iterator[LifeChange]:
             ]:
                 steps = read_steps(encoded_steps, len(encoded_steps))
                 yield LifeChange(
-                    life=live(steps),
+                    life=replay_item_events(steps),
                     steps=steps,
                     notes=notes,
                     source=source,

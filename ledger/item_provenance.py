@@ -26,7 +26,14 @@ from passby.protocol.entry import SALT_BYTES, Entry, Record, encode_record, read
 from passby.protocol.entry_types import EntryType, check_form
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.handover_secret import secret_hash
-from passby.protocol.item_events import Happened, Life, LifeStep, encode_steps, live, read_steps
+from passby.protocol.item_events import (
+    ItemEventKind,
+    ItemState,
+    LifeStep,
+    encode_steps,
+    read_steps,
+    replay_item_events,
+)
 from passby.protocol.keys import (
     SIGNATURE_BYTES,
     STATEMENT_MAX,
@@ -38,7 +45,7 @@ from passby.protocol.keys import (
 from passby.protocol.limits import OWNERS_MAX, THING_HISTORY_MAX
 from passby.protocol.payloads import Genesis, decode_payload
 from passby.protocol.product_description import Product, read_short_code
-from passby.protocol.trade_parties import uint_fact
+from passby.protocol.trade_model import uint_fact
 
 # Serial numbers: one entry commits to a whole batch, and each item has an inclusion proof.
 #
@@ -125,7 +132,7 @@ class Ownership(NamedTuple):
     came_by: Entry | None
 
 
-class TitleLie(NamedTuple):
+class FalseOwnershipClaim(NamedTuple):
     """A false ownership claim and the entries that prove it.
 
     Attributes:
@@ -140,7 +147,7 @@ class TitleLie(NamedTuple):
     evidence: tuple[bytes, ...]
 
 
-class Shown:
+class EvidenceIndex:
     """A set of evidence entries, indexed by id and by (author, seq).
 
     Args:
@@ -215,7 +222,7 @@ def trace(
     Raises:
         RemoteError: evidence is missing or inconsistent, or there are over `OWNERS_MAX` owners.
     """
-    evidence = Shown(entries, person_of)
+    evidence = EvidenceIndex(entries, person_of)
     owners: list[Ownership] = []
     item_entry: Entry | None = thing
     while item_entry is not None:
@@ -229,7 +236,7 @@ def trace(
     return owners
 
 
-def _origin(thing: Entry, evidence: Shown) -> Entry | None:
+def _origin(thing: Entry, evidence: EvidenceIndex) -> Entry | None:
     """Return the handover that delivered an item, or None if the owner made or registered it."""
     if not thing.body.refs:
         return None
@@ -246,7 +253,7 @@ def _origin(thing: Entry, evidence: Shown) -> Entry | None:
 
 
 def _previous_item_entry(
-    thing: Entry, came_by: Entry, evidence: Shown, heads: Container[bytes]
+    thing: Entry, came_by: Entry, evidence: EvidenceIndex, heads: Container[bytes]
 ) -> Entry:
     """Verify the handover `came_by` and return the previous owner's item entry."""
     if thing_amount(thing) > uint_fact(came_by, 1):
@@ -278,7 +285,7 @@ def _previous_item_entry(
     )
 
 
-def _was_received_by(handover: Entry, holder: bytes, evidence: Shown) -> bool:
+def _was_received_by(handover: Entry, holder: bytes, evidence: EvidenceIndex) -> bool:
     """Return whether the handover's secret shows that `holder` received the goods."""
     commitment_entry = evidence.by_id.get(handover.body.refs[2])
     secret = handover.body.facts[0]
@@ -328,7 +335,7 @@ def evidence_for(
 
 def title_lies(
     entries: Iterable[Entry], person_of: Callable[[bytes], bytes] = bytes
-) -> list[TitleLie]:
+) -> list[FalseOwnershipClaim]:
     """Return the false ownership claims that a set of entries proves.
 
     Adding entries never disproves a result. Missing entries can only hide one.
@@ -337,13 +344,13 @@ def title_lies(
         entries: entries by any authors, in any order, with their signatures already verified.
         person_of: returns the owner of a device key.
     """
-    evidence = Shown(entries, person_of)
-    violations: list[TitleLie] = []
+    evidence = EvidenceIndex(entries, person_of)
+    violations: list[FalseOwnershipClaim] = []
     for entry in evidence.by_id.values():
         if entry.body.type == EntryType.OFFER:
             thing = evidence.thing_in(entry)
             if thing is not None and not evidence.is_same(thing.author, entry.author):
-                violation = TitleLie(
+                violation = FalseOwnershipClaim(
                     (entry.author,), "offers what is another's", (thing.id, entry.id)
                 )
                 violations.append(violation)
@@ -352,7 +359,7 @@ def title_lies(
     return [*violations, *_oversold_items(evidence), *_duplicated_items(evidence)]
 
 
-def _false_origin(thing: Entry, index: Shown) -> Iterator[TitleLie]:
+def _false_origin(thing: Entry, index: EvidenceIndex) -> Iterator[FalseOwnershipClaim]:
     """Yield a violation if the origin that an item entry cites does not support it."""
     origin = index.by_id.get(thing.body.refs[0]) if thing.body.refs else None
     if origin is None:
@@ -360,18 +367,18 @@ def _false_origin(thing: Entry, index: Shown) -> Iterator[TitleLie]:
     accused = (thing.author,)
     if origin.body.type == EntryType.MINT:
         if not index.is_same(origin.author, thing.author):
-            yield TitleLie(accused, "says it was made by another", (origin.id, thing.id))
+            yield FalseOwnershipClaim(accused, "says it was made by another", (origin.id, thing.id))
     elif origin.body.type != EntryType.HANDOVER:
-        yield TitleLie(accused, "names no hand-over", (origin.id, thing.id))
+        yield FalseOwnershipClaim(accused, "names no hand-over", (origin.id, thing.id))
     elif (commitment_entry := index.by_id.get(origin.body.refs[2])) is not None:
         evidence = (commitment_entry.id, origin.id, thing.id)
         if not _was_received_by(origin, thing.author, index):
-            yield TitleLie(accused, "was handed nothing", evidence)
+            yield FalseOwnershipClaim(accused, "was handed nothing", evidence)
         elif thing_amount(thing) > uint_fact(origin, 1):
-            yield TitleLie(accused, "has more than was handed over", evidence)
+            yield FalseOwnershipClaim(accused, "has more than was handed over", evidence)
 
 
-def _oversold_items(index: Shown) -> Iterator[TitleLie]:
+def _oversold_items(index: EvidenceIndex) -> Iterator[FalseOwnershipClaim]:
     """Yield a violation for each owner who handed over more of an item than they owned."""
     transfers_by_item: dict[
         tuple[bytes, bytes, tuple[bytes, ...]], list[tuple[Entry, Entry, Entry]]
@@ -400,11 +407,11 @@ def _oversold_items(index: Shown) -> Iterator[TitleLie]:
                 accused = tuple(
                     dict.fromkeys(handover.author for _, _, handover in transfers[:number])
                 )
-                yield TitleLie(accused, "handed on more than there was", tuple(evidence))
+                yield FalseOwnershipClaim(accused, "handed on more than there was", tuple(evidence))
                 break
 
 
-def _duplicated_items(evidence: Shown) -> Iterator[TitleLie]:
+def _duplicated_items(evidence: EvidenceIndex) -> Iterator[FalseOwnershipClaim]:
     """Yield a violation if two people each claim to be the first owner of the same item."""
     first_claims: dict[bytes, Entry] = {}
     for entry in sorted(evidence.by_id.values(), key=lambda entry: (entry.at_ms, entry.id)):
@@ -413,10 +420,10 @@ def _duplicated_items(evidence: Shown) -> Iterator[TitleLie]:
         first = first_claims.setdefault(thing_id(entry), entry)
         if not evidence.is_same(first.author, entry.author):
             accused = first.author, entry.author
-            yield TitleLie(accused, "one of them has copied it", (first.id, entry.id))
+            yield FalseOwnershipClaim(accused, "one of them has copied it", (first.id, entry.id))
 
 
-def _cites_handover(thing: Entry, evidence: Shown) -> bool:
+def _cites_handover(thing: Entry, evidence: EvidenceIndex) -> bool:
     """Return whether an item entry cites an origin that is not known to be a mint entry."""
     return bool(thing.body.refs) and evidence.get(thing.body.refs[0], EntryType.MINT) is None
 
@@ -447,7 +454,7 @@ class CheckedHistory(NamedTuple):
         serial_is_true: whether the maker issued the serial number, or None if there is no evidence.
     """
 
-    life: Life
+    life: ItemState
     owners: Sequence[Ownership]
     serial_is_true: bool | None
 
@@ -512,16 +519,16 @@ def check(history: ThingHistory) -> CheckedHistory:
     }
     life = None
     merge_indexes = [
-        index for index, step in enumerate(history.steps) if step.event.kind is Happened.MERGED
+        index for index, step in enumerate(history.steps) if step.event.kind is ItemEventKind.MERGED
     ]
     for index, step in enumerate(history.steps):
         # A merge restarts the ownership trace, so earlier owners are not in the evidence.
-        if step.event.kind is Happened.RECEIVED and index > max(merge_indexes, default=-1):
+        if step.event.kind is ItemEventKind.RECEIVED and index > max(merge_indexes, default=-1):
             # The event must cite its handover and follow the head that the giver published.
             came_by = step.event.refs[0] if step.event.refs else b""
             if life is None or heads.pop(came_by, None) != life.head:
                 raise RemoteError(Code.BAD_LINK, "a thing that came by no hand-over")
-        life = live((step,), life)
+        life = replay_item_events((step,), life)
     if life is None or heads:
         raise RemoteError(Code.BAD_LINK, "owners of whom the life says nothing")
     published = thing_id(history.thing), thing_head(history.thing), thing_amount(history.thing)

@@ -221,7 +221,7 @@ class Dealings:
             self._ratings[trade] = dict(stars)
         return True
 
-    def said(self, rater: bytes, rated: bytes) -> dict[bytes, int]:
+    def ratings_between(self, rater: bytes, rated: bytes) -> dict[bytes, int]:
         """Return the stars that `rater` gave `rated`, by trade id."""
         trades = self._of.get(rater, {}).get(rated, {})
         ratings = ((trade, self._ratings.get(trade, {}).get(rater)) for trade in trades)
@@ -232,7 +232,7 @@ class Dealings:
 
         The share is 1000 if there are no such ratings.
         """
-        stars = self.said(rater, rated).values()
+        stars = self.ratings_between(rater, rated).values()
         if not stars:
             return _FULL_REGARD
         # Linear from nothing at one star to everything at four stars.
@@ -242,6 +242,9 @@ class Dealings:
     def partners(self, author: bytes) -> Mapping[bytes, Mapping[bytes, int]]:
         """Return an author's trades as a mapping of partner -> trade id -> proposal time."""
         return self._of.get(author, {})
+
+    # Deprecated alias.
+    said = ratings_between
 
 
 def _both_directions(dealing: Dealing) -> tuple[tuple[bytes, bytes], tuple[bytes, bytes]]:
@@ -377,7 +380,7 @@ def reputation(
     ratings = [
         Rated(partner.author, trade, stars, trust_in(partner.author))
         for partner in partners
-        for trade, stars in sorted(dealings.said(partner.author, author).items())
+        for trade, stars in sorted(dealings.ratings_between(partner.author, author).items())
     ]
     return Reputation(
         author,

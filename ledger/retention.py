@@ -36,7 +36,7 @@ from passby.protocol.trade import OPEN_STATES, TradeState, fold
 #   signatures inside a run.
 
 
-class Dropped(msgspec.Struct, frozen=True):
+class PrunableBlock(msgspec.Struct, frozen=True):
     """A block that may be pruned, with the data that the store needs to delete it.
 
     Attributes:
@@ -57,7 +57,7 @@ class Dropped(msgspec.Struct, frozen=True):
     vouched: int | None
 
 
-def to_drop(reader: SqliteReader, author: bytes, blocks: Iterable[int]) -> Iterator[Dropped]:
+def to_drop(reader: SqliteReader, author: bytes, blocks: Iterable[int]) -> Iterator[PrunableBlock]:
     """Yield those of `blocks` (given by last seq) that are safe to prune.
 
     The caller must delete each block that is yielded.
@@ -92,7 +92,7 @@ def to_drop(reader: SqliteReader, author: bytes, blocks: Iterable[int]) -> Itera
         pruned_blocks.add(last)
         stock_entries = (record.entry for record in records if record.entry.body.stock)
         lots = frozenset(entry.body.stock[0] for entry in stock_entries if carries_stock(entry))
-        yield Dropped(last, root, records, lots, signed, vouched)
+        yield PrunableBlock(last, root, records, lots, signed, vouched)
 
 
 def _checkpoint_mismatch() -> DamagedError:

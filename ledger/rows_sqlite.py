@@ -10,7 +10,7 @@ import msgspec
 from passby.ledger.checkpoint import SignedCheckpoint
 from passby.ledger.fraud_proof import pack_elements
 from passby.ledger.merkle import BLOCK
-from passby.ledger.retention import Dropped
+from passby.ledger.retention import PrunableBlock
 from passby.ledger.schema import CHUNKS, FOLDS, SEQ_BITS, SEQ_MASK, Connection
 from passby.ledger.store_types import ABANDONED, id8, until_ms
 from passby.ledger.verdicts import Evidence, Head
@@ -75,7 +75,7 @@ HEADS: Final = Table(
 )
 
 
-class Folds:
+class DerivedRows:
     """Collects the rows of the derived tables for trades, proposes, requests and vouches.
 
     The expiry time of each offer is written into `last_days`, by place, for `put_stock`.
@@ -127,7 +127,7 @@ def put_stock(
         number_of: returns an author's number in the database.
         lots: the new or changed stock of offers, by (author, seq).
         reserves: the new or changed reservations, by (author, seq).
-        last_days: the expiry time of each new offer by place, as collected by `Folds`.
+        last_days: the expiry time of each new offer by place, as collected by `DerivedRows`.
     """
     rows: list[Any] = []
     for (author, _), lot in lots.items():
@@ -358,7 +358,7 @@ All rows of the other derived tables can be rebuilt.
 """
 
 
-def drop_block(db: Connection, number: int, dropped: Dropped) -> None:
+def drop_block(db: Connection, number: int, dropped: PrunableBlock) -> None:
     """Delete a pruned block's entries but keep its Merkle root, in the open transaction."""
     last = number << SEQ_BITS | dropped.last
     first = last - len(dropped.records) + 1

@@ -333,7 +333,7 @@ def open_writer(path: Path) -> Connection:
         ConfigError: the database is not a ledger, or was written by a later version of passby.
         LocalError: the file cannot be opened, or the disk is full.
     """
-    with faults(path):
+    with translate_errors(path):
         connection = sqlite3.connect(
             private(path),
             isolation_level=None,
@@ -399,7 +399,7 @@ def open_reader(path: Path) -> Connection:
         ConfigError: the database is not a ledger, or its schema is unfinished, too old or too new.
         LocalError: the file does not exist or cannot be opened.
     """
-    with faults(path):
+    with translate_errors(path):
         connection = connect_read_only(path)
         try:
             _check_version(connection, path)
@@ -466,7 +466,7 @@ def open_damaged(path: Path) -> Connection:
     Raises:
         DamagedError, LocalError: SQLite cannot even read the schema.
     """
-    with faults(path):
+    with translate_errors(path):
         connection = connect_read_only(path)
         connection.text_factory = bytes
         try:
@@ -490,7 +490,7 @@ def connect_read_only(path: Path) -> Connection:
 
 def copy_whole(connection: Connection, path: Path) -> None:
     """Write a consistent snapshot of a ledger to a new file, without its witness state."""
-    with faults(path):
+    with translate_errors(path):
         target = sqlite3.connect(private(path), isolation_level=None)
         try:
             connection.backup(target)
@@ -533,7 +533,7 @@ def _check_version(connection: Connection, path: Path) -> None:
 
 
 # Used like a function, but written as a class for speed, since it wraps every statement.
-class faults:  # noqa: N801
+class translate_errors:  # noqa: N801
     """Context manager that converts SQLite errors to passby errors with a cause and a hint."""
 
     __slots__ = ("_path",)

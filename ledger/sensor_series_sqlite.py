@@ -16,7 +16,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from passby.ledger.schema import faults
+from passby.ledger.schema import translate_errors
 from passby.ledger.side_databases import open_private, open_private_reader
 
 MINUTE_S: Final = 60
@@ -105,13 +105,13 @@ class SeriesStore:
 
     def sensors(self) -> dict[str, tuple[int, bytes]]:
         """Return the number and the serialised settings of every sensor, by name."""
-        with faults(self._path):
+        with translate_errors(self._path):
             rows = self._db.execute("SELECT name, number, said FROM sensors ORDER BY number")
             return {name: (number, settings) for name, number, settings in rows}
 
-    def say(self, name: str, said: bytes) -> int:
+    def save_sensor(self, name: str, said: bytes) -> int:
         """Store a sensor's serialised settings, adding the sensor if new. Return its number."""
-        with faults(self._path):
+        with translate_errors(self._path):
             row = self._db.execute(
                 "INSERT INTO sensors (name, said) VALUES (?, ?)"
                 " ON CONFLICT (name) DO UPDATE SET said = excluded.said RETURNING number",
@@ -121,7 +121,7 @@ class SeriesStore:
 
     def forget(self, number: int) -> None:
         """Erase a sensor with all of its readings, aggregates and positions."""
-        with faults(self._path):
+        with translate_errors(self._path):
             self._transact(
                 [
                     ("DELETE FROM readings WHERE sensor = ?", [(number,)]),
@@ -136,7 +136,7 @@ class SeriesStore:
 
         A reading is skipped if its sensor already has one at the same time.
         """
-        with faults(self._path):
+        with translate_errors(self._path):
             self._db.execute("BEGIN IMMEDIATE")
             try:
                 inserted = [reading for reading in readings if self._insert(reading)]
@@ -155,7 +155,7 @@ class SeriesStore:
 
     def last(self, sensor: int, most: int = 1) -> list[KeptReading]:
         """Return a sensor's latest `most` readings, newest first."""
-        with faults(self._path):
+        with translate_errors(self._path):
             rows = self._db.execute(
                 "SELECT * FROM readings WHERE sensor = ? ORDER BY at_ms DESC LIMIT ?",
                 (sensor, most),
@@ -168,7 +168,7 @@ class SeriesStore:
         Distrusted readings of other values are ignored. Returns 0 if there is no reading of `value`
         after the last different one.
         """
-        with faults(self._path):
+        with translate_errors(self._path):
             last_different = self._db.execute(
                 "SELECT at_ms FROM readings WHERE sensor = ? AND value <> ? AND doubt IS NULL"
                 " ORDER BY at_ms DESC LIMIT 1",
@@ -185,7 +185,7 @@ class SeriesStore:
 
         Only spans that start from `from_s` to `to_s` (Unix seconds, inclusive) are returned.
         """
-        with faults(self._path):
+        with translate_errors(self._path):
             rows = self._db.execute(
                 "SELECT at_s, count, low, high, total, last FROM sums"
                 " WHERE span = ? AND sensor = ? AND at_s BETWEEN ? AND ? ORDER BY at_s",
@@ -195,12 +195,12 @@ class SeriesStore:
 
     def add_positions(self, positions: Sequence[KeptPosition]) -> None:
         """Store positions, skipping any for which the sensor already has one at that time."""
-        with faults(self._path):
+        with translate_errors(self._path):
             self._transact([("INSERT OR IGNORE INTO positions VALUES (?, ?, ?, ?)", positions)])
 
     def positions(self, sensor: int) -> list[KeptPosition]:
         """Return the stored positions of a sensor, oldest first."""
-        with faults(self._path):
+        with translate_errors(self._path):
             rows = self._db.execute(
                 "SELECT * FROM positions WHERE sensor = ? ORDER BY at_ms", (sensor,)
             )
@@ -208,7 +208,7 @@ class SeriesStore:
 
     def let_go_positions(self, before_ms: int, sensor: int | None = None) -> None:
         """Erase the positions older than `before_ms`, of one sensor or of all if None."""
-        with faults(self._path):
+        with translate_errors(self._path):
             self._transact(
                 [
                     (
@@ -225,7 +225,7 @@ class SeriesStore:
             before_ms: the cutoff in Unix milliseconds for each span in `SPANS`. The key 0 stands
                 for individual readings.
         """
-        with faults(self._path):
+        with translate_errors(self._path):
             self._transact(
                 ("DELETE FROM readings WHERE at_ms < ?", [(at_ms,)])
                 if span == 0
@@ -239,7 +239,7 @@ class SeriesStore:
         Each round erases the older half of the readings of the sensor that has the most. Aggregates
         and positions are not erased.
         """
-        with faults(self._path):
+        with translate_errors(self._path):
             while self._used_bytes() > most_bytes:
                 row = self._db.execute(
                     "SELECT sensor, count(*) FROM readings GROUP BY sensor ORDER BY 2 DESC LIMIT 1"
@@ -270,6 +270,9 @@ class SeriesStore:
         except BaseException:
             self._db.execute("ROLLBACK")
             raise
+
+    # Deprecated alias.
+    say = save_sensor
 
 
 def _aggregate(readings: Iterable[KeptReading]) -> list[tuple[float, ...]]:

@@ -16,9 +16,9 @@ from passby.ledger.schema import (
     connect,
     connect_read_only,
     damaged,
-    faults,
     later_version,
     pragma_number,
+    translate_errors,
 )
 from passby.protocol.errors import ConfigError, Exit, LocalError
 from passby.protocol.i18n import gettext as _
@@ -37,7 +37,7 @@ def open_private(path: Path | None, tables: Sequence[str], version: int) -> Conn
         ConfigError: the file has a later schema version.
     """
     db_path = path if path is not None else Path(":memory:")
-    with faults(db_path):
+    with translate_errors(db_path):
         if path is not None and path.exists() and not path.stat().st_size:
             raise damaged(path, "it is empty")
         connection = connect(db_path)
@@ -71,7 +71,7 @@ def open_private_reader(path: Path, version: int) -> Connection:
     Raises:
         ConfigError: the file's schema version differs from `version`.
     """
-    with faults(path):
+    with translate_errors(path):
         connection = connect_read_only(path)
         try:
             stored_version = pragma_number(connection, "user_version")
@@ -100,7 +100,7 @@ _PRESERVED_TABLES: Final = ("authors", "entries", "evidence")
 
 def version_of(path: Path) -> int:
     """Return a database's schema version, including changes in its WAL. 0 means new."""
-    with faults(path), closing(connect(path)) as connection:
+    with translate_errors(path), closing(connect(path)) as connection:
         return pragma_number(connection, "user_version")
 
 
@@ -112,7 +112,7 @@ def put_into_one_file(path: Path) -> None:
     Raises:
         LocalError: another process has the database open.
     """
-    with faults(path), closing(connect(path)) as connection:
+    with translate_errors(path), closing(connect(path)) as connection:
         (mode,) = connection.execute("PRAGMA journal_mode=DELETE").fetchone()
     if mode != "delete":
         raise LocalError(
@@ -128,7 +128,7 @@ def rows_held(path: Path) -> list[int]:
     Raises:
         DamagedError: the check found a problem.
     """
-    with faults(path), closing(connect(path)) as connection:
+    with translate_errors(path), closing(connect(path)) as connection:
         (check_result,) = connection.execute("PRAGMA quick_check(1)").fetchone()
         if check_result != "ok":
             raise damaged(path, check_result)
@@ -174,7 +174,7 @@ class ValueStore:
 
     def under(self, name: str) -> Iterable[tuple[bytes, bytes]]:
         """Return the (key, value) pairs in the namespace `name`, in insertion order."""
-        with faults(self._path):
+        with translate_errors(self._path):
             return self._db.execute(
                 "SELECT key, value FROM kept WHERE name = ? ORDER BY place", [name]
             ).fetchall()
@@ -182,7 +182,7 @@ class ValueStore:
     def every(self) -> dict[str, dict[bytes, bytes]]:
         """Return all values by namespace and key, in insertion order."""
         values: dict[str, dict[bytes, bytes]] = {}
-        with faults(self._path):
+        with translate_errors(self._path):
             for name, key, value in self._db.execute(
                 "SELECT name, key, value FROM kept ORDER BY place"
             ):
@@ -191,7 +191,7 @@ class ValueStore:
 
     def write(self, changes: Mapping[Place, bytes | None]) -> None:
         """Atomically write values, deleting those that are None. Durable on return."""
-        with faults(self._path):
+        with translate_errors(self._path):
             self._db.execute("BEGIN IMMEDIATE")
             try:
                 self._db.executemany(

@@ -15,7 +15,7 @@ from typing import Final, NamedTuple, TypeAlias, TypeVar
 import msgspec
 
 from passby.ledger.checkpoint import SignedCheckpoint, merged
-from passby.ledger.device_status import Roots
+from passby.ledger.device_status import RootStatementIndex
 from passby.ledger.limits import SAME_NAME_SHOWN, STATEMENTS_MAX
 from passby.ledger.write_batch import Batch
 from passby.protocol.entry import HASH_BYTES, SALT_BYTES, Entry, Record, payload_hash
@@ -278,7 +278,7 @@ def checkpoint_to_keep(
     return combined if combined != held else None
 
 
-def authors_concerned(batch: Batch, roots: Roots) -> list[bytes]:
+def authors_concerned(batch: Batch, roots: RootStatementIndex) -> list[bytes]:
     """Return the authors whose revocation or fork resolution status a batch may change."""
     affected = {statement.device for statement in batch.statements}
     affected.update(evidence.author for evidence in batch.evidence)
@@ -290,7 +290,7 @@ def authors_concerned(batch: Batch, roots: Roots) -> list[bytes]:
 
 
 def statements_to_drop(
-    carried: Iterable[Statement | None], roots: Roots, is_held: Callable[[bytes], bool]
+    carried: Iterable[Statement | None], roots: RootStatementIndex, is_held: Callable[[bytes], bool]
 ) -> list[Statement]:
     """Select which root statements to delete along with the chains that carried them.
 

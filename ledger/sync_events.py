@@ -13,7 +13,7 @@ from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import PEER_HEADS_MAX, SEQ_MAX, WANTS_PER_FRAME_MAX
 from passby.protocol.sync_messages import (
     Awaits,
-    Copy,
+    EntryCopy,
     Follow,
     Follows,
     Frame,
@@ -23,7 +23,7 @@ from passby.protocol.sync_messages import (
 )
 
 
-class Met(msgspec.Struct, frozen=True):
+class HelloReceived(msgspec.Struct, frozen=True):
     """Event: the peer's HELLO arrived, with its clock (`at_ms`) and the negotiated `features`."""
 
     features: int
@@ -105,7 +105,7 @@ class Copied(msgspec.Struct, frozen=True):
     `last` is true for the final response to the request.
     """
 
-    copy: Copy
+    copy: EntryCopy
     last: bool
 
 
@@ -120,7 +120,7 @@ class Finished(msgspec.Struct, frozen=True):
 
 
 SyncEvent = (
-    Met
+    HelloReceived
     | Introduced
     | CanFetch
     | HeadConflict
@@ -161,7 +161,7 @@ INSTANCE_BYTES = 16
 NO_INSTANCE = bytes(INSTANCE_BYTES)
 
 
-class Heard(msgspec.Struct, frozen=True):
+class ResumeState(msgspec.Struct, frozen=True):
     """Resumption state: the heads that a peer announced in earlier sync sessions."""
 
     instance: bytes

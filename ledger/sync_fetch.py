@@ -21,8 +21,8 @@ from passby.ledger.sync_events import (
     Diverged,
     Ended,
     HeadConflict,
-    Heard,
     Received,
+    ResumeState,
     SyncEvent,
 )
 from passby.ledger.sync_serve import Range
@@ -119,7 +119,7 @@ class Bisection:
 # are replicated anyway.
 
 
-class Proving:
+class ProofExchange:
     """Tracks the misbehaviour proofs sent to and received from the peer in one session.
 
     Args:
@@ -218,7 +218,7 @@ class Proving:
         self._peer_knows_from[author] = min(seq, self._peer_knows_from.get(author, SEQ_MAX))
 
 
-class Asking:
+class RequestTracker:
     """Tracks the peer's heads, our open requests, and the credit used by its responses.
 
     Args:
@@ -233,7 +233,7 @@ class Asking:
         local: Mapping[bytes, LocalHead],
         wanted_to: Callable[[bytes], int],
         events: deque[SyncEvent],
-        proving: Proving,
+        proving: ProofExchange,
     ) -> None:
         self.in_flight = 0
         """Bytes of received records for which the peer has not been granted new credit yet."""
@@ -255,7 +255,7 @@ class Asking:
 
     # --- the peer's heads --------------------------------------------------------------
 
-    def take_hello(self, hello: Hello, before: Heard | None) -> None:
+    def take_hello(self, hello: Hello, before: ResumeState | None) -> None:
         """Handle the peer's HELLO, resuming from `before` if the peer has not restarted since."""
         self._their_instance = hello.instance
         if before is not None and before.instance == hello.instance:
@@ -290,7 +290,7 @@ class Asking:
         if peer_head is not None and peer_head[0] == self._local_seq(author):
             self._compare_head(author, *peer_head)
 
-    def heard(self) -> Heard | None:
+    def heard(self) -> ResumeState | None:
         """Return the resumption state, as `SyncSession.heard` does after the peer's HELLO."""
         if not self._their_number or len(self.their_heads) >= PEER_HEADS_MAX:
             return None
@@ -298,7 +298,7 @@ class Asking:
         lacking = {author: head for author, head in peer_heads.items() if self._lacks(author, head)}
         if len(lacking) > LACKING_MAX:
             return None
-        return Heard(self._their_instance, self._their_number, lacking)
+        return ResumeState(self._their_instance, self._their_number, lacking)
 
     def _lacks(self, author: bytes, peer_head: tuple[int, bytes]) -> bool:
         local_head = self._local.get(author)

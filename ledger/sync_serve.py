@@ -14,7 +14,7 @@ from typing import Final
 import msgspec
 
 from passby.ledger.limits import OUTGOING_MAX
-from passby.ledger.sync_events import HeadChanges, Heard, NamedHeads, Wanted
+from passby.ledger.sync_events import HeadChanges, NamedHeads, ResumeState, Wanted
 from passby.ledger.verdicts import Head
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import (
@@ -75,12 +75,12 @@ class SessionScopes:
 
     # --- our scope ---------------------------------------------------------------------
 
-    def may_go_on(self, heard: Heard | None) -> bool:
+    def may_go_on(self, heard: ResumeState | None) -> bool:
         """Return whether a session can resume from `heard`, which must cover our scope's cells."""
         cells = self._ours.cells if self._ours is not None else None
         return heard is not None and covers(heard.cells, cells)
 
-    def heard(self, heard: Heard | None) -> Heard | None:
+    def heard(self, heard: ResumeState | None) -> ResumeState | None:
         """Return the resumption state with our scope's cells, or None if the scope was widened.
 
         There is no way to know whether the peer saw the wider scope before it sent its change
@@ -141,7 +141,7 @@ class SessionScopes:
         return (
             self.theirs is None
             or (self._ours is not None and author == self._ours.own)
-            or self.theirs.takes_in(author, self._spoken)
+            or self.theirs.includes(author, self._spoken)
         )
 
     def take(self, scope: Scope, held: Mapping[bytes, Head]) -> list[bytes]:
@@ -163,8 +163,8 @@ class SessionScopes:
             author
             for author in candidates
             if author in held
-            and scope.takes_in(author, self._spoken)
-            and not previous.takes_in(author, self._spoken)
+            and scope.includes(author, self._spoken)
+            and not previous.includes(author, self._spoken)
         ]
 
 
@@ -369,7 +369,7 @@ class Serving:
 # immediately. From these, the peer learns which chains it would receive sooner from this node.
 
 
-class HeadsToName:
+class HeadAnnouncer:
     """The queue of local heads to announce to the peer in one session.
 
     Args:

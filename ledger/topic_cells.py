@@ -92,7 +92,7 @@ _AWAITED: Final = Table(
 _RESERVE: Final = EntryType.RESERVE
 
 
-class Speaking:
+class CellActivityWriter:
     """Collects the topic cell activity of one commit's entries and writes it to the database.
 
     Args:

@@ -42,7 +42,6 @@ from passby.ledger.checkpoint import (
     VerifierKey,
     WitnessKey,
     author_of,
-    check_chain,
     check_signed,
     origin_of,
     parse_checkpoint,
@@ -52,6 +51,7 @@ from passby.ledger.checkpoint import (
     read_base64,
     read_decimal,
     read_text,
+    verify_checkpoint,
 )
 from passby.ledger.fraud_proof import Proof, decode_proof, encode_proof, prove_claims
 from passby.ledger.merkle import EMPTY_ROOT, is_consistent
@@ -387,7 +387,7 @@ def parse_newest_answer(data: bytes, question: AskNewest) -> SignedCheckpoint | 
     if isinstance(body, Refuse):
         return body
     signed = parse_checkpoint(body)
-    if check_chain(signed) != question.author or signed.head.size < question.size:
+    if verify_checkpoint(signed) != question.author or signed.head.size < question.size:
         raise RemoteError(Code.BAD_FIELD, "a checkpoint that was not asked for")
     return signed
 

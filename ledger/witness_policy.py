@@ -23,9 +23,9 @@ from passby.ledger.checkpoint import (
     SignedNote,
     VerifierKey,
     chain_key,
-    check_chain,
     cosigned_at,
     parse_vkey,
+    verify_checkpoint,
 )
 from passby.ledger.limits import POLICY_MAX
 from passby.protocol.errors import ConfigError, RemoteError
@@ -102,7 +102,7 @@ def satisfied(
         RemoteError: the checkpoint is not valid for a chain, its author did not sign it, or a known
             witness's cosignature is invalid.
     """
-    check_chain(signed)
+    verify_checkpoint(signed)
     counted: list[str] = []
     for name, key in policy.witnesses.items():
         at_s = cosigned_at(signed.note, key)
@@ -124,7 +124,7 @@ def sifted(signed: SignedCheckpoint, witnesses: Iterable[VerifierKey]) -> Signed
     Raises:
         RemoteError: the checkpoint is not valid for a chain, or its author did not sign it.
     """
-    author = check_chain(signed)
+    author = verify_checkpoint(signed)
     text = signed.note.text
     lines = list(signed.only_by(chain_key(author)).note.signatures)
     for key in witnesses:

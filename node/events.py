@@ -32,7 +32,7 @@ class Events:
     def __init__(self) -> None:
         self._listeners: set[trio.MemorySendChannel[Event]] = set()
 
-    def tell(self, event: Event) -> None:
+    def emit(self, event: Event) -> None:
         """Emit `event` to all current subscribers, and drop any whose buffer is full."""
         for listener in list(self._listeners):
             try:
@@ -62,6 +62,9 @@ class Events:
         send, receive = trio.open_memory_channel[Event](EVENTS_WAITING_MAX)
         self._listeners.add(send)
         return receive
+
+    # Deprecated alias.
+    tell = emit
 
 
 def lot_listed(lot: BookLot) -> Event:

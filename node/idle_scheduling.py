@@ -41,13 +41,13 @@ async def when_idle() -> AsyncIterator[None]:
         yield
 
 
-async def a_piece(work: Callable[[], T]) -> T:
+async def run_when_idle(work: Callable[[], T]) -> T:
     """Call `work` as one time slice once the event loop is idle, and return its result."""
     async with when_idle():
         return work()
 
 
-async def in_pieces(work: Iterable[T]) -> list[T]:
+async def collect_when_idle(work: Iterable[T]) -> list[T]:
     """Consume the iterable `work` in time slices while the loop is idle, and return its items."""
     results: list[T] = []
     iterator = iter(work)

@@ -75,7 +75,7 @@ Total = Annotated[int, Meta(ge=0, le=AMOUNT_MAX)]
 Currency = Annotated[str, Meta(pattern=r"^[A-Z]{3}\Z")]
 
 
-class Order(msgspec.Struct, frozen=True):
+class DeviceRequest(msgspec.Struct, frozen=True):
     """Request to run a local API call on another device of the same user."""
 
     path: Annotated[str, Meta(min_length=1, max_length=200)]
@@ -83,8 +83,8 @@ class Order(msgspec.Struct, frozen=True):
     """Body of the API request, as JSON."""
 
 
-class OrderResult(msgspec.Struct, frozen=True):
-    """API response to an `Order`, a request that was run on another device of the same user.
+class DeviceResponse(msgspec.Struct, frozen=True):
+    """API response to a `DeviceRequest`, which was run on another device of the same user.
 
     `order` is the id of the message that carried the request, `status` is the HTTP status code, and
     `body` is JSON.
@@ -113,8 +113,8 @@ class MessageText(msgspec.Struct, frozen=True, omit_defaults=True):
 
     text: Annotated[str, Meta(min_length=1, max_length=1500)]
     until_ms: Millis | None = None
-    order: Order | None = None
-    outcome: OrderResult | None = None
+    order: DeviceRequest | None = None
+    outcome: DeviceResponse | None = None
     codes: Hash | None = None
     refunded_minor: Total | None = None
     paid_minor: Total | None = None

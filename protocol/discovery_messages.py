@@ -76,7 +76,7 @@ def _supported_addresses(addresses: Sequence[str], max_count: int) -> list[Value
 
 
 @dataclass(frozen=True, slots=True)
-class PeersAsked:
+class PeersRequest:
     """Peer exchange request for the addresses of nodes near an H3 cell, or anywhere if `cell` is 0.
 
     `own` lists the client's own addresses, which the server may pass on to other nodes.
@@ -86,16 +86,16 @@ class PeersAsked:
     own: tuple[str, ...] = ()
 
 
-def encode_peers_asked(asked: PeersAsked) -> bytes:
+def encode_peers_asked(asked: PeersRequest) -> bytes:
     """Encode a peer exchange request."""
     return encode([asked.cell, _supported_addresses(asked.own, EXCHANGE_OWN_MAX)])
 
 
-def parse_peers_asked(packed: bytes) -> PeersAsked:
+def parse_peers_asked(packed: bytes) -> PeersRequest:
     """Parse a peer exchange request, skipping addresses in an unsupported form."""
     match decode(packed, EXCHANGE_MAX):
         case [int(cell), own] if 0 <= cell < 2**64 and not isinstance(cell, bool):
-            return PeersAsked(cell, _parse_addresses(own, EXCHANGE_OWN_MAX))
+            return PeersRequest(cell, _parse_addresses(own, EXCHANGE_OWN_MAX))
         case _:
             raise RemoteError(Code.BAD_FIELD, "no question for peers")
 
@@ -122,7 +122,7 @@ class TableKind(IntEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class TableAsked:
+class DhtRequest:
     """DHT request for a key. `own` lists the addresses at which the client can be dialled."""
 
     kind: TableKind
@@ -131,7 +131,7 @@ class TableAsked:
 
 
 @dataclass(frozen=True, slots=True)
-class TableTold:
+class DhtResponse:
     """DHT response: the addresses of the key's providers, and of nodes close to the key."""
 
     providers: tuple[str, ...]
@@ -157,23 +157,23 @@ def table_distance(peer: str, key: bytes) -> int:
     return int.from_bytes(sha256(peer.encode()).digest(), "big") ^ int.from_bytes(key, "big")
 
 
-def encode_table_asked(asked: TableAsked) -> bytes:
+def encode_table_asked(asked: DhtRequest) -> bytes:
     """Encode a DHT request."""
     return encode([int(asked.kind), asked.key, _supported_addresses(asked.own, EXCHANGE_OWN_MAX)])
 
 
-def parse_table_asked(packed: bytes) -> TableAsked:
+def parse_table_asked(packed: bytes) -> DhtRequest:
     """Parse a DHT request, skipping addresses in an unsupported form."""
     match decode(packed, EXCHANGE_MAX):
         case [int(kind), bytes(key), own] if (
             kind in tuple(TableKind) and not isinstance(kind, bool) and len(key) == KEY_BYTES
         ):
-            return TableAsked(TableKind(kind), key, _parse_addresses(own, EXCHANGE_OWN_MAX))
+            return DhtRequest(TableKind(kind), key, _parse_addresses(own, EXCHANGE_OWN_MAX))
         case _:
             raise RemoteError(Code.BAD_FIELD, "no question to the table")
 
 
-def encode_table_told(told: TableTold) -> bytes:
+def encode_table_told(told: DhtResponse) -> bytes:
     """Encode a DHT response, truncating each list to TABLE_TOLD_MAX addresses."""
     return encode(
         [
@@ -183,11 +183,11 @@ def encode_table_told(told: TableTold) -> bytes:
     )
 
 
-def parse_table_told(packed: bytes) -> TableTold:
+def parse_table_told(packed: bytes) -> DhtResponse:
     """Parse a DHT response, skipping addresses in an unsupported form."""
     match decode(packed, TABLE_ANSWER_MAX):
         case [providers, nodes]:
-            return TableTold(
+            return DhtResponse(
                 _parse_addresses(providers, TABLE_TOLD_MAX), _parse_addresses(nodes, TABLE_TOLD_MAX)
             )
         case _:
@@ -368,7 +368,7 @@ class PeerRecord:
 
 
 @dataclass(frozen=True, slots=True)
-class AddressNews:
+class AddressUpdate:
     """Address update that two peers exchange. Request and response have the same format.
 
     Attributes:
@@ -385,7 +385,7 @@ class AddressNews:
     missed: tuple[str, ...] = ()
 
 
-def encode_address_news(news: AddressNews) -> bytes:
+def encode_address_news(news: AddressUpdate) -> bytes:
     """Encode an address update, truncating each list to its limit."""
     own: list[Value] = [address for address in news.own if owner_in(address) is not None]
     records: list[Value] = [record.raw for record in news.records]
@@ -400,7 +400,7 @@ def encode_address_news(news: AddressNews) -> bytes:
     )
 
 
-def parse_address_news(packed: bytes) -> AddressNews:
+def parse_address_news(packed: bytes) -> AddressUpdate:
     """Parse an address update and verify its peer records.
 
     Addresses in an unsupported form are skipped.
@@ -420,7 +420,7 @@ def parse_address_news(packed: bytes) -> AddressNews:
     if seen_at and not _is_ip(seen_at):
         raise RemoteError(Code.BAD_FIELD, "seen at what is no IP address")
     verified_records = [PeerRecord.parse(_check_record_bytes(raw)) for raw in records]
-    return AddressNews(
+    return AddressUpdate(
         seen_at,
         tuple(text for text in map(_address, own) if owner_in(text) is not None),
         tuple(record for record in verified_records if owner_in(record.address) is not None),

@@ -1,4 +1,4 @@
-"""Stateless gossip validation: `judge` maps (bytes, topic, time) to Accept, Ignore or Reject.
+"""Stateless gossip validation, which maps (bytes, topic, time) to Accept, Ignore or Reject.
 
 Reject penalises the sender, so it is only for messages that every honest node rejects, regardless
 of its state. Ignore is for messages on which honest nodes may disagree, for example because their
@@ -55,7 +55,7 @@ class Reject:
 Judgement = Accept | Ignore | Reject
 
 
-def judge(data: bytes, topic: str, now_ms: int) -> Judgement:
+def validate_gossip(data: bytes, topic: str, now_ms: int) -> Judgement:
     """Validate a gossip message of up to 16 records, without verifying their signatures.
 
     Returns Reject for an invalid message, and Ignore for an unknown topic or a timestamp too far

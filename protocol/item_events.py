@@ -56,7 +56,7 @@ _WORK_PREFIX: Final = b"\x01PL1"
 _Hash = Annotated[bytes, Meta(min_length=HASH_BYTES, max_length=HASH_BYTES)]
 
 
-class Happened(StrEnum):
+class ItemEventKind(StrEnum):
     """Kind of an event in an item's history."""
 
     MADE = "made"
@@ -80,31 +80,31 @@ class Happened(StrEnum):
     DESCRIBED = "described"
 
 
-BEGINNINGS: Final = frozenset({Happened.MADE, Happened.REGISTERED})
+BEGINNINGS: Final = frozenset({ItemEventKind.MADE, ItemEventKind.REGISTERED})
 """Event kinds that start an item's history and cannot occur later in it."""
-ONWARD: Final = frozenset({Happened.RECEIVED, Happened.SPLIT_OFF})
+ONWARD: Final = frozenset({ItemEventKind.RECEIVED, ItemEventKind.SPLIT_OFF})
 """Event kinds that continue an item's history with a new owner or in another container."""
 LEAVING: Final = frozenset(
     {
-        Happened.USED,
-        Happened.WASTED,
-        Happened.RECYCLED,
-        Happened.SPLIT,
-        Happened.MERGED_INTO,
-        Happened.HANDED_ON,
+        ItemEventKind.USED,
+        ItemEventKind.WASTED,
+        ItemEventKind.RECYCLED,
+        ItemEventKind.SPLIT,
+        ItemEventKind.MERGED_INTO,
+        ItemEventKind.HANDED_ON,
     }
 )
 """Event kinds that reduce an item's quantity by the event's amount."""
-DESCRIBING: Final = BEGINNINGS | {Happened.DESCRIBED}
+DESCRIBING: Final = BEGINNINGS | {ItemEventKind.DESCRIBED}
 """Event kinds whose payload is a `Product` description instead of a `Detail`."""
 
 
-class LifeEvent(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
+class ItemEvent(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
     """One event in an item's hash-linked history, in wire order. `detail` is the payload hash."""
 
     prev: _Hash | None
     at_ms: Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
-    kind: Happened
+    kind: ItemEventKind
     amount: Annotated[int, Meta(ge=0, le=AMOUNT_MAX)]
     refs: Annotated[tuple[_Hash, ...], Meta(max_length=4)]
     detail: _Hash
@@ -113,7 +113,7 @@ class LifeEvent(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fie
 class LifeStep(msgspec.Struct, frozen=True):
     """An item event together with its id and, unless withheld, its payload and salt."""
 
-    event: LifeEvent
+    event: ItemEvent
     id: bytes
     salt: bytes | None = None
     payload: bytes | None = None
@@ -132,7 +132,7 @@ class LifeStep(msgspec.Struct, frozen=True):
         return LifeStep(self.event, self.id)
 
 
-class Life(msgspec.Struct, frozen=True, kw_only=True):
+class ItemState(msgspec.Struct, frozen=True, kw_only=True):
     """The current state of an item, computed from the events in its history.
 
     Attributes:
@@ -160,7 +160,7 @@ class Life(msgspec.Struct, frozen=True, kw_only=True):
     is_lost: bool = False
     came_by: bytes | None = None
     is_mixed: bool = False
-    last: Happened
+    last: ItemEventKind
     last_ms: int = 0
 
     @property
@@ -187,7 +187,7 @@ class Life(msgspec.Struct, frozen=True, kw_only=True):
 
 
 _encode: Final = msgspec.msgpack.Encoder().encode
-_decode: Final = msgspec.msgpack.Decoder(LifeEvent).decode
+_decode: Final = msgspec.msgpack.Decoder(ItemEvent).decode
 
 
 def event_id(event: bytes) -> bytes:
@@ -198,7 +198,7 @@ def event_id(event: bytes) -> bytes:
 def next_step(
     prev: bytes | None,
     at_ms: int,
-    kind: Happened,
+    kind: ItemEventKind,
     said: Product | Detail,
     salt: bytes,
     *,
@@ -217,7 +217,7 @@ def next_step(
         refs: the ids of related ledger entries and items.
     """
     payload = encode_detail(said)
-    event = LifeEvent(prev, at_ms, kind, amount, tuple(refs), payload_hash(salt, payload))
+    event = ItemEvent(prev, at_ms, kind, amount, tuple(refs), payload_hash(salt, payload))
     return LifeStep(event, event_id(_encode(event)), salt, payload)
 
 
@@ -241,7 +241,7 @@ def encode_steps(steps: Iterable[LifeStep]) -> bytes:
 def read_steps(data: bytes, most: int = LIFE_STEPS_MAX) -> list[LifeStep]:
     """Parse `data` as at most `most` item events, checking each payload against its hash.
 
-    Does not check the links between events. `live` does that.
+    Does not check the links between events. `replay_item_events` does that.
 
     Raises:
         RemoteError: an event is invalid or truncated, or there are too many.
@@ -274,7 +274,7 @@ def _read_step(raw: bytes, salted_payload: bytes) -> LifeStep:
     return LifeStep(event, event_id(raw), salt, payload)
 
 
-def live(steps: Iterable[LifeStep], life: Life | None = None) -> Life:
+def replay_item_events(steps: Iterable[LifeStep], life: ItemState | None = None) -> ItemState:
     """Replay item events and return the item's state, starting from `life` if it is given.
 
     Raises:
@@ -288,11 +288,11 @@ def live(steps: Iterable[LifeStep], life: Life | None = None) -> Life:
     return life
 
 
-def _begun(step: LifeStep) -> Life:
+def _begun(step: LifeStep) -> ItemState:
     event, payload = step.event, step.said
     if event.prev is not None or event.kind not in BEGINNINGS or event.amount < 1:
         raise RemoteError(Code.OUT_OF_ORDER, "a life without a beginning")
-    return Life(
+    return ItemState(
         thing=step.id,
         head=step.id,
         product=payload if isinstance(payload, Product) else None,
@@ -303,7 +303,7 @@ def _begun(step: LifeStep) -> Life:
     )
 
 
-def _apply_event(life: Life, step: LifeStep) -> Life:
+def _apply_event(life: ItemState, step: LifeStep) -> ItemState:
     event, payload = step.event, step.said
     kind, amount = event.kind, life.amount
     if event.prev != life.head or kind in BEGINNINGS:
@@ -313,13 +313,13 @@ def _apply_event(life: Life, step: LifeStep) -> Life:
         raise RemoteError(Code.OUT_OF_ORDER, "something happened to what is gone")
     item_id, initial_amount = life.thing, life.whole
     if kind in LEAVING or kind in ONWARD:
-        if event.amount > amount or (event.amount == 0 and kind is not Happened.USED):
+        if event.amount > amount or (event.amount == 0 and kind is not ItemEventKind.USED):
             raise RemoteError(Code.BAD_FIELD, "more was taken than there was, or nothing")
         if kind in LEAVING:
             amount -= event.amount
         elif event.amount < amount:
             item_id, initial_amount, amount = step.id, event.amount, event.amount
-    elif kind is Happened.MERGED:
+    elif kind is ItemEventKind.MERGED:
         amount += event.amount
         if event.amount < 1 or amount > AMOUNT_MAX:
             raise RemoteError(Code.BAD_FIELD, "more was put to it than can be counted, or nothing")
@@ -328,11 +328,13 @@ def _apply_event(life: Life, step: LifeStep) -> Life:
         item_id, initial_amount = step.id, amount
     elif event.amount:
         raise RemoteError(Code.BAD_FIELD, "an amount where all of it stays")
-    opened_ms = event.at_ms if kind is Happened.OPENED else None
+    opened_ms = event.at_ms if kind is ItemEventKind.OPENED else None
     # A mixture starts over with its current owner, because no handover delivered that quantity.
-    is_mixed = kind is Happened.MERGED or (life.is_mixed and kind is not Happened.RECEIVED)
-    owners = 1 if kind is Happened.MERGED else life.owners + (kind is Happened.RECEIVED)
-    return Life(
+    is_mixed = kind is ItemEventKind.MERGED or (
+        life.is_mixed and kind is not ItemEventKind.RECEIVED
+    )
+    owners = 1 if kind is ItemEventKind.MERGED else life.owners + (kind is ItemEventKind.RECEIVED)
+    return ItemState(
         thing=item_id,
         head=step.id,
         product=payload if isinstance(payload, Product) else life.product,
@@ -340,8 +342,8 @@ def _apply_event(life: Life, step: LifeStep) -> Life:
         whole=initial_amount,
         owners=owners,
         opened_ms=opened_ms if life.opened_ms is None else life.opened_ms,
-        is_lost=kind is Happened.LOST or (life.is_lost and kind is not Happened.FOUND),
-        came_by=event.refs[0] if kind is Happened.RECEIVED and event.refs else life.came_by,
+        is_lost=kind is ItemEventKind.LOST or (life.is_lost and kind is not ItemEventKind.FOUND),
+        came_by=event.refs[0] if kind is ItemEventKind.RECEIVED and event.refs else life.came_by,
         is_mixed=is_mixed,
         last=kind,
         last_ms=event.at_ms,

@@ -383,7 +383,7 @@ class CountReport(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_f
     homes: Annotated[int, Meta(ge=1, le=COUNT_HOMES_MAX)]
 
 
-class OwnerWords(msgspec.Struct, frozen=True, omit_defaults=True):
+class OwnerMessage(msgspec.Struct, frozen=True, omit_defaults=True):
     """Plaintext of an owner's answer to a maker notice, or of the maker's reply.
 
     Attributes:
@@ -479,7 +479,7 @@ def _parse_count_report(data: bytes) -> CountReport:
     return report
 
 
-def seal_words(words: OwnerWords, reader: bytes, entropy: Callable[[int], bytes]) -> bytes:
+def seal_words(words: OwnerMessage, reader: bytes, entropy: Callable[[int], bytes]) -> bytes:
     """Pad an answer or reply to a fixed length and encrypt it to the box key `reader`.
 
     Raises:
@@ -492,7 +492,7 @@ def seal_words(words: OwnerWords, reader: bytes, entropy: Callable[[int], bytes]
     return seal_bytes(plaintext.ljust(NOTICE_WORDS_MAX, b"\x00"), reader, entropy)
 
 
-def unseal_words(sealed: bytes, keys: Iterable[BoxKey]) -> OwnerWords:
+def unseal_words(sealed: bytes, keys: Iterable[BoxKey]) -> OwnerMessage:
     """Decrypt and parse an answer or reply with the first of `keys` that works.
 
     Raises:
@@ -507,13 +507,13 @@ def unseal_words(sealed: bytes, keys: Iterable[BoxKey]) -> OwnerWords:
     # No penalty: the forwarding peer cannot see the plaintext.
     try:
         return msgspec.convert(
-            decode(plaintext[2 : 2 + length], NOTICE_WORDS_MAX), OwnerWords, strict=True
+            decode(plaintext[2 : 2 + length], NOTICE_WORDS_MAX), OwnerMessage, strict=True
         )
     except (msgspec.ValidationError, RemoteError) as error:
         raise RemoteError(Code.BAD_PAYLOAD, f"sealed words: {error}", penalty=0) from None
 
 
-def sign_words(key: SigningKey, notice: bytes, text: str, box: bytes) -> OwnerWords:
+def sign_words(key: SigningKey, notice: bytes, text: str, box: bytes) -> OwnerMessage:
     """Return an owner's answer to a maker notice, signed with a pseudonymous key.
 
     Args:
@@ -522,10 +522,10 @@ def sign_words(key: SigningKey, notice: bytes, text: str, box: bytes) -> OwnerWo
         text: the message to the maker.
         box: the X25519 key to which the maker should encrypt a reply.
     """
-    return OwnerWords(text, key.public, key.sign(_answer_signing_input(notice, text, box)), box)
+    return OwnerMessage(text, key.public, key.sign(_answer_signing_input(notice, text, box)), box)
 
 
-def are_signed(words: OwnerWords, notice: bytes) -> bool:
+def are_signed(words: OwnerMessage, notice: bytes) -> bool:
     """Return whether an answer to `notice` has a valid signature from its pseudonymous key."""
     if words.key is None or words.signature is None or words.box is None:
         return False

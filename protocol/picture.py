@@ -81,7 +81,7 @@ def _combine_digests(small: bytes, large: bytes) -> bytes:
     return sha256(b"\x08" + small + large).digest()
 
 
-class PictureAsked(NamedTuple):
+class PictureRequest(NamedTuple):
     """Request for the photo with the hash `picture`, which peers may forward `hops` more times."""
 
     picture: bytes
@@ -89,12 +89,12 @@ class PictureAsked(NamedTuple):
     hops: int = 0
 
 
-def encode_picture_asked(asked: PictureAsked) -> bytes:
+def encode_picture_asked(asked: PictureRequest) -> bytes:
     """Encode a request for a photo."""
     return bytes([asked.size, asked.hops]) + asked.picture
 
 
-def parse_picture_asked(data: bytes) -> PictureAsked:
+def parse_picture_asked(data: bytes) -> PictureRequest:
     """Parse a peer's request for a photo.
 
     Raises:
@@ -104,7 +104,7 @@ def parse_picture_asked(data: bytes) -> PictureAsked:
         raise RemoteError(Code.MALFORMED, "no question for a photo")
     if data[1] > PICTURE_HOPS_MAX:
         raise RemoteError(Code.BAD_FIELD, "a question for everybody")
-    return PictureAsked(data[2:], PictureSize(data[0]), data[1])
+    return PictureRequest(data[2:], PictureSize(data[0]), data[1])
 
 
 def encode_answer(jpeg: bytes, other: bytes) -> bytes:

@@ -173,7 +173,9 @@ def _parse_opening(fields: list[Value], root: bytes, device: bytes) -> Opening:
     return Opening(salt, certificate)
 
 
-def counted_seal(statements: Iterable[Statement], root: bytes, device: bytes) -> Revocation | None:
+def effective_revocation(
+    statements: Iterable[Statement], root: bytes, device: bytes
+) -> Revocation | None:
     """Return the effective revocation of `device` by `root`, or None if there is none.
 
     The revocation with the lowest seq applies. The lower entry id breaks a tie, so that every node
@@ -191,7 +193,7 @@ def counted_seal(statements: Iterable[Statement], root: bytes, device: bytes) ->
     )
 
 
-def counted_heal(
+def effective_fork_resolution(
     statements: Iterable[Statement], root: bytes, device: bytes
 ) -> ForkResolution | None:
     """Return the effective fork resolution for `device` by `root`, or None if there is none.

@@ -77,7 +77,7 @@ class Scope(msgspec.Struct, frozen=True):
     cells: frozenset[int] | None
     authors: frozenset[bytes] = frozenset()
 
-    def takes_in(self, author: bytes, spoken: Callable[[bytes], Iterable[int]]) -> bool:
+    def includes(self, author: bytes, spoken: Callable[[bytes], Iterable[int]]) -> bool:
         """Return whether the chain of `author` is in this scope.
 
         `spoken` returns the topic cells in which an author is active.
@@ -85,6 +85,9 @@ class Scope(msgspec.Struct, frozen=True):
         if self.cells is None or author == self.own or author in self.authors:
             return True
         return not self.cells.isdisjoint(spoken(author))
+
+    # Deprecated alias.
+    takes_in = includes
 
 
 def covers(wider: frozenset[int] | None, cells: frozenset[int] | None) -> bool:
@@ -282,7 +285,7 @@ class Ask(msgspec.Struct, frozen=True):
     ids: tuple[bytes, ...]
 
 
-class Copy(msgspec.Struct, frozen=True):
+class EntryCopy(msgspec.Struct, frozen=True):
     """A peer's copy of an entry's signature and payload, sent in response to an `Ask`.
 
     Neither has been verified.
@@ -298,7 +301,7 @@ class Copy(msgspec.Struct, frozen=True):
 class Payloads(msgspec.Struct, frozen=True):
     """Sync response to an `Ask`, with the entries' signatures and payloads in request order."""
 
-    copies: tuple[Copy, ...]
+    copies: tuple[EntryCopy, ...]
 
 
 def pack_statements(statements: Statements) -> bytes:
@@ -339,7 +342,10 @@ def read_payloads(body: bytes) -> Payloads:
     if any(0 < len(carried) <= SALT_BYTES for _, carried in pairs):
         raise RemoteError(Code.MALFORMED, "a salt without a payload")
     return Payloads(
-        tuple(Copy(header[:HASH_BYTES], header[HASH_BYTES:], carried) for header, carried in pairs)
+        tuple(
+            EntryCopy(header[:HASH_BYTES], header[HASH_BYTES:], carried)
+            for header, carried in pairs
+        )
     )
 
 

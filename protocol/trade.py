@@ -31,11 +31,11 @@ from passby.protocol.entry_types import EntryType, Receipted, check_shape
 from passby.protocol.errors import RemoteError
 from passby.protocol.handover_secret import secret_hash
 from passby.protocol.limits import TRADE_STEPS_MAX
-from passby.protocol.trade_parties import (
+from passby.protocol.trade_model import (
     OPEN_STATES,
     TAKER,
+    EntriesByType,
     Leg,
-    Mine,
     Trade,
     TradeFault,
     TradeState,
@@ -109,7 +109,8 @@ def fold(
     `propose` must have passed `check_shape`. `entries` may be in any order and should include the
     proposed offers, because a seller's entries do not count while its offer is missing. Entries
     that are invalid, late, duplicated, malformed or by a non-party are ignored, as are an author's
-    entries after its first TRADE_STEPS_MAX. Proven breaches are listed in the result's `faults`.
+    entries after its first TRADE_STEPS_MAX. Proven breaches are listed in the result's
+    `translate_errors`.
 
     `stands_in(author, party)` returns whether `author` may write receipts on behalf of `party`.
     That is the case for another device of the same person once the party's device is revoked.
@@ -151,8 +152,8 @@ def _has_valid_shape(entry: Entry) -> bool:
     return True
 
 
-def _group_by_type(propose: Entry, entries: Iterable[Entry]) -> Mine:
-    by_type: Mine = {}
+def _group_by_type(propose: Entry, entries: Iterable[Entry]) -> EntriesByType:
+    by_type: EntriesByType = {}
     related = (
         entry
         for entry in entries
@@ -166,7 +167,7 @@ def _group_by_type(propose: Entry, entries: Iterable[Entry]) -> Mine:
     return by_type
 
 
-def _gather(trade: Trade, mine: Mine) -> None:
+def _gather(trade: Trade, mine: EntriesByType) -> None:
     """Assign each party's entries to the trade and its legs, whether or not they are valid."""
     by_taker = (entry for entry in mine.get(EntryType.CONFIRM, ()) if entry.author == trade.taker)
     trade.confirms = list(by_taker)
@@ -244,7 +245,7 @@ def _count_commits(trade: Trade) -> None:
             leg.commit = first
 
 
-def _count_handovers(trade: Trade, mine: Mine) -> None:
+def _count_handovers(trade: Trade, mine: EntriesByType) -> None:
     """Record the handovers and returns that reveal the receiver's secret for their giver.
 
     The secret alone proves the transfer, so commits and deadlines are not checked. It may match any
@@ -302,7 +303,7 @@ def _reveals_secret(
 
 def _count_receipts(
     trade: Trade,
-    by_type: Mine,
+    by_type: EntriesByType,
     entries_by_id: dict[bytes, Entry],
     stands_in: Callable[[bytes, bytes], bool],
 ) -> None:

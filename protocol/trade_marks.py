@@ -15,13 +15,7 @@ from collections.abc import Iterator, Mapping
 from enum import StrEnum
 from typing import NamedTuple
 
-from passby.protocol.trade_parties import (
-    TAKER,
-    Leg,
-    Trade,
-    TradeState,
-    uint_fact,
-)
+from passby.protocol.trade_model import TAKER, Leg, Trade, TradeState, uint_fact
 
 
 class MarkKind(StrEnum):

@@ -5,9 +5,9 @@ on them. A node writes automatic steps without asking, because they follow from 
 already agreed to.
 
 A party never commits a breach if it writes only the steps that `turns` returns for the timestamp
-that the entry will have. Until goods move, it can also openly call off the trade (`ways_back`). The
-node must track one fact itself: once it has revealed a handover secret, it has the goods, even if
-the giver's handover entry has not arrived yet.
+that the entry will have. Until goods move, it can also openly call off the trade
+(`call_off_steps`). The node must track one fact itself: once it has revealed a handover secret, it
+has the goods, even if the giver's handover entry has not arrived yet.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 
 from passby.protocol.entry_types import EntryType
 from passby.protocol.i18n import gettext as _
-from passby.protocol.trade_parties import (
+from passby.protocol.trade_model import (
     OPEN_STATES,
     TAKER,
     Leg,
@@ -48,7 +48,8 @@ class Step(NamedTuple):
 def turns(trade: Trade, now_ms: int) -> list[Step]:
     """Return the steps that the parties may take in the trade at `now_ms` without a breach.
 
-    `trade` must have been computed for the same time. Call-offs are not included (see `ways_back`).
+    `trade` must have been computed for the same time. Call-offs are not included (see
+    `call_off_steps`).
     """
     steps: list[Step] = []
     state = trade.state
@@ -181,7 +182,7 @@ def _release_steps(trade: Trade, leg: Leg, now_ms: int) -> Iterator[Step]:
         yield Step(leg.lister, EntryType.RELEASE, leg.number, None, automatic=automatic)
 
 
-def ways_back(trade: Trade, party: bytes, now_ms: int) -> list[Step]:
+def call_off_steps(trade: Trade, party: bytes, now_ms: int) -> list[Step]:
     """Return the steps with which `party` can openly call off a trade that it has committed to.
 
     Each cites `call_off_tag` as its only cause, and so leaves a public mark instead of a breach.

@@ -168,7 +168,7 @@ def test_the_command_line_starts_without_the_heavy_packages(home: str) -> None:
 def test_the_help_says_of_commands_what_they_say_and_imports_none(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    assert "passby.node.cli.options" not in imported_by("--help")
+    assert "passby.node.cli.option_parsers" not in imported_by("--help")
     assert cli.run(["--help"]) == 0
     said = " ".join(capsys.readouterr().out.split())
     for name in (name for names in cli.DAILY.values() for name in names):

@@ -11,13 +11,13 @@ from passby.geo.categories import SEPARATOR
 from passby.geo.lexicon.name_index import (
     LANGUAGES,
     UNWRITTEN,
-    ListedWays,
+    NameIndex,
     ThingLine,
     read_lines,
     slug,
 )
-from passby.geo.lexicon.stemming import edits, stem, words
-from passby.geo.lexicon.title_matcher import Adverts, Found
+from passby.geo.lexicon.stemming import edit_distance, stem, words
+from passby.geo.lexicon.title_matcher import Found, TitleMatcher
 
 NAME_LETTERS_READ: Final = 200
 """Maximum number of characters of a name that are classified.
@@ -80,7 +80,7 @@ class Meaning(NamedTuple):
     """The confidence in the product, or in the category if there is no product, from 0 to 1."""
 
 
-class ThingNames:
+class Lexicon:
     """A product lexicon that classifies and compares listing names.
 
     Args:
@@ -89,7 +89,7 @@ class ThingNames:
             that category.
     """
 
-    def __init__(self, readers: tuple[Adverts, ...], whole: dict[str, str]) -> None:
+    def __init__(self, readers: tuple[TitleMatcher, ...], whole: dict[str, str]) -> None:
         self._readers = readers
         self._category_by_phrase = whole
         self._classify = lru_cache(maxsize=NAMES_REMEMBERED)(self._classify_uncached)
@@ -138,7 +138,7 @@ class ThingNames:
             return max(product_score, fallback_score)
         return max(product_score, fallback_score, spelling_score)
 
-    def with_lines(self, lines: Sequence[ThingLine]) -> ThingNames:
+    def with_lines(self, lines: Sequence[ThingLine]) -> Lexicon:
         """Return this lexicon extended with `lines`, which take priority for names in both.
 
         A line with the same category and first name as an existing product adds names to that
@@ -147,10 +147,10 @@ class ThingNames:
         if not lines:
             return self
         text = "\n".join(" | ".join(map(", ".join, line.ways)) for line in lines)
-        custom_reader = Adverts(
-            ListedWays([line.thing for line in lines], text), self._readers[-1].beside
+        custom_reader = TitleMatcher(
+            NameIndex([line.thing for line in lines], text), self._readers[-1].beside
         )
-        return ThingNames((custom_reader, *self._readers), self._category_by_phrase)
+        return Lexicon((custom_reader, *self._readers), self._category_by_phrase)
 
     def _classify_uncached(self, name: str) -> Found:
         if category := self.whole_category(name):
@@ -196,7 +196,7 @@ def _category_phrase_key(name: str) -> str:
 
 def _spelling_similarity(first: str, second: str) -> float:
     size = max(len(first), len(second))
-    return max(0.0, 1 - edits(first, second) / size) if size else 0.0
+    return max(0.0, 1 - edit_distance(first, second) / size) if size else 0.0
 
 
 _FOLDER: Final = files("passby.geo.lexicon")
@@ -245,7 +245,7 @@ def whole_lines() -> list[ThingLine]:
 
 
 @cache
-def shipped_names() -> ThingNames:
+def shipped_names() -> Lexicon:
     """Return the built-in product lexicon, which is loaded on first use and then cached."""
     things: list[str] = []
     texts = []
@@ -265,8 +265,8 @@ def shipped_names() -> ThingNames:
             _category_phrase_key(way): category for ways in line.ways for way in ways
         }
     filler_words = frozenset(word for line in _read_table("adverts") for word in line)
-    listed = ListedWays(things, "\n".join(texts), alike_things())
-    return ThingNames((Adverts(listed, filler_words, _read_table("makers")),), category_by_phrase)
+    listed = NameIndex(things, "\n".join(texts), alike_things())
+    return Lexicon((TitleMatcher(listed, filler_words, _read_table("makers")),), category_by_phrase)
 
 
 # Display names of products and categories in each language.

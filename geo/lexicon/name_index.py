@@ -14,7 +14,7 @@ import numpy as np
 
 from passby.geo.categories import parse_category
 from passby.geo.lexicon.packed_strings import PackedWords, WordNumbers
-from passby.geo.lexicon.stemming import NearNames, Spelt
+from passby.geo.lexicon.stemming import NearNames, StemmedNames
 from passby.geo.limits import WAY_LENGTH_MAX
 from passby.protocol.errors import UsageError
 
@@ -144,7 +144,7 @@ In each of them, the other product's name must be the head of this product's nam
 class Owner(NamedTuple):
     """A product that has a looked-up name, with the confidence and the language of the match.
 
-    `thing` is an index into `ListedWays.things`, and `language` an index into `LANGUAGES`.
+    `thing` is an index into `NameIndex.things`, and `language` an index into `LANGUAGES`.
     """
 
     thing: int
@@ -152,7 +152,7 @@ class Owner(NamedTuple):
     language: int
 
 
-class ListedWays:
+class NameIndex:
     """A compact index of a lexicon's products by their stemmed names.
 
     Args:
@@ -186,7 +186,7 @@ class ListedWays:
         )
         self._position = (numbers - np.searchsorted(cells, cells)).astype(np.int16)
 
-        spelt = Spelt.of(text.replace("|", "\n").replace(",", "\n"))
+        spelt = StemmedNames.of(text.replace("|", "\n").replace(",", "\n"))
         self._names = spelt.stems
         breaks = np.flatnonzero(np.frombuffer(spelt.stems.encode(), np.uint8) == ord("\n"))
         self._name_ends = np.append(breaks, len(spelt.stems)).astype(np.int32)

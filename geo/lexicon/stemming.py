@@ -5,8 +5,8 @@ plural endings. Listings do not declare their language, so the endings of Englis
 French and Spanish are all stripped at once. A stem is therefore only a comparison key, not a real
 word.
 
-`stem` handles one word. `Spelt.of` applies the same rules to a whole lexicon with NumPy, because a
-lexicon has a hundred thousand words. `NearNames` and `edits` find misspelt names.
+`stem` handles one word. `StemmedNames.of` applies the same rules to a whole lexicon with NumPy,
+because a lexicon has a hundred thousand words. `NearNames` and `edit_distance` find misspelt names.
 """
 
 from __future__ import annotations
@@ -141,7 +141,7 @@ _STOP_WORDS_PACKED: Final = [
 ]
 
 
-class Spelt(NamedTuple):
+class StemmedNames(NamedTuple):
     """A normalised list of names, in stemmed and unstemmed form.
 
     Both strings have one name per line, with words separated by spaces and stop words removed.
@@ -152,7 +152,7 @@ class Spelt(NamedTuple):
     """The unstemmed names, in lower case and with their accents."""
 
     @classmethod
-    def of(cls, text: str) -> Spelt:
+    def of(cls, text: str) -> StemmedNames:
         """Normalise and stem `text`, which has one name per line in the Latin alphabet."""
         raw = np.frombuffer(f"\n{_lower(text)}\n".encode("latin-1", "replace"), np.uint8)
         letters = _PLAIN[raw]
@@ -265,7 +265,7 @@ def _trigrams(text: str) -> tuple[NDArray[np.uint16], NDArray[np.int32]]:
     return trigrams[within], lines[within]
 
 
-def edits(one: str, other: str) -> int:
+def edit_distance(one: str, other: str) -> int:
     """Return the edit distance between two strings.
 
     An insertion, a deletion, a substitution and a swap of two adjacent letters each count as one

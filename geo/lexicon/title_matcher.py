@@ -16,8 +16,8 @@ from typing import Final, NamedTuple, Protocol
 
 import numpy as np
 
-from passby.geo.lexicon.name_index import ROMANCE, UNWRITTEN, ListedWays
-from passby.geo.lexicon.stemming import edits, stem, without_accents, words
+from passby.geo.lexicon.name_index import ROMANCE, UNWRITTEN, NameIndex
+from passby.geo.lexicon.stemming import edit_distance, stem, without_accents, words
 
 # Brands imply products: "Victorinox with 12 blades" and "Victorinox knife" are both pocket knives.
 
@@ -55,7 +55,7 @@ class AdvertWord(Protocol):
 class Made(NamedTuple):
     """The product that a brand name in a listing title implies, with a confidence (`sure`).
 
-    `thing` is the product's index in `ListedWays.things`.
+    `thing` is the product's index in `NameIndex.things`.
     """
 
     thing: int
@@ -75,7 +75,7 @@ class Makers:
         listed: the lexicon index that contains these products.
     """
 
-    def __init__(self, makes: Iterable[Sequence[str]], listed: ListedWays) -> None:
+    def __init__(self, makes: Iterable[Sequence[str]], listed: NameIndex) -> None:
         number_of = {thing: index for index, thing in enumerate(listed.things)}
         self._listed = listed
         self._products_by_brand = {
@@ -254,7 +254,7 @@ class Found(NamedTuple):
     """The confidence in `category`, from 0 to 1."""
 
 
-class Adverts:
+class TitleMatcher:
     """A matcher that finds the products of one lexicon in free-form listing titles.
 
     Args:
@@ -266,7 +266,7 @@ class Adverts:
 
     def __init__(
         self,
-        listed: ListedWays,
+        listed: NameIndex,
         beside: frozenset[str],
         makes: Iterable[Sequence[str]] = (),
     ) -> None:
@@ -546,7 +546,7 @@ def _spelling_confidence(first: str, second: str) -> float:
     Identical names score about 1, and very different names score 0 or less.
     """
     size = max(len(first), len(second))
-    typos = edits(first, second)
+    typos = edit_distance(first, second)
     confidence = 1 - typos / size - _EXTRA_TYPO_PENALTY * max(0, typos - 1)
     if first[:1] != second[:1]:
         confidence -= 0.1

@@ -490,7 +490,7 @@ def _spellings(text: str) -> list[str]:
 def _find_misspelt(text: str, around: _Origin) -> list[Place]:
     """Return the places whose name differs from `text` by one or two typos."""
     # Imported lazily, because NumPy is slow to import and most queries have no typos.
-    from passby.geo.lexicon.stemming import NearNames, edits
+    from passby.geo.lexicon.stemming import NearNames, edit_distance
 
     key = fold(text).replace(" ", "")
     if not key.isascii() or len(key) < _ONE_TYPO_LENGTH_MIN:
@@ -500,7 +500,7 @@ def _find_misspelt(text: str, around: _Origin) -> list[Place]:
         for number, name in place_table.usual_names():
             lines.setdefault(name, []).append((place_table, number))
     candidates = [
-        (edits(key, name), name)
+        (edit_distance(key, name), name)
         for name in NearNames(list(lines)).search(key, _FUZZY_CANDIDATES_MAX)
     ]
     fewest_typos = min(candidates, default=(len(key), ""))[0]
@@ -517,7 +517,7 @@ def _find_misspelt(text: str, around: _Origin) -> list[Place]:
 # --- Disambiguation ----------------------------------------------------------------------
 
 
-def told_apart(places: Sequence[Place]) -> list[str]:
+def disambiguate(places: Sequence[Place]) -> list[str]:
     """Return a search text for each of `places` that distinguishes it from the others."""
     return [_disambiguate(place, places) for place in places]
 

@@ -12,7 +12,7 @@ from msgspec import Meta
 from starlette.responses import Response
 
 from passby.geo.book_lots import Side
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.node.api.context import RunningApiComponent, RunningNode
 from passby.node.api.routing import ApiComponent
 from passby.node.api.trade_json import shown_trade
@@ -21,12 +21,12 @@ from passby.node.home.browser_sessions import BrowserSession, Scope
 from passby.node.home.config import KEYS, read_settings, typed_value, with_value
 from passby.node.home.data_directory import Home
 from passby.node.home.named_places import Landmark, OwnPlaces, home_cell
-from passby.node.home.pending_phrase import UnwrittenWords
-from passby.node.market.lost_device_listings import LeftLot, left_behind, list_again
+from passby.node.home.pending_phrase import StoredRecoveryPhrase
+from passby.node.market.lost_device_listings import OrphanedListing, left_behind, list_again
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.storage.chains import CALL
-from passby.node.sync.rollback_check import ReadingOnly
+from passby.node.sync.rollback_check import ReadOnlyMode
 from passby.protocol.errors import LocalError, RefusedError, RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import Certificate
@@ -82,13 +82,13 @@ def _landmark_json(landmark: Landmark) -> Json:
 _ShortText = Annotated[str, Meta(max_length=40)]
 
 
-class OwnHomeApi(RunningApiComponent):
+class AdminApi(RunningApiComponent):
     """Routes for the node's settings, devices, browser sessions, recovery phrase and backup."""
 
     def __init__(self, running: RunningNode) -> None:
         super().__init__(running)
         self._home = Home(running.home)
-        self._stored_phrase = UnwrittenWords(self._home.unwritten_path)
+        self._stored_phrase = StoredRecoveryPhrase(self._home.unwritten_path)
 
     @route("GET /v1/settings")
     def settings(self) -> Json:
@@ -162,7 +162,7 @@ class OwnHomeApi(RunningApiComponent):
         Returns the revoked session.
         """
         session = self._running.passes.find(id)
-        self._running.passes.take_back(id)
+        self._running.passes.revoke(id)
         return shown_pass(session)
 
     @route("GET /v1/words")
@@ -196,7 +196,7 @@ class OwnHomeApi(RunningApiComponent):
         """
         data = await self._running.daily_backup.copy()
         self._running.copied.write(self._node.clock())
-        self._node.events.tell({"kind": "backup"})
+        self._node.events.emit({"kind": "backup"})
         return Response(data, media_type="application/octet-stream")
 
 
@@ -220,7 +220,7 @@ class LostDeviceApi(ApiComponent):
     """
 
     def __init__(
-        self, participant: Participant, reading_only: ReadingOnly, offers_max: int = 0
+        self, participant: Participant, reading_only: ReadOnlyMode, offers_max: int = 0
     ) -> None:
         super().__init__(participant)
         self._offers_max = offers_max
@@ -267,7 +267,9 @@ class LostDeviceApi(ApiComponent):
             "entries": node.chains.head_seq(key),
             "newest": any(replication.synced_peers.values()) and not replication.is_behind(key),
             "lots": [self._lot_json(lot) for lot in self._left(key)],
-            "trades": [shown_trade(node, trade) for trade in node.agreed_anew.left(key)],
+            "trades": [
+                shown_trade(node, trade) for trade in node.agreed_anew.unfinished_trades(key)
+            ],
         }
 
     @route("POST /v1/devices/{id}/take-over")
@@ -287,7 +289,7 @@ class LostDeviceApi(ApiComponent):
                 "This device may still sell what it has on offer.",
                 _("If it is lost: `passby device take-over {key}`", key=key.hex()[:12]),
             )
-        trades, orphaned_lots = node.agreed_anew.left(key), self._left(key)
+        trades, orphaned_lots = node.agreed_anew.unfinished_trades(key), self._left(key)
         reserved = node.agreed_anew.promised(trades, key)
         if self._offers_max:
             # Prefer listings that are reserved for a buyer, then the newest.
@@ -326,11 +328,11 @@ class LostDeviceApi(ApiComponent):
             ],
         }
 
-    def _left(self, key: bytes) -> list[LeftLot]:
+    def _left(self, key: bytes) -> list[OrphanedListing]:
         node = self._node
         return left_behind(node.chains, key, node.circle.own, node.clock())
 
-    def _lot_json(self, lot: LeftLot) -> Json:
+    def _lot_json(self, lot: OrphanedListing) -> Json:
         payload = said_in(lot.record)
         return {
             "id": self._node.own_offers.first(lot.record.entry.id).hex(),

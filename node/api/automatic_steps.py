@@ -25,7 +25,7 @@ This allows for one round trip in which both entries are written to disk.
 _AUTOMATIC_TYPES: Final = (EntryType.CONFIRM, EntryType.COMMIT)
 
 
-class NodesAgree:
+class ConfirmationWaiter:
     """Waits for the `confirm` and `commit` entries that nodes write automatically in a trade."""
 
     def __init__(self, participant: Participant) -> None:

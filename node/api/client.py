@@ -43,7 +43,7 @@ After this time, an identical request gets a new idempotency key and is carried 
 """
 
 
-class Unanswered:
+class PendingRequestKey:
     """Persists the idempotency key of the last request that got no response.
 
     Args:
@@ -132,7 +132,7 @@ class Client:
         self._home = home
         self._how_to_start = how_to_start
         self._command_line = typed
-        self._unanswered = Unanswered(home.unanswered_path)
+        self._unanswered = PendingRequestKey(home.unanswered_path)
 
     def call(
         self,

@@ -13,7 +13,7 @@ from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.home.config import Config
 from passby.node.home.crash_log import DaemonRuns
 from passby.node.home.data_directory import Home
-from passby.node.i18n.catalogue import HomeLanguage
+from passby.node.i18n.catalogue import SwitchableCatalogue
 from passby.node.messages.backup_host import BackupStore
 from passby.node.messages.daily_backup import DailyBackup
 from passby.node.network.interface import RelayUse
@@ -21,7 +21,7 @@ from passby.node.notifications.notice_store import NoticeStore
 from passby.node.notifications.notifier import Notifier
 from passby.node.participant import Participant
 from passby.node.pictures.exchange import Pictures
-from passby.node.sync.rollback_check import ReadingOnly
+from passby.node.sync.rollback_check import ReadOnlyMode
 from passby.protocol.errors import LocalError
 
 
@@ -46,7 +46,7 @@ class RunningNode:
     """
     runs: DaemonRuns
     """Record of how the daemon's recent runs ended, including crashes."""
-    reading_only: ReadingOnly
+    reading_only: ReadOnlyMode
     """Lifts the read-only mode that a device enters when its data directory was copied or moved."""
     daily_backup: DailyBackup
     """Uploads an encrypted backup of this device to other nodes once a day."""
@@ -84,7 +84,7 @@ class RunningNode:
         """When the user last exported a backup, in Unix milliseconds, or 0 if never."""
         self.settings = self.config()
         """Cached settings for frequent readers. `heed_settings` refreshes the cache."""
-        self.spoken = HomeLanguage(self.settings.language)
+        self.spoken = SwitchableCatalogue(self.settings.language)
         """The node's configured language. Updated in place when the setting changes."""
         self.on_settings: list[Callable[[Config], None]] = []
         """Callbacks that receive the new settings after each change."""

@@ -69,7 +69,7 @@ def signed_by_lister(ability: _F) -> _F:
     return cast("_F", answered)
 
 
-async def taken_elsewhere(
+async def forward_trade_step(
     node: Participant, id: str, step: str, body: object, code: str | None
 ) -> bool:
     """Forward a trade step if the party to the trade is another of the user's devices.

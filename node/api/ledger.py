@@ -11,11 +11,11 @@ from starlette.responses import Response, StreamingResponse
 
 from passby.geo.book_lots import Side
 from passby.ledger.entry_drafts import Draft
-from passby.ledger.lot_views import CountFault, LotCount, LotCounted, said_in
+from passby.ledger.open_lots import CountFault, LotCount, LotCounted, said_in
 from passby.node.api.context import RunningApiComponent
 from passby.node.api.routing import ApiComponent
 from passby.node.feature import route
-from passby.node.parsing.json_value import Json, plain
+from passby.node.parsing.json_value import Json, to_jsonable
 from passby.node.participant import Participant
 from passby.node.storage.chains import Chains
 from passby.node.storage.prune import DAY_MS, checked_keep_ms, plain_freed
@@ -87,7 +87,7 @@ class LedgerApi(RunningApiComponent):
         if isinstance(parsed, ForkResolution):
             await self._node.replication.heals.publish(parsed)
         draft = Draft(EntryType.STATEMENT, payload=encode_payload(Stated(parsed.raw)))
-        (record,) = await self._node.say([draft])
+        (record,) = await self._node.append_drafts([draft])
         return {"entry": record.entry.id.hex(), "seq": record.entry.seq}
 
     @route("POST /v1/ledger/prune")
@@ -174,8 +174,8 @@ class LedgerApi(RunningApiComponent):
             "type_name": type_name(record.entry),
             "refs": [ref.hex() for ref in body.refs],
             "stock": list(body.stock),
-            "facts": plain(list(body.facts)),
-            "payload": plain(_decode_payload(record)),
+            "facts": to_jsonable(list(body.facts)),
+            "payload": to_jsonable(_decode_payload(record)),
             "payload_state": self._payload_state(record),
         }
 

@@ -15,7 +15,7 @@ import msgspec
 from msgspec import Meta
 from starlette.responses import Response
 
-from passby.geo.book_lots import BookLot, Side, in_book
+from passby.geo.book_lots import BookLot, Side, to_book_lot
 from passby.geo.cells import (
     Coarsened,
     cell_text,
@@ -27,7 +27,7 @@ from passby.geo.cells import (
 from passby.geo.match import Match
 from passby.geo.places.reverse_geocode import place_near
 from passby.ledger.entry_drafts import Draft
-from passby.ledger.lot_views import open_lot, said_in
+from passby.ledger.open_lots import open_lot, said_in
 from passby.ledger.write_batch import ImportStep, NoteChanges
 from passby.node.api.context import RunningApiComponent
 from passby.node.api.device_forwarding import signed_by_lister
@@ -35,7 +35,7 @@ from passby.node.api.ledger import find_lot
 from passby.node.api.paused_offers import resting_offers
 from passby.node.api.routing import ApiComponent, whole_body
 from passby.node.feature import route
-from passby.node.idle_scheduling import a_piece, in_pieces
+from passby.node.idle_scheduling import collect_when_idle, run_when_idle
 from passby.node.market.ended_listings import ended
 from passby.node.market.limits import API_LOTS_MAX, FILES_FOLLOWED_MAX
 from passby.node.market.listing import (
@@ -168,7 +168,7 @@ class LotsApi(ApiComponent):
         if len(lots) > 1:
             names = [lot.get("name") for lot in lots]
             await self._node.chains.read(lambda _: self._node.market.meanings.read_ahead(names))
-        results = await in_pieces(map(prepare, lots))
+        results = await collect_when_idle(map(prepare, lots))
         if is_dry:
             return {"results": results}
 
@@ -177,7 +177,7 @@ class LotsApi(ApiComponent):
             return NoteChanges(run=run, steps=steps if run else ())
 
         drafts = [draft for draft, _, _ in pending]
-        records = await self._node.say(drafts, note) if drafts else []
+        records = await self._node.append_drafts(drafts, note) if drafts else []
         for record, (__, lot_result, lowest) in zip(records, pending, strict=True):
             lot_result.update(id=record.entry.id.hex(), seq=record.entry.seq)
             if lowest is not None:
@@ -231,7 +231,7 @@ class LotsApi(ApiComponent):
         sides = (
             tuple(Side) if side is None else (Side.REQUEST if side == "request" else Side.OFFER,)
         )
-        cells = await a_piece(lambda: self._node.market.on_map(resolution, *sides))
+        cells = await run_when_idle(lambda: self._node.market.on_map(resolution, *sides))
         return {
             "home": cell_text(self._node.market.home),
             "resolution": resolution,
@@ -354,10 +354,12 @@ class LotsApi(ApiComponent):
         if text or category:
             await market.know_names()
         if not text:
-            matches = await a_piece(partial(market.near, book_side, newest=newest, **filters))
+            matches = await run_when_idle(partial(market.near, book_side, newest=newest, **filters))
         else:
             matches = await market.search(book_side, text, **filters)
-        lots = await in_pieces(self._lots_json.lot(lot) for lot, _distance_m in matches[skip:])
+        lots = await collect_when_idle(
+            self._lots_json.lot(lot) for lot, _distance_m in matches[skip:]
+        )
         response: Json = {"lots": lots}
         if own and book_side is Side.OFFER:
             own_offers = self._node.own_offers
@@ -366,7 +368,7 @@ class LotsApi(ApiComponent):
                 self._own_lot_json(lot) for lot in own_offers.paused_ahead()
             ]
         elif not lots and not skip and book_side is Side.OFFER:
-            response["resting"] = await a_piece(partial(resting_offers, self._node, text))
+            response["resting"] = await run_when_idle(partial(resting_offers, self._node, text))
         return response
 
     @route("GET /v1/ended")
@@ -395,10 +397,10 @@ class LotsApi(ApiComponent):
         """
         market = self._node.market
         lot_id = None if lot is None else self._find_lot_id(lot)
-        competing = await in_pieces(market.rivals(lot_id))
-        suggested = await a_piece(lambda: shared_out(competing))
-        best = best_matches(await in_pieces(market.each_matches(lot_id, limit)), limit)
-        matches_json = await in_pieces(map(self._lots_json.match, best))
+        competing = await collect_when_idle(market.rivals(lot_id))
+        suggested = await run_when_idle(lambda: shared_out(competing))
+        best = best_matches(await collect_when_idle(market.each_matches(lot_id, limit)), limit)
+        matches_json = await collect_when_idle(map(self._lots_json.match, best))
         pairs = [(match.offer.id, match.request.id) for match in best]
         return {
             "matches": [
@@ -411,9 +413,9 @@ class LotsApi(ApiComponent):
     @route("GET /v1/swaps")
     async def swaps(self, limit: int = 20) -> Json:
         """Return the nearest possible swaps between the user's offers and other people's."""
-        candidates = await in_pieces(each_swaps(self._node.chains, self._node.market))
+        candidates = await collect_when_idle(each_swaps(self._node.chains, self._node.market))
         return {
-            "swaps": await in_pieces(
+            "swaps": await collect_when_idle(
                 {
                     "own": self._lots_json.lot(swap.own),
                     "other": self._lots_json.lot(swap.other),
@@ -531,7 +533,7 @@ def resting_lot(node: Participant, lot_id: bytes) -> BookLot | None:
     lot = open_lot(record, stock)
     if lot is None:
         return None
-    return in_book(lot.id, lot.author, lot.at_ms, lot.until_ms, lot.remaining, lot.offer)
+    return to_book_lot(lot.id, lot.author, lot.at_ms, lot.until_ms, lot.remaining, lot.offer)
 
 
 _PICTURE_ID: Final = re.compile(f"[0-9a-f]{{{2 * HASH_BYTES}}}(?:[0-9a-f]{{{2 * SKETCH_BYTES}}})?")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from passby.geo.lexicon.classify import SURE
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.node.api.ledger import find_lot
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S
 from passby.node.api.routing import ApiComponent
@@ -15,7 +15,7 @@ from passby.node.market.listing import ListingWindow
 from passby.node.messages.message_store import StoredMessage, is_between_devices
 from passby.node.notifications.notice_store import NoticeStore
 from passby.node.parsing.bank_transfer import epc_code
-from passby.node.parsing.json_value import Json, Latitude, Longitude, plain
+from passby.node.parsing.json_value import Json, Latitude, Longitude, to_jsonable
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import (
     offer_of,
@@ -108,7 +108,7 @@ class MessagesApi(ApiComponent):
         }
         body = MessageText(cleaned, refunded_minor=refunded_minor, paid_minor=paid_minor)
         for recipient in sorted(recipients):
-            node.messenger.say(recipient, MessageKind.SAY, trade_id, body)
+            node.messenger.send(recipient, MessageKind.SAY, trade_id, body)
         await node.messenger.save()
 
     def about(self, subject: bytes) -> list[Json]:
@@ -133,7 +133,7 @@ class MessagesApi(ApiComponent):
             "other_name": names.of(other),
             "at_ms": message.at_ms,
             "state": "in" if is_incoming else held.state,
-            **plain(msgspec.to_builtins(message.body, builtin_types=(bytes,))),
+            **to_jsonable(msgspec.to_builtins(message.body, builtin_types=(bytes,))),
         }
 
     @route("GET /v1/quotes")
@@ -268,7 +268,7 @@ class MessagesApi(ApiComponent):
             raise RefusedError("Nobody has offered you this price.", "`passby quotes` lists them.")
         body = MessageText(plain_text(text or "") or _("No, thank you."))
         sent = [
-            node.messenger.say(recipient, MessageKind.SAY, bid.about, body)
+            node.messenger.send(recipient, MessageKind.SAY, bid.about, body)
             for recipient in sorted(readers_for(node.chains, bid.author))
         ]
         node.quotes.refuse(bid)
@@ -419,7 +419,7 @@ class ThreadsApi(ApiComponent):
             raise UsageError("There is nothing to say.", 'passby ask ladder "how wide is it?"')
         node = self._node
         for recipient in readers_for(node.chains, other):
-            node.messenger.say(recipient, MessageKind.SAY, about, MessageText(cleaned))
+            node.messenger.send(recipient, MessageKind.SAY, about, MessageText(cleaned))
         await node.messenger.save()
         return self.one(self._threads.about(about, other))
 
@@ -442,7 +442,7 @@ class ThreadsApi(ApiComponent):
     def _thread_json(self, thread: Thread) -> Json:
         node = self._node
         record = node.chains.reader.record(thread.lot)
-        payload = self._threads.said_of(thread.lot)
+        payload = self._threads.latest_listing(thread.lot)
         last = self._messages_api.shown(thread.messages[-1]) if thread.messages else None
         chat = (
             stored.message for stored in thread.messages if stored.message.kind is MessageKind.SAY

@@ -5,25 +5,25 @@ from __future__ import annotations
 from passby.node.api.context import RunningApiComponent
 from passby.node.api.trade_json import awaits_person, shown_trade
 from passby.node.feature import route
-from passby.node.idle_scheduling import a_piece, in_pieces
+from passby.node.idle_scheduling import collect_when_idle, run_when_idle
 from passby.node.notifications.notice_store import Notice, notice_id, shown
 from passby.node.parsing.json_value import Json
 from passby.protocol.i18n import gettext as _
 
 
-class NewsApi(RunningApiComponent):
+class NotificationsApi(RunningApiComponent):
     """Routes for the user's notifications and the channels that deliver them."""
 
     @route("GET /v1/news")
     async def news(self, limit: int = 50) -> Json:
         """Return the notifications and the trades that need the user's action, newest first."""
         node = self._node
-        trades = await a_piece(node.desk.open_trades)
-        needs_action = await in_pieces(awaits_person(node, trade) for trade in trades)
+        trades = await run_when_idle(node.desk.open_trades)
+        needs_action = await collect_when_idle(awaits_person(node, trade) for trade in trades)
         actionable = [trade for trade, awaited in zip(trades, needs_action, strict=True) if awaited]
         unseen_ids = {notice.id for notice in self._running.notices.unseen()}
         return {
-            "your_turn": await in_pieces(
+            "your_turn": await collect_when_idle(
                 shown_trade(node, trade) for trade in reversed(actionable)
             ),
             "notices": [
@@ -37,14 +37,14 @@ class NewsApi(RunningApiComponent):
     @route("POST /v1/news/seen")
     async def see(self, shown: list[str] | None = None) -> Json:
         """Mark notifications as seen. If `shown` lists IDs, later notifications stay unseen."""
-        await self._running.notices.see(shown)
+        await self._running.notices.mark_seen(shown)
         return {"seen_ms": self._running.notices.seen_ms}
 
     @route("GET /v1/notify")
     def ways(self) -> Json:
         """Return the configured notification channels and the outcome of the last delivery."""
         is_ok, detail = self._running.teller.check()
-        return {"ways": self._running.teller.ways(), "ok": is_ok, "detail": detail}
+        return {"ways": self._running.teller.enabled_channels(), "ok": is_ok, "detail": detail}
 
     @route("POST /v1/notify/test")
     async def test(self) -> Json:

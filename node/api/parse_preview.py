@@ -29,7 +29,7 @@ from passby.node.nlu.multi_action import steps_in
 from passby.node.nlu.parse_result import Question
 from passby.node.nlu.parser import KnownHere, read
 from passby.node.parsing.am_pm import with_clear_hour
-from passby.node.parsing.ambiguity import Habits, TwoReadings, habits_of
+from passby.node.parsing.ambiguity import AmbiguousInput, LocaleConventions, habits_of
 from passby.node.parsing.amounts import AmbiguousMeasure, Measure, TypedAmount, parse_amount
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.json_value import Json
@@ -112,7 +112,7 @@ class ParsePreviewApi(RunningApiComponent):
             sentence = parser.sentence(
                 parser.clear(with_clear_hour(words), body.side), lend=body.lend
             )
-        except (TwoReadings, AmbiguousMeasure) as error:
+        except (AmbiguousInput, AmbiguousMeasure) as error:
             empty_result: Json = {"lot": None, "every_s": None, "notes": [], "understood": []}
             return empty_result | _ambiguity_json(error, words)
         field_errors: dict[str, Json] = {}
@@ -202,7 +202,7 @@ class ParsePreviewApi(RunningApiComponent):
             )
         except NothingLeft:
             return {"changes": {}, "every_s": None, "gone": True, "understood": []}
-        except (TwoReadings, AmbiguousMeasure) as error:
+        except (AmbiguousInput, AmbiguousMeasure) as error:
             empty_result: Json = {"changes": {}, "every_s": None, "gone": False, "understood": []}
             return empty_result | _ambiguity_json(error, words)
         return {
@@ -223,7 +223,7 @@ class _InputParser:
         self.currency = config.currency
         self.now_ms = now_ms
         self.zone = local_zone()
-        self.habits: Habits = habits_of(config.language, config.currency)
+        self.habits: LocaleConventions = habits_of(config.language, config.currency)
         self.measure: Measure | None = measure or _configured_measure(config)
 
     def clear(self, words: str, side: str) -> str:
@@ -276,7 +276,7 @@ def _configured_measure(config: Config) -> Measure | None:
     return "us" if config.measure == "us" else "imperial" if config.measure else None
 
 
-def _ambiguity_json(error: TwoReadings | AmbiguousMeasure, words: str) -> Json:
+def _ambiguity_json(error: AmbiguousInput | AmbiguousMeasure, words: str) -> Json:
     """Return a clarifying question for ambiguous input, with values that select each meaning."""
     readings: list[Json]
     if isinstance(error, AmbiguousMeasure):
@@ -296,7 +296,7 @@ _PUBLISHING_COMMANDS: Final = frozenset({"offer", "give", "lend", "request"})
 """CLI commands that publish a listing described by a sentence."""
 
 
-class ReadingApi(RunningApiComponent):
+class SentenceApi(RunningApiComponent):
     """The route that parses a sentence into a command, for the CLI, the web UI and other programs.
 
     The route changes nothing. The caller runs the returned command `line` or publishes the returned

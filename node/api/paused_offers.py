@@ -1,7 +1,7 @@
 """Helpers for paused offers, which are temporarily unavailable, for example during a holiday.
 
-`resting_offers` finds other people's paused offers. `leave_off` pauses the user's own offers when a
-trade is cancelled because the goods are damaged or gone.
+`resting_offers` finds other people's paused offers. `pause_if_damaged` pauses the user's own offers
+when a trade is cancelled because the goods are damaged or gone.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from itertools import islice
 from typing import Final
 
 from passby.geo.lexicon.classify import SURE
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.ledger.store_types import until_ms
 from passby.node.api.resolve_matching import telling_words
-from passby.node.market.offer_entries import put_by
-from passby.node.parsing.damage_reasons import tells_no_longer_good
+from passby.node.market.offer_entries import paused_amount
+from passby.node.parsing.cancellation_reasons import tells_no_longer_good
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.protocol.entry_types import EntryType
@@ -60,7 +60,7 @@ def _paused_offers(node: Participant) -> Iterator[Json]:
             if stock is None or stock.closed or stock.remaining or until_ms(record.entry) < now_ms:
                 continue
             payload = said_in(record)
-            if payload is not None and put_by(node.chains, author, stock):
+            if payload is not None and paused_amount(node.chains, author, stock):
                 yield {
                     "id": record.entry.id.hex(),
                     "name": payload.name,
@@ -69,7 +69,7 @@ def _paused_offers(node: Participant) -> Iterator[Json]:
                 }
 
 
-async def leave_off(node: Participant, trade: Trade, reason: str) -> None:
+async def pause_if_damaged(node: Participant, trade: Trade, reason: str) -> None:
     """Pause our offers in `trade` if the cancellation `reason` says they are damaged or gone.
 
     Call this before cancelling. Otherwise, the released stock would go straight to a buyer on the

@@ -88,7 +88,7 @@ _ID_PREFIX_MIN: Final = 4
 _Target = Annotated[str, Meta(max_length=128)]
 
 
-class NeighboursApi(ApiComponent):
+class PeersApi(ApiComponent):
     """Routes for connected peers, temporary bans and the user's block list."""
 
     def __init__(self, participant: Participant, people: PeopleApi) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from passby.ledger.reputation import WHOLE
 from passby.node.api.limits import API_LIST_MAX
-from passby.node.api.reachability import OutOfReach
+from passby.node.api.reachability import ReachabilityAdvice
 from passby.node.api.routing import ApiComponent
 from passby.node.feature import route
 from passby.node.network.interface import DialError
@@ -49,7 +49,7 @@ class PeopleApi(ApiComponent):
 
     def __init__(self, participant: Participant) -> None:
         super().__init__(participant)
-        self._reachability_advice = OutOfReach(participant)
+        self._reachability_advice = ReachabilityAdvice(participant)
 
     @route("POST /v1/join")
     async def join(self, address: str) -> Json:
@@ -182,7 +182,7 @@ class PeopleApi(ApiComponent):
 
     def _report_follow_change(self, author: bytes, *, fresh: bool, stands: bool) -> Json:
         if fresh:
-            self._node.events.tell(
+            self._node.events.emit(
                 {"kind": "follow" if stands else "unfollow", "author": author.hex()}
             )
         name = self._node.names.of(author)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from passby.node.home.config import PORT
 from passby.node.network.port_mapping_state import OpenedPorts, PortState
-from passby.node.network.subnets import ip_in, is_at_home
+from passby.node.network.subnets import ip_in, is_private_address
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.trust.invite_link import Invite
@@ -103,7 +103,7 @@ def what_helps(node: Participant, port: int) -> str:
     return f"{advice} {relay_advice}"
 
 
-class OutOfReach:
+class ReachabilityAdvice:
     """Determines whether the node is reachable from the internet, and explains failed invites."""
 
     def __init__(self, participant: Participant) -> None:
@@ -120,7 +120,7 @@ class OutOfReach:
         ips = [ip for text in addresses if (ip := ip_in(text)) is not None]
         # A public IPv6 address proves nothing: every machine has one, and most routers block
         # inbound connections to it.
-        return True if any(ip.version == 4 and not is_at_home(ip) for ip in ips) else None
+        return True if any(ip.version == 4 and not is_private_address(ip) for ip in ips) else None
 
     def _advice(self) -> str:
         result = self._node.reachability.found

@@ -15,7 +15,7 @@ from typing import Any, Final, Literal
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.lexicon.classify import SURE
 from passby.geo.limits import ANY_PRICE_MINOR
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.node.api.limits import API_LIST_MAX, WHICH_SHOWN
 from passby.node.api.lots import resting_lot
 from passby.node.api.messages import MessagesApi
@@ -35,11 +35,11 @@ from passby.node.api.resolve_matching import (
 from passby.node.api.routing import ApiComponent
 from passby.node.api.trades import TradesApi
 from passby.node.feature import route
-from passby.node.market.offer_entries import put_by
+from passby.node.market.offer_entries import paused_amount
 from passby.node.nlu.dialogue_context import STEPS_OF_LOTS, Subject, between_people
 from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.display_formatting import show_amount, show_money
 from passby.node.parsing.json_value import Json
-from passby.node.parsing.localised import show_amount, show_money
 from passby.node.parsing.times import local_zone, show_moment, show_until
 from passby.node.participant import Participant
 from passby.node.trust.reputation import ratings_of
@@ -337,7 +337,9 @@ class ResolveApi(ApiComponent):
     def _withheld_amount(self, lot: BookLot) -> int:
         """Return the quantity that a pause withholds from an offer, else the reserved quantity."""
         stock = self._node.chains.reader.lot(lot.id)
-        return (put_by(self._node.chains, lot.author, stock) or stock.reserved) if stock else 0
+        return (
+            (paused_amount(self._node.chains, lot.author, stock) or stock.reserved) if stock else 0
+        )
 
     def _quotes(self) -> list[Candidate]:
         return [

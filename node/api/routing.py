@@ -20,7 +20,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from passby.node.api.limits import API_LIST_MAX
-from passby.node.feature import beside_body, features, question_of, route_of
+from passby.node.feature import features, int_query_parameters, parameter_types_of, route_of
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.storage.chains import CALL
@@ -182,7 +182,7 @@ def _struct_parameter(fields: dict[str, Any]) -> str:
     )
 
 
-def checked(ability: Callable[..., Any], *ids: str, **said: Any) -> dict[str, Any]:
+def validate_arguments(ability: Callable[..., Any], *ids: str, **said: Any) -> dict[str, Any]:
     """Validate the arguments of a direct call to a route method, as if they came over HTTP.
 
     Args:
@@ -193,7 +193,7 @@ def checked(ability: Callable[..., Any], *ids: str, **said: Any) -> dict[str, An
     Returns:
         The keyword arguments for the method, converted to their annotated types.
     """
-    param_types = question_of(ability)
+    param_types = parameter_types_of(ability)
     path_args = dict(zip(param_types, ids, strict=False))
     body_param = _struct_parameter(
         {name: param_type for name, param_type in param_types.items() if name not in path_args}
@@ -261,7 +261,7 @@ def _make_handler(
 ) -> Handler:
     """Build a handler that calls a route method with arguments from the path, query and body."""
     method, path = route_of(function)
-    param_types = question_of(function)
+    param_types = parameter_types_of(function)
     defaults = {
         param: parameter.default for param, parameter in signature(function).parameters.items()
     }
@@ -293,7 +293,7 @@ def _make_handler(
             f"{path}: all has a default"
         )
         return lambda request: call(query_args(non_path_types, request), request)
-    int_query_params = beside_body(function)
+    int_query_params = int_query_parameters(function)
     fields = {
         param: param_type
         for param, param_type in non_path_types.items()

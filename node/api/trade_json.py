@@ -17,7 +17,7 @@ from typing import Final, NamedTuple
 import trio
 
 from passby.geo.places.reverse_geocode import place_near
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.ledger.witness_policy import readable
 from passby.node.api.ledger import type_name
 from passby.node.api.lots import shown_way, shown_window
@@ -34,7 +34,7 @@ from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import LotTerms, Offer
 from passby.protocol.trade import Leg, Trade, TradeState
-from passby.protocol.trade_parties import CallOff, Custody, brought_to, custody_of
+from passby.protocol.trade_model import CallOff, Custody, brought_to, custody_of
 from passby.protocol.trade_turns import Step
 
 TRADES_AT_ONCE: Final = 64

@@ -11,10 +11,10 @@ from __future__ import annotations
 from datetime import tzinfo
 from typing import Final, NamedTuple
 
-from passby.ledger.lot_views import cell_until, said_in
+from passby.ledger.open_lots import cell_until, said_in
 from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.display_formatting import show_amount, show_money
 from passby.node.parsing.json_value import Json
-from passby.node.parsing.localised import show_amount, show_money
 from passby.node.parsing.times import from_ms, show_span
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import owed_minor, priced_in, terms_in
@@ -26,7 +26,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Terms
 from passby.protocol.trade import TAKER, Leg, Trade
 from passby.protocol.trade_marks import Mark, MarkKind
-from passby.protocol.trade_parties import Custody, brought_to, says_call_off
+from passby.protocol.trade_model import Custody, brought_to, says_call_off
 from passby.protocol.trade_turns import Step
 from passby.protocol.units import Unit
 

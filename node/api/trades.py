@@ -15,19 +15,19 @@ import msgspec
 import trio
 from msgspec import UNSET, Meta
 
-from passby.node.api.automatic_steps import NodesAgree
-from passby.node.api.device_forwarding import taken_elsewhere
+from passby.node.api.automatic_steps import ConfirmationWaiter
+from passby.node.api.device_forwarding import forward_trade_step
 from passby.node.api.ledger import find_entry, find_lot
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S, API_LIST_MAX
 from passby.node.api.messages import MessagesApi
-from passby.node.api.paused_offers import leave_off
+from passby.node.api.paused_offers import pause_if_damaged
 from passby.node.api.routing import ApiComponent
 from passby.node.api.terms_snapshot import seen_in_trade
 from passby.node.api.trade_json import own_debts, shown_trade
 from passby.node.api.trade_text import another_day_words, named_day
 from passby.node.api.witnesses import WitnessesApi
 from passby.node.feature import route
-from passby.node.idle_scheduling import a_piece, in_pieces
+from passby.node.idle_scheduling import collect_when_idle, run_when_idle
 from passby.node.market.market import shared_out
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.prices import show_money
@@ -37,7 +37,7 @@ from passby.node.storage.trade_queries import offer_of, parties_of
 from passby.node.trade.accept_lowered_price import LoweredPriceError
 from passby.node.trade.balances import refunds_of
 from passby.node.trade.limits import RESPOND_WITHIN_S
-from passby.node.trade.terms_check import Seen, SeenLots, TradeCheck, as_seen, check_seen
+from passby.node.trade.terms_check import DisplayedTerms, SeenLots, TradeCheck, as_seen, check_seen
 from passby.node.trust.reputation import ratings_of
 from passby.protocol.direct_messages import Quote
 from passby.protocol.errors import ChangedError, Exit, LocalError, RefusedError, UsageError
@@ -147,7 +147,7 @@ class TradesApi(ApiComponent):
         super().__init__(participant)
         self._messages_api = talking
         trade_service = participant.desk
-        self._confirmations = NodesAgree(participant)
+        self._confirmations = ConfirmationWaiter(participant)
         self._steps: dict[str, Callable[[bytes, StepBody], Awaitable[Trade]]] = {
             "accept": lambda trade, body: self._accept(trade, self._terms_check("accept", body)),
             "handover": lambda trade, body: trade_service.handover(
@@ -273,8 +273,8 @@ class TradesApi(ApiComponent):
 
         Returns at most `LOTS_PER_PROPOSE_MAX` offers, and raises `RefusedError` if there are none.
         """
-        competing = await in_pieces(self._node.market.rivals(request))
-        shares = await a_piece(lambda: shared_out(competing))
+        competing = await collect_when_idle(self._node.market.rivals(request))
+        shares = await run_when_idle(lambda: shared_out(competing))
         suggestions = [
             (lot, share) for (lot, request_id), share in shares.items() if request_id == request
         ]
@@ -341,7 +341,7 @@ class TradesApi(ApiComponent):
             ChangedError: the terms have changed since the user saw them.
         """
         # `pay` only sends a message, so it need not be signed by the device that is a party.
-        if step != "pay" and await taken_elsewhere(self._node, id, step, body, body.code):
+        if step != "pay" and await forward_trade_step(self._node, id, step, body, body.code):
             return self.trade(id)
         if step in self._steps:
             updated = await self._steps[step](self._find_entry_id(id), body)
@@ -361,7 +361,7 @@ class TradesApi(ApiComponent):
             # For a finished trade, the step itself reports why it is not possible.
             if body.seen and trade.state in OPEN_STATES | {TradeState.DISPUTED}:
                 snapshot = seen_in_trade(shown_trade(self._node, trade), step)
-                current = msgspec.convert(snapshot, list[Seen])
+                current = msgspec.convert(snapshot, list[DisplayedTerms])
                 if step == "accept" and self._node.desk.is_agreed(trade):
                     # The state changed only because this same proposal was already accepted.
                     current = [msgspec.structs.replace(terms, state=UNSET) for terms in current]
@@ -432,7 +432,7 @@ class TradesApi(ApiComponent):
         trade = node.desk.trade(trade_id)
         if body.reason and node.desk.may_leave(trade, node.desk.me):
             check(trade)
-            await leave_off(node, trade, body.reason)
+            await pause_if_damaged(node, trade, body.reason)
         return await node.desk.cancel(trade_id, body.reason, check)
 
     async def _receive(self, trade_id: bytes, body: StepBody) -> Trade:
@@ -470,7 +470,7 @@ class TradesApi(ApiComponent):
         combined = f"{text} {body.text or ''}".strip()
         text = combined if len(combined) <= TEXT_MAX else body.text or text
         node.another_day.ask(trade, until_ms, text)
-        node.desk.look()
+        node.desk.recheck_all()
 
     async def _pay(self, trade_id: bytes, body: StepBody) -> None:
         """Notify the other parties that the user has paid in full. The payee must still confirm."""
@@ -497,7 +497,7 @@ class TradesApi(ApiComponent):
         trade = self._node.desk.trade(trade_id)
         self._terms_check("accept", body)(trade)
         self._node.waiting_list.add(trade)
-        self._node.desk.look()
+        self._node.desk.recheck_all()
 
     # --- queries -----------------------------------------------------------------------
 

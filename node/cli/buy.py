@@ -12,7 +12,7 @@ from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, command, run_instead
 from passby.node.cli.market import found_otherwise
-from passby.node.cli.options import (
+from passby.node.cli.option_parsers import (
     TypedDeal,
     amount_option,
     deal_in,
@@ -26,8 +26,8 @@ from passby.node.cli.resolve import can_be_done, which
 from passby.node.cli.trade_prompts import anyway_option, question, tell_known
 from passby.node.cli.trade_steps import ask_for
 from passby.node.parsing.datetime_grammar import Now
+from passby.node.parsing.display_formatting import with_weekdays
 from passby.node.parsing.ids import is_id
-from passby.node.parsing.localised import with_weekdays
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _

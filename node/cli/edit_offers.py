@@ -13,7 +13,7 @@ from typing import Any, Final, Literal
 import click
 
 from passby.node.cli import formatting
-from passby.node.cli.aliases import ALIASES, no_command
+from passby.node.cli.command_suggestions import ALIASES, no_command
 from passby.node.cli.confirm_preview import of_all_offers, show_first
 from passby.node.cli.file_arguments import photo_option, taken_photos
 from passby.node.cli.framework import (
@@ -28,7 +28,13 @@ from passby.node.cli.framework import (
 from passby.node.cli.interpret import heard
 from passby.node.cli.lot_input import changed_line, read_news, read_words, typed_fields
 from passby.node.cli.lots import close_if_sure
-from passby.node.cli.options import amount_option, in_unit, measure_of, moment_option, span_option
+from passby.node.cli.option_parsers import (
+    amount_option,
+    in_unit,
+    measure_of,
+    moment_option,
+    span_option,
+)
 from passby.node.cli.render_lots import is_single, named, price_of
 from passby.node.cli.resolve import can_be_done, chosen_line, is_named, thing_in, which
 from passby.node.nlu import reply_words as known

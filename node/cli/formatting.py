@@ -46,7 +46,7 @@ def amount(value: int, unit: str | None) -> str:
     if not unit:
         return str(value)
     from passby.node.parsing.amounts import TypedAmount
-    from passby.node.parsing.localised import show_amount
+    from passby.node.parsing.display_formatting import show_amount
     from passby.protocol.units import Unit
 
     try:
@@ -57,7 +57,7 @@ def amount(value: int, unit: str | None) -> str:
 
 def money(minor: int, currency: str) -> str:
     """Return money with its currency: "4.00 EUR", "free"."""
-    from passby.node.parsing.localised import show_money
+    from passby.node.parsing.display_formatting import show_money
 
     return clean(show_money(minor, currency))  # a peer's currency may be any three characters
 

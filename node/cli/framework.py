@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, TypeVar, g
 
 import click
 
-from passby.node.cli.fast_path import program
-from passby.node.feature import question_of, route_of
+from passby.node.cli.offer_fast_path import program
+from passby.node.feature import parameter_types_of, route_of
 from passby.node.home.data_directory import Home, default_path, told_by_environment
 from passby.node.i18n.catalogue import ENGLISH
 from passby.node.manifest import CommandHook, manifests
@@ -127,7 +127,7 @@ def agree(question: str, *, default: bool = False) -> None:
     Raises:
         Abort: the person says no.
     """
-    from passby.node.parsing.localised import with_weekdays
+    from passby.node.parsing.display_formatting import with_weekdays
 
     click.confirm(with_weekdays(question), default=default, abort=True)
     click.get_current_context().meta[UNSEEN] = None
@@ -271,7 +271,7 @@ class Session:
         self, ability: Callable[Concatenate[Any, P], Awaitable[R]], *args: P.args, **asked: P.kwargs
     ) -> R:
         """Return what a feature of the node answers, as a call of its method there would."""
-        question = {**dict(zip(question_of(ability), args, strict=False)), **asked}
+        question = {**dict(zip(parameter_types_of(ability), args, strict=False)), **asked}
         method, path = route_of(ability)
         said = {name: value for name, value in question.items() if f"{{{name}}}" not in path}
         there = path.format_map(question)
@@ -412,7 +412,8 @@ def asks(
         run.__doc__ = re.split(r"\n\s*(?:Args|Returns|Raises):", ability.__doc__ or "")[0]
         made = command(name, *examples)(run)
         made.params[:0] = [
-            _parameter(each, kind, usual[each]) for each, kind in question_of(ability).items()
+            _parameter(each, kind, usual[each])
+            for each, kind in parameter_types_of(ability).items()
         ]
         if within is not None:
             within.add_command(made)

@@ -10,7 +10,7 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, command
-from passby.node.cli.options import about_here, home_cell, measure_option
+from passby.node.cli.option_parsers import about_here, home_cell, measure_option
 from passby.node.home.data_directory import Home
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import current_language

@@ -12,7 +12,7 @@ import click
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.cli import formatting
 from passby.node.cli.framework import clean
-from passby.node.cli.options import (
+from passby.node.cli.option_parsers import (
     amount_option,
     ask_measure,
     in_unit,
@@ -26,7 +26,7 @@ from passby.node.cli.options import (
 from passby.node.cli.render_lots import named, price_of
 from passby.node.cli.resolve import NamedThing, can_be_done, number_chosen, retyped
 from passby.node.nlu.phrase_matcher import plain
-from passby.node.parsing.ambiguity import TwoReadings, habits_of
+from passby.node.parsing.ambiguity import AmbiguousInput, habits_of
 from passby.node.parsing.lot_fields import FIELDS, terms_json
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import UsageError
@@ -217,7 +217,7 @@ def until_clear(
             return read(with_clear_hour(text), measure_of(session, measure))
         except AmbiguousMeasure as error:
             measure = ask_measure(session, error)
-        except TwoReadings as error:
+        except AmbiguousInput as error:
             answers = [error.answered(text, reading) for reading in error.readings]
             if not session.can_ask:
                 lines = [

@@ -9,11 +9,11 @@ from typing import Any
 import click
 
 from passby.node.cli import formatting
-from passby.node.cli.aliases import words_end
+from passby.node.cli.command_suggestions import words_end
 from passby.node.cli.file_arguments import photo_option, taken_photos
 from passby.node.cli.framework import TYPED, F, Session, agree, clean, command, run_instead
 from passby.node.cli.lot_input import ANY, check_no_door_words, read_lot
-from passby.node.cli.options import measure_option
+from passby.node.cli.option_parsers import measure_option
 from passby.node.cli.render_lots import match_lines, price_of, said_of, together_lines
 from passby.node.cli.resolve import is_named, which
 from passby.node.cli.trade_state import day

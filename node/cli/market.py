@@ -9,7 +9,7 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command, command_hooks
-from passby.node.cli.options import limit_option, radius_option, typed_gtin
+from passby.node.cli.option_parsers import limit_option, radius_option, typed_gtin
 from passby.node.cli.render_lots import (
     listed_by,
     match_lines,

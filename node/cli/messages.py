@@ -8,7 +8,7 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
-from passby.node.cli.options import price_in
+from passby.node.cli.option_parsers import price_in
 from passby.node.cli.quotes import offer_price
 from passby.node.cli.resolve import behind, can_be_done, chosen, spoken_of, which, without_joining
 from passby.node.parsing.ids import is_id

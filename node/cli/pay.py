@@ -9,7 +9,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.messages import payment_lines
-from passby.node.cli.options import price_in
+from passby.node.cli.option_parsers import price_in
 from passby.node.cli.resolve import can_be_done, which
 from passby.node.cli.trade_state import seen
 from passby.node.nlu.phrase_matcher import plain

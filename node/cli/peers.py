@@ -131,7 +131,7 @@ def _joined(address: str, answer: dict[str, Any]) -> str:
 
 def _remember(session: Session, address: str) -> None:
     """Add an address to those that the node calls when it starts."""
-    from passby.node.cli.options import change
+    from passby.node.cli.option_parsers import change
     from passby.node.home.config import BOOTSTRAP_MAX
     from passby.node.trust.invite_link import Invite
 

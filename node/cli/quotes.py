@@ -10,7 +10,7 @@ import click
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, clean, command
-from passby.node.cli.options import (
+from passby.node.cli.option_parsers import (
     amount_option,
     deal_in,
     in_unit,

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
-from passby.node.cli.options import moment_option
+from passby.node.cli.option_parsers import moment_option
 from passby.node.cli.trade_state import seen
 from passby.node.parsing.datetime_grammar import Now, read_when
 from passby.node.parsing.epoch_ms import from_ms, to_ms

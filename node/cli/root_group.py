@@ -16,16 +16,12 @@ from typing import Any, Final
 
 import click
 
-from passby.node.cli.aliases import (
-    MEANT,
-    OPTIONS,
-    better_hint,
-)
+from passby.node.cli.command_suggestions import MEANT, OPTIONS, better_hint
 from passby.node.cli.command_table import COMMANDS, DAILY, FURTHER, SUMMARIES, UNLISTED
 from passby.node.cli.framework import LocalisedCommand, Session, clean, home_option
 from passby.node.cli.sentence_routing import is_sentence, line_of, line_to_run, unquoted
 from passby.node.home.data_directory import default_path
-from passby.node.i18n.catalogue import catalogue, of_system
+from passby.node.i18n.catalogue import catalogue, system_language
 from passby.protocol.errors import ChangedError, Exit, LocalError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import use_catalogue
@@ -152,7 +148,7 @@ def _language(args: list[str]) -> str:
         found = re.search(r'(?m)^language *= *"([^"]+)"', (path / "config.toml").read_text("utf-8"))
     except (OSError, UnicodeDecodeError):
         found = None
-    return found[1] if found else of_system()
+    return found[1] if found else system_language()
 
 
 def _run(args: list[str], *, as_json: bool) -> int:

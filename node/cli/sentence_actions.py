@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from passby.node.cli.aliases import ALIASES, VAGUE, CommandSuggestionError, words_end
+from passby.node.cli.command_suggestions import ALIASES, VAGUE, CommandSuggestionError, words_end
 from passby.node.cli.confirm_preview import show_first
 from passby.node.cli.framework import agree, clean, run_line
 from passby.node.cli.interpret import choices_of, heard

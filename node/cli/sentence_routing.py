@@ -9,7 +9,7 @@ import re
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from passby.node.cli.aliases import (
+from passby.node.cli.command_suggestions import (
     ALIASES,
     NO_SENTENCE,
     VAGUE,

@@ -11,7 +11,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.daemon import LOOK_EVERY_S
 from passby.node.cli.framework import CommandGroup, Session, clean, command
-from passby.node.cli.options import change
+from passby.node.cli.option_parsers import change
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 

@@ -11,7 +11,7 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, command
 from passby.node.cli.lot_input import until_clear
 from passby.node.cli.no_show import says_nobody_came, tell_nobody_came
-from passby.node.cli.options import (
+from passby.node.cli.option_parsers import (
     amount_option,
     in_unit,
     measure_option,

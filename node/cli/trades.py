@@ -9,7 +9,7 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, clean, command
-from passby.node.cli.options import amount_option, in_unit, measure_option
+from passby.node.cli.option_parsers import amount_option, in_unit, measure_option
 from passby.node.cli.render_trades import kept_lines, rating_lines, trade_lines, trade_row
 from passby.node.cli.resolve import spoken_of, which, which_person
 from passby.node.cli.trade_state import called_off, counted_marks, how_early, state_words

@@ -20,9 +20,9 @@ from passby.node.api.app import make_app
 from passby.node.compat.node_components import OwnDevices, recalls_of
 from passby.node.compat.pages import FormerLocalApi
 from passby.node.compat.signature_adapters import at_once
-from passby.node.features.items.history_exchange import Histories
-from passby.node.features.items.inventory import OwnThings
-from passby.node.features.items.ownership_transfer import ChangingHands
+from passby.node.features.items.history_exchange import HistoryExchange
+from passby.node.features.items.inventory import Inventory
+from passby.node.features.items.ownership_transfer import OwnershipTransfers
 from passby.node.features.makers.owner_contact import MakerContact
 from passby.node.features.push.api import PushFeature
 from passby.node.features.saved_searches.components import WishParts
@@ -46,9 +46,9 @@ def feature(service: Any, path: str) -> Any:
 def things(node: Participant) -> Any:
     if service := getattr(node, "service", None):
         return feature(service, "things.Keeping").things
-    inventory = OwnThings(node.private.things_path, node.chains)
+    inventory = Inventory(node.private.things_path, node.chains)
     node.add("things", inventory)
-    transfers = ChangingHands(inventory, node)
+    transfers = OwnershipTransfers(inventory, node)
     node.add("changing_hands", transfers, transfers.run)
     for trade in node.desk.trades():
         transfers.see_trade(trade)
@@ -59,7 +59,7 @@ def changing_hands(node: Participant) -> Any:
     if service := getattr(node, "service", None):
         return service.tasks["the things that change hands"].__self__
     things(node)
-    return node.part(ChangingHands)
+    return node.part(OwnershipTransfers)
 
 
 def makers(node: Any) -> Any:
@@ -71,15 +71,15 @@ def makers(node: Any) -> Any:
 
 
 def tell_of_wish(node: Participant, wish: Any, match: Any) -> None:
-    node.events.tell(events.wish_matched(wish.id, match))
+    node.events.emit(events.wish_matched(wish.id, match))
 
 
 def tell_of_taken(node: Participant, wish: Any, trade: Any) -> None:
-    node.events.tell(events.wish_proposed(wish.id, trade.id))
+    node.events.emit(events.wish_proposed(wish.id, trade.id))
 
 
 def tell_of_stop(node: Participant, stop: Any) -> None:
-    node.events.tell(events.lot_on_the_way(stop.ride.id, stop.lot, stop.meeting))
+    node.events.emit(events.lot_on_the_way(stop.ride.id, stop.lot, stop.meeting))
 
 
 # --- Removed members of other components -------------------------------------------------------
@@ -191,7 +191,7 @@ def buying_node(said: Any) -> Any:
 def giving_node(said: Any) -> Any:
     trade_service = SimpleNamespace(on_trade=lambda _see: None)  # the caller has already subscribed
     return SimpleNamespace(
-        part={Histories: said.histories}.get, chains=said.chains, desk=trade_service
+        part={HistoryExchange: said.histories}.get, chains=said.chains, desk=trade_service
     )
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from passby.ledger.checkpoint import SignedCheckpoint
 from passby.ledger.limits import SPOKEN_CELLS_MAX
 from passby.ledger.merkle import BLOCK, HashReader, chain_rows
-from passby.ledger.retention import Dropped
+from passby.ledger.retention import PrunableBlock
 from passby.ledger.rows_sqlite import CALLS_KEPT_MAX, IMPORT_STEPS_MAX
 from passby.ledger.store_types import PrunedHistory, SignatureResults, Stored, bounded_run, id8
 from passby.ledger.topic_cells import NAMED, Spoken
@@ -62,7 +62,7 @@ class HeldChain:
         self.checked.update(looked.good)
         self.garbled.update(looked.garbled)
 
-    def drop(self, dropped: Dropped) -> None:
+    def drop(self, dropped: PrunableBlock) -> None:
         """Prune a block of records, retaining its Merkle root."""
         for record in dropped.records:
             self.records[record.entry.seq - 1] = None

@@ -9,31 +9,31 @@ from typing import Any, NamedTuple, TypeVar, cast
 
 from starlette.requests import Request
 
-from passby.node.api.device_forwarding import _have_done, taken_elsewhere
+from passby.node.api.device_forwarding import _have_done, forward_trade_step
 from passby.node.api.ledger import find_entry, find_lot
 from passby.node.api.service import Service
 from passby.node.features.items.api import ItemsFeature
-from passby.node.features.items.inventory import OwnThings
-from passby.node.features.items.provenance_checks import ThingJudge
+from passby.node.features.items.inventory import Inventory
+from passby.node.features.items.provenance_checks import ProvenanceChecker
 from passby.node.features.makers.anonymous_replies import MakerNotices
 from passby.node.features.makers.owner_contact import MakerContact
 from passby.node.features.rides.api import RidesFeature
 from passby.node.features.rides.ride_planner import Rides
 from passby.node.features.saved_searches.api import SavedSearchesFeature
 from passby.node.features.saved_searches.auto_buy import AutoBuy
-from passby.node.features.sensors.commute_learning import LearntWays
+from passby.node.features.sensors.commute_learning import CommuteLearner
 from passby.node.features.sensors.components import make_parts
 from passby.node.features.sensors.registry import Sensors
 from passby.node.features.sensors.rule_drafts import RuleDrafts
 from passby.node.features.sensors.sources import SensorSources
 from passby.node.home.config import Config
 from passby.node.home.data_directory import Home
-from passby.node.i18n.catalogue import HomeLanguage
+from passby.node.i18n.catalogue import SwitchableCatalogue
 from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shortened
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import Life
+from passby.protocol.item_events import ItemState
 
 _T = TypeVar("_T")
 Answer = Callable[[_T, Request], Any]
@@ -70,7 +70,7 @@ class OwnDevices:
 
         async def answered(body: _T, request: Request) -> Json:
             trade, step = request.path_params["id"], request.path_params["step"]
-            if await taken_elsewhere(self._node, trade, step, body, getattr(body, "code", None)):
+            if await forward_trade_step(self._node, trade, step, body, getattr(body, "code", None)):
                 return show(find_entry(self._node.chains, trade).entry.id.hex())
             return await _awaited(answer(body, request))
 
@@ -88,12 +88,12 @@ class SensingParts(NamedTuple):
     sensors: Sensors
     sources: SensorSources
     drafts: RuleDrafts
-    ways: LearntWays
+    ways: CommuteLearner
 
 
 def make_sensing(home: Home, config: Config, node: Participant, rides: Rides) -> SensingParts:
     """Create the node's sensor components without starting their tasks."""
-    inventory = OwnThings(home.things_path, node.chains)
+    inventory = Inventory(home.things_path, node.chains)
     features = {
         ItemsFeature: SimpleNamespace(things=inventory),
         RidesFeature: SimpleNamespace(rides=rides),
@@ -102,7 +102,7 @@ def make_sensing(home: Home, config: Config, node: Participant, rides: Rides) ->
         participant=node,
         home=home.path,
         config=lambda: config,
-        spoken=HomeLanguage(config.language),
+        spoken=SwitchableCatalogue(config.language),
         feature=features.__getitem__,
         notices=NoticeStore(None, node.clock),  # the caller notifies the user
         at_end=[],
@@ -121,14 +121,14 @@ def make_auto_buy(home: Home, service: Service) -> AutoBuy:
     return service.feature(SavedSearchesFeature)._parts.buying  # noqa: SLF001
 
 
-def recalls_of(node: Participant, life: Life) -> list[Json]:
+def recalls_of(node: Participant, life: ItemState) -> list[Json]:
     """Return the recalls that apply to an item with history `life`, most urgent first."""
     # If the node has a `MakerContact`, the notice store's `is_known` callback is bound to it.
     contact = getattr(node.part(MakerNotices).held.is_known, "__self__", None)
     if not isinstance(contact, MakerContact):
-        contact = MakerContact(node, OwnThings(None, node.chains))
-    judge = cast("ThingJudge", SimpleNamespace(_recalls=contact.concerned.recalls))
-    return ThingJudge.recalls_of(judge, filter(None, [life.product]), life.opened_ms)
+        contact = MakerContact(node, Inventory(None, node.chains))
+    judge = cast("ProvenanceChecker", SimpleNamespace(_recalls=contact.concerned.recalls))
+    return ProvenanceChecker.recalls_of(judge, filter(None, [life.product]), life.opened_ms)
 
 
 def tell_mailbox(book: NoticeStore, node: Participant, gone: str, now_at: str | None) -> None:

@@ -9,7 +9,7 @@ from passby.node.api.local_client import LocalApi
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.learning.api import LearningFeature
 from passby.node.features.learning.report_text import reason_words
-from passby.node.features.makers.pages import MakerWord, _notices, _word
+from passby.node.features.makers.pages import MakerNoticeView, _notices, _word
 from passby.node.web.lot_view import thing_view
 from passby.node.web.request_context import RequestContext
 from passby.protocol.errors import UsageError
@@ -52,7 +52,7 @@ async def notices_about(visit: RequestContext, thing: str) -> list[dict[str, Any
 
 def words_about(
     visit: RequestContext, notices: Sequence[dict[str, Any]], thing: str
-) -> list[MakerWord]:
+) -> list[MakerNoticeView]:
     """Return display rows for the maker notices about an inventory item, most urgent first."""
     return [
         _word(visit, notice, item)
@@ -62,7 +62,7 @@ def words_about(
     ]
 
 
-async def recalled(visit: RequestContext) -> list[tuple[dict[str, Any], MakerWord]]:
+async def recalled(visit: RequestContext) -> list[tuple[dict[str, Any], MakerNoticeView]]:
     """Return an (item, notice) pair for each recall that the user has not responded to."""
     notices = await _notices(visit)
     pairs = [(item, _word(visit, notice, item)) for notice in notices for item in notice["things"]]

@@ -17,7 +17,7 @@ import click
 from passby.node.cli.edit_offers import is_ad, is_talk, offer_as_said
 from passby.node.cli.framework import Session
 from passby.node.cli.interpret import heard as read_words
-from passby.node.cli.options import moment_option
+from passby.node.cli.option_parsers import moment_option
 from passby.node.cli.resolve import chosen_line
 from passby.node.cli.trade_state import day, day_to_agree, seen
 from passby.node.nlu import reply_words as known
@@ -168,7 +168,7 @@ def _opening(bare: Sequence[str], names: Collection[str]) -> frozenset[str]:
 
 def _prices(session: Session, said: Sequence[str]) -> tuple[list[int], list[int]]:
     """Return the stated prices and the bare numbers that could be prices, in minor units."""
-    from passby.node.cli.options import price_in
+    from passby.node.cli.option_parsers import price_in
     from passby.node.parsing.prices import parse_price
 
     prices, numbers, rest = [], [], tuple(said)

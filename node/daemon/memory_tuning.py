@@ -33,8 +33,8 @@ def loading_little() -> Iterator[None]:
 
 async def keep_small() -> None:
     """Periodically return freed heap memory to the operating system. Runs until cancelled."""
-    from passby.node.market.name_classifier import give_back
+    from passby.node.market.name_classifier import trim_heap
 
     while True:
         await trio.sleep(GIVE_BACK_EVERY_S)
-        give_back()
+        trim_heap()

@@ -16,7 +16,7 @@ import trio
 from passby.node.api.app import make_app, serve_on
 from passby.node.clock import machine_clock
 from passby.node.daemon.main import witness_guard
-from passby.node.daemon.watchdog import local_error_in
+from passby.node.daemon.supervision import local_error_in
 from passby.node.daemon.wiring import keep_backups, make_network, make_participant, make_service
 from passby.node.home.crash_log import DaemonRuns
 from passby.node.home.data_directory import Home

@@ -34,19 +34,23 @@ from passby.node.network.blocklist import Blocklist
 from passby.node.network.connection_gate import Gate
 from passby.node.network.find_peers import PeerFinder
 from passby.node.network.interface import Network, PeerId, RelayingNetwork
-from passby.node.network.known_peers import KnownPeers, PastNeighbours, to_call
+from passby.node.network.known_peers import (
+    KnownPeers,
+    PastNeighbours,
+    bootstrap_addresses_for_backup,
+)
 from passby.node.network.limits import REDIAL_FIRST_S
 from passby.node.network.reachability import RelayFinder
-from passby.node.notifications.from_events import News
+from passby.node.notifications.from_events import NotificationProducer
 from passby.node.notifications.notice_store import NoticeStore
 from passby.node.notifications.notifier import Notifier
 from passby.node.parsing.bank_transfer import parse_iban
-from passby.node.participant import Participant, Private
+from passby.node.participant import Participant, PrivateData
 from passby.node.pictures.exchange import Pictures
 from passby.node.pictures.store import PictureStore
 from passby.node.storage.prune import DAY_MS
 from passby.node.storage.writer_thread import InlineStorage, SqliteStorage, Storage
-from passby.node.sync.rollback_check import ReadingOnly
+from passby.node.sync.rollback_check import ReadOnlyMode
 from passby.node.trust.device_identity import Identity
 from passby.node.trust.invite_redemption import InviteAnswer
 from passby.node.trust.witness_key import WitnessGuard
@@ -80,7 +84,7 @@ def make_participant(
         witness_seed=guard.seed,
         former_box_seeds=home.former_box_seeds,
     )
-    private = Private(
+    private = PrivateData(
         talk_path=home.talk_path,
         queue_path=home.queue_path,
         rules_path=home.rules_path,
@@ -147,10 +151,10 @@ def make_service(
     def update_contact_details(new_config: Config) -> None:
         node.contact_details.come_to(new_config.place)
         node.contact_details.pay_to(_payment(new_config))
-        node.desk.look()
+        node.desk.recheck_all()
 
     notices.on_added(
-        lambda notice: node.events.tell(
+        lambda notice: node.events.emit(
             person_told(notice.id, notice.kind, notice.text, notice.lot, notice.trade)
         )
     )
@@ -162,7 +166,7 @@ def make_service(
         restart,
         refusal=lambda: storage.refusal,
         runs=runs,
-        reading_only=ReadingOnly(
+        reading_only=ReadOnlyMode(
             lambda: storage.refusal,
             storage.vouch,
             node.chains,
@@ -195,7 +199,7 @@ def make_daily_backup(home: Home, node: Participant) -> DailyBackup:
 
     def full_backup(peers: Sequence[str], now_ms: int) -> Backup:
         # This runs in a thread while the node modifies its peer list, so read the list from disk.
-        return Backup.of(home, [*peers, *to_call(home)], now_ms)
+        return Backup.of(home, [*peers, *bootstrap_addresses_for_backup(home)], now_ms)
 
     def sealed_backup(peers: Sequence[str], now_ms: int) -> bytes:
         return full_backup(peers, now_ms).seal()
@@ -217,13 +221,13 @@ def make_daily_backup(home: Home, node: Participant) -> DailyBackup:
     )
 
 
-def make_news(config: Config, service: Service) -> News:
+def make_news(config: Config, service: Service) -> NotificationProducer:
     """Build the component that turns node events into notifications for the user.
 
     Also switches the service's translation catalogue to the configured language.
     """
     service.spoken.become(config.language)
-    return News(service.participant, service.notices, service.spoken)
+    return NotificationProducer(service.participant, service.notices, service.spoken)
 
 
 # Networking: the libp2p host, services for other nodes, and peer discovery.
@@ -266,13 +270,13 @@ def serve_others(node: Participant, network: RelayingNetwork, config: Config) ->
         network.relay_for(lambda _peer: False)
 
 
-def searches(
+def discovery_tasks(
     node: Participant, network: Libp2pNetwork, config: Config, listen: Sequence[str]
 ) -> list[tuple[str, Callable[[], Awaitable[None]]]]:
     """Return (name for the log, task) for each task that discovers or identifies peers."""
 
     def emit_peer_known(peer: PeerId) -> None:
-        node.events.tell({"kind": "peer-known", "peer": peer})
+        node.events.emit({"kind": "peer-known", "peer": peer})
 
     node.peer_identities.on_known = emit_peer_known
     tasks: list[tuple[str, Callable[[], Awaitable[None]]]] = [

@@ -474,7 +474,7 @@ def _is_special(path: Path) -> bool:
 
 
 @contextmanager
-def whole_file(path: Path, mode: int = 0o666) -> Iterator[IO[bytes]]:
+def atomic_output(path: Path, mode: int = 0o666) -> Iterator[IO[bytes]]:
     """Open a temporary file that atomically replaces `path` if the `with` block succeeds.
 
     The content and the directory entry are then durable. A device or a pipe is written to directly

@@ -283,11 +283,14 @@ class BrowserSessions:
         """Register the callback `tell`, which receives a session's ID just before it is revoked."""
         self._revoke_callbacks.append(tell)
 
-    def take_back(self, pass_id: str) -> None:
+    def revoke(self, pass_id: str) -> None:
         """Revoke a session, which signs its browser out."""
         for callback in self._revoke_callbacks:
             callback(pass_id)
         self._file.write(tuple(session for session in self.all() if session.id != pass_id))
+
+    # Deprecated alias.
+    take_back = revoke
 
 
 def _new_id() -> str:

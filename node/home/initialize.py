@@ -78,7 +78,7 @@ def create_home_for(
             `accept_certificate`.
         now_ms: the time of the certificate, in Unix milliseconds.
         trip: create a trip device, whose chain does not reveal its owner.
-        unwritten: a recovery phrase to store until it is written down (see `UnwrittenWords`).
+        unwritten: a recovery phrase to store until it is written down (see `StoredRecoveryPhrase`).
         seed: the seed of a device key that the root key has already certified. Random by default.
     """
     home = Home(path.expanduser().absolute())

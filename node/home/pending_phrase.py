@@ -26,7 +26,7 @@ from passby.protocol.keys import root_from_words
 WORDS: Final = 24
 
 
-class UnwrittenWords:
+class StoredRecoveryPhrase:
     """A recovery phrase that is stored in the file `path` until the user has written it down."""
 
     def __init__(self, path: Path) -> None:

@@ -42,7 +42,7 @@ class FittingCertificate(NamedTuple):
     tls: ssl.SSLContext
 
 
-class PageCertificate:
+class WebCertificate:
     """The web UI's TLS certificate, reloaded whenever its files change.
 
     Args:
@@ -57,7 +57,7 @@ class PageCertificate:
         self._error: ConfigError | None = None
 
     @classmethod
-    def of(cls, config: Config) -> PageCertificate | None:
+    def of(cls, config: Config) -> WebCertificate | None:
         """Return the certificate that the settings specify, or None if none is configured."""
         if config.certificate is None:
             return None
@@ -130,14 +130,14 @@ class PageCertificate:
 
 def guests_origin(config: Config) -> str | None:
     """Return the HTTPS base URL of the guests' web UI, or None if there is none."""
-    certificate = PageCertificate.of(config)
+    certificate = WebCertificate.of(config)
     if config.guests_link is not None or certificate is None or config.guests == "off":
         return config.guests_link
     host = certificate.address(int(config.guests.rpartition(":")[2]))
     return None if host is None else f"https://{host}"
 
 
-def check_certificate(certificate: PageCertificate, now: datetime) -> tuple[bool, str, str]:
+def check_certificate(certificate: WebCertificate, now: datetime) -> tuple[bool, str, str]:
     """Check a certificate for `passby doctor`, and return `(ok, detail, repair hint)`."""
     error = certificate.wrong()
     if error is not None:

@@ -27,8 +27,8 @@ from passby.node.home.atomic_files import (
     write_private,
 )
 from passby.node.home.data_directory import Home
+from passby.node.home.database_export import copied_things, write_things
 from passby.node.home.initialize import create_home_for
-from passby.node.home.item_transfer import copied_things, write_things
 from passby.protocol.entry_types import TRADE_TYPES, EntryType, trade_of
 from passby.protocol.errors import RefusedError
 from passby.protocol.keys import SigningKey

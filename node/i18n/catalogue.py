@@ -25,7 +25,7 @@ DOMAIN: Final = "passby"
 ENGLISH: Final = "en"
 
 
-def of_system(environment: Mapping[str, str] = os.environ) -> str:
+def system_language(environment: Mapping[str, str] = os.environ) -> str:
     """Return the system language as a tag such as "de" or "pt-BR", or "en" if none is set.
 
     The language comes from the first of LANGUAGE, LC_ALL, LC_MESSAGES and LANG that names a locale
@@ -48,7 +48,7 @@ def catalogue(tag: str) -> Catalogue | None:
     if parts[0] == "qps":
         return PseudoTexts()
     if tag == MARKED:
-        return MarkedTexts(HomeLanguage("de"))
+        return MarkedTexts(SwitchableCatalogue("de"))
     if parts[0].lower() == ENGLISH or not parts[0].isalpha():
         return None
     # Imported lazily, so that commands that run in English start without gettext.
@@ -80,7 +80,7 @@ class _SingularFallback:
         return msgid1 if n == 1 else msgid2
 
 
-class HomeLanguage:
+class SwitchableCatalogue:
     """A translation catalogue whose language can be switched at run time.
 
     Long-lived components keep a reference to this object, so they pick up a change of the node's

@@ -48,7 +48,7 @@ Books = tuple[Book, Book]
 _LEXICON_VERSION_MEMBER: Final = "read_by"
 
 
-async def keep(
+async def save_periodically(
     path: Path, books: Callable[[], Books | None], read_by: Callable[[], str] = lambda: ""
 ) -> None:
     """Save a snapshot of the order books whenever they have changed enough, until cancelled.
@@ -67,11 +67,11 @@ async def keep(
         changes = sum(book.changes for book in current_books)
         lot_count = sum(map(len, current_books))
         if changes - saved_changes >= max(SHELF_CHANGED_MIN, lot_count // SHELF_CHANGED_PART):
-            await put_away(path, current_books, read_by())
+            await save_snapshot(path, current_books, read_by())
             saved_changes = changes
 
 
-async def put_away(path: Path, books: Books, read_by: str = "") -> None:
+async def save_snapshot(path: Path, books: Books, read_by: str = "") -> None:
     """Save a snapshot of both order books to `path`, tagged with the lexicon version `read_by`.
 
     The books may change during the call: listings are copied a few milliseconds at a time and
@@ -85,7 +85,7 @@ async def put_away(path: Path, books: Books, read_by: str = "") -> None:
             zipfile.ZipFile(file, "w") as archive,
         ):
             for book in books:
-                for chunk in book.copied(SHELF_STEP):
+                for chunk in book.snapshot(SHELF_STEP):
                     await trio.to_thread.run_sync(_write, archive, book.side, chunk)
             archive.writestr(_LEXICON_VERSION_MEMBER, read_by)
         temp_path.replace(path)
@@ -95,7 +95,7 @@ async def put_away(path: Path, books: Books, read_by: str = "") -> None:
             temp_path.unlink(missing_ok=True)
 
 
-def take_out(path: Path, read_by: str = "") -> Books | None:
+def load_snapshot(path: Path, read_by: str = "") -> Books | None:
     """Load the offer and request books from a snapshot, or return None if none is usable.
 
     A corrupt snapshot is deleted.

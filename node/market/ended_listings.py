@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final, Literal, NamedTuple
 
-from passby.ledger.lot_views import cell_until
-from passby.node.market.offer_entries import first_of, listing_of, put_by
+from passby.ledger.open_lots import cell_until
+from passby.node.market.offer_entries import first_of, listing_of, paused_amount
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.lot_fields import MOMENTS
 from passby.node.storage.chains import Chains
@@ -82,7 +82,11 @@ def _end_reason(chains: Chains, record: Record, now_ms: int) -> Why | None:
     stock = chains.reader.lot(entry.id)
     if stock is None or stock.closed:
         return "closed"
-    if not stock.remaining and not stock.reserved and not put_by(chains, entry.author, stock):
+    if (
+        not stock.remaining
+        and not stock.reserved
+        and not paused_amount(chains, entry.author, stock)
+    ):
         return "gone"
     return "over" if is_over else None
 

@@ -23,9 +23,9 @@ from passby.geo.limits import DEFAULT_RADIUS_M
 from passby.geo.map_cells import map_cell, slots_in
 from passby.geo.match import Match
 from passby.geo.order_book import Book
-from passby.geo.product_kinds import AskedCategory, name_of, triples
+from passby.geo.product_kinds import CategoryFilter, name_of, triples
 from passby.geo.score import DISTANCE_HALF_M
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.node.market.fulltext import WordSearch
 from passby.node.market.name_classifier import OTHER, NameClassifier
 from passby.node.storage.chains import Chains
@@ -68,7 +68,7 @@ class LotQuery(NamedTuple):
         newest: whether to sort newest first instead of nearest first.
     """
 
-    category: AskedCategory | None
+    category: CategoryFilter | None
     gtin: str | None
     own: bool | None
     radius_m: int
@@ -302,7 +302,7 @@ def share_of(offer: Offer, left: int) -> int:
     return share - (share - offer.minimum) % offer.step
 
 
-def to_be_had(chains: Chains, found: Iterable[Match]) -> Iterator[Match]:
+def apply_offer_terms(chains: Chains, found: Iterable[Match]) -> Iterator[Match]:
     """Yield the matches with each offer's full terms applied, which the order book does not store.
 
     Swap-only offers are dropped, and quantities and totals are reduced to what one buyer may take.

@@ -23,7 +23,7 @@ from passby.geo.cells import distance_m
 from passby.geo.order_book import Book
 from passby.geo.score import DISTANCE_HALF_M
 from passby.ledger.fulltext_sqlite import LotText, TextIndex
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.node.market.limits import TEXT_BATCH
 from passby.node.storage.chains import Chains

@@ -20,7 +20,7 @@ from typing import Final, NamedTuple
 
 import trio
 
-from passby.ledger.frame_ingest import Places
+from passby.ledger.frame_ingest import AffectedRecords
 from passby.node.callbacks import Callbacks
 from passby.node.market.limits import BOOKS_REST_S
 from passby.node.storage.limits import BULK_PAUSE_S, BULK_SLICE, LOAD_SLICE
@@ -79,7 +79,7 @@ class Backlog:
     def __len__(self) -> int:
         return len(self._entries) + len(self._lots) + len(self._requests)
 
-    def put_off(self, news: Sequence[Record]) -> bool:
+    def try_defer(self, news: Sequence[Record]) -> bool:
         """Try to defer the indexing of new entries, and return whether they were queued.
 
         Returns False if the node is not catching up or the queue is full. The caller must then
@@ -94,10 +94,10 @@ class Backlog:
         self._has_work.set()
         return True
 
-    async def add(self, places: Places, most: int) -> None:
+    async def add(self, places: AffectedRecords, most: int) -> None:
         """Queue the chain positions of listings from a bulk sync, applying backpressure.
 
-        Blocks until at most `most` positions are queued, unless `work_off` is not running.
+        Blocks until at most `most` positions are queued, unless `drain` is not running.
         """
         self._lots.update(dict.fromkeys(places.lots))
         self._requests.update(dict.fromkeys(places.requests))
@@ -113,7 +113,7 @@ class Backlog:
         """Discard the queued entry `entry_id`, because its payload was erased."""
         self._entries = [record for record in self._entries if record.entry.id != entry_id]
 
-    async def work_off(self, take_in: Callable[[BacklogSlice], None]) -> None:
+    async def drain(self, take_in: Callable[[BacklogSlice], None]) -> None:
         """Drain the backlog by calling `take_in` with one batch at a time, until cancelled."""
         self._is_draining = True
         try:
@@ -146,6 +146,10 @@ class Backlog:
         now_s = trio.current_time()
         more_come = now_s < self._last_entry_s + BOOKS_REST_S
         return self._is_behind() and more_come and now_s < self._waiting_since_s + BOOKS_LATEST_S
+
+    # Deprecated aliases.
+    put_off = try_defer
+    work_off = drain
 
 
 def _pop_newest(places: dict[LotPlace, None]) -> list[LotPlace]:

@@ -38,7 +38,7 @@ _Text: TypeAlias = Annotated[str, Meta(min_length=1, max_length=120)]
 _Days: TypeAlias = Annotated[int, Meta(ge=0, le=3650)]
 
 
-class WhenRule(
+class InventoryRule(
     msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True
 ):
     """An inventory rule: conditions on the user's items, and the action to take when they hold.
@@ -136,7 +136,7 @@ def kilometres_in(text: str) -> float:
     return float(number) * (_MILE_KM if parsed[2].casefold().startswith("m") else 1)
 
 
-def check_when(rule: WhenRule, currency: str) -> None:
+def check_when(rule: InventoryRule, currency: str) -> None:
     """Validate an inventory rule. `currency` is the default for prices that have none.
 
     Raises:
@@ -161,17 +161,17 @@ def check_when(rule: WhenRule, currency: str) -> None:
         )
 
 
-READY: Final[dict[str, WhenRule]] = {
-    "low": WhenRule(below="20 %", then="ask"),
-    "least": WhenRule(under_least=True, then="ask"),
-    "spoils": WhenRule(best_before_days=35, then="offer"),
-    "food": WhenRule(thing="food", best_before_days=2, then="give"),
-    "open": WhenRule(is_open=True, best_before_days=35, then="offer"),
-    "idle": WhenRule(unused_days=365, then="remind"),
-    "tools": WhenRule(thing="tools", unused_days=180, then="remind"),
-    "service": WhenRule(reaches="15000 km", then="remind"),
-    "battery": WhenRule(thing="batteries", below="4 pieces", then="ask"),
-    "medicine": WhenRule(thing="medicine", best_before_days=60, then="remind"),
+READY: Final[dict[str, InventoryRule]] = {
+    "low": InventoryRule(below="20 %", then="ask"),
+    "least": InventoryRule(under_least=True, then="ask"),
+    "spoils": InventoryRule(best_before_days=35, then="offer"),
+    "food": InventoryRule(thing="food", best_before_days=2, then="give"),
+    "open": InventoryRule(is_open=True, best_before_days=35, then="offer"),
+    "idle": InventoryRule(unused_days=365, then="remind"),
+    "tools": InventoryRule(thing="tools", unused_days=180, then="remind"),
+    "service": InventoryRule(reaches="15000 km", then="remind"),
+    "battery": InventoryRule(thing="batteries", below="4 pieces", then="ask"),
+    "medicine": InventoryRule(thing="medicine", best_before_days=60, then="remind"),
 }
 """Predefined inventory rules that the user can enable by name."""
 
@@ -205,7 +205,7 @@ _FIXED_CONDITIONS: Final[dict[str, dict[str, Any]]] = {
     "soon": {"best_before_days": SOON_DAYS},
     "is_open": {"is_open": True},
 }
-"""The `WhenRule` fields for each condition phrase that has no number."""
+"""The `InventoryRule` fields for each condition phrase that has no number."""
 _DAYS: Final = {
     "day": 1, "tag": 1, "week": 7, "woche": 7, "month": 30, "monat": 30, "year": 365, "jahr": 365,
 }  # fmt: skip
@@ -227,7 +227,7 @@ _REMAINING_SUFFIX: Final = re.compile(
 
 
 def condition_in(text: str) -> dict[str, Any]:
-    """Parse an English or German condition, such as "the oil gets low", into `WhenRule` fields.
+    """Parse an English or German condition, such as "the oil gets low", into rule fields.
 
     The result includes `thing` if the text names an item.
 

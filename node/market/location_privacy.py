@@ -14,7 +14,7 @@ the decoys.
 
 from __future__ import annotations
 
-from passby.geo.cells import LEVELS, Coarsened, coarsen, parent_at, told_topic, topics_around
+from passby.geo.cells import LEVELS, Coarsened, coarsen, parent_at, revealed_topic, topics_around
 from passby.node.market.market import Market
 from passby.node.trust.web_of_trust import WebOfTrust
 
@@ -37,7 +37,7 @@ class LocationPrivacy:
         self._web_of_trust = circle
         self._author = author
         self._crowd = crowd
-        self.topic = told_topic(market.home, wide=wide)
+        self.topic = revealed_topic(market.home, wide=wide)
         """The topic cell that may be revealed to peers as this node's location."""
         self.topics = topics_around(market.home, wide=wide)
 

@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from passby.ledger.entry_drafts import Draft
-from passby.ledger.lot_views import cell_until, said_in
+from passby.ledger.open_lots import cell_until, said_in
 from passby.node.market.limits import API_LOTS_MAX
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.market.offer_entries import (
@@ -22,7 +22,7 @@ from passby.node.market.offer_entries import (
     as_told,
     first_of,
     listing_of,
-    put_by,
+    paused_amount,
     replacing,
 )
 from passby.node.storage.chains import Chains
@@ -33,7 +33,7 @@ from passby.protocol.errors import RefusedError, UsageError
 log = logging.getLogger(__name__)
 
 
-class LeftLot(NamedTuple):
+class OrphanedListing(NamedTuple):
     """An open offer or request that was orphaned by the loss of its device.
 
     Attributes:
@@ -56,7 +56,7 @@ class LeftLot(NamedTuple):
 
 def left_behind(
     chains: Chains, device: bytes, others: Collection[bytes], now_ms: int
-) -> list[LeftLot]:
+) -> list[OrphanedListing]:
     """Return the open listings of a lost device that have not been relisted yet, oldest first.
 
     Args:
@@ -93,13 +93,17 @@ def _listing_records(chains: Chains, author: bytes) -> Iterator[Record]:
             yield record
 
 
-def _left(chains: Chains, records: Sequence[Record]) -> LeftLot | None:
+def _left(chains: Chains, records: Sequence[Record]) -> OrphanedListing | None:
     """Summarise a listing from all its versions, or return None if it is closed or sold out."""
     newest = records[-1]
     entry, version_ids = newest.entry, frozenset(record.entry.id for record in records)
     if entry.body.type == EntryType.REQUEST:
         is_withdrawn = bool(chains.reader.noted(EntryType.WITHDRAW, entry.id, entry.author))
-        return None if is_withdrawn else LeftLot(newest, 0, is_paused=False, before=version_ids)
+        return (
+            None
+            if is_withdrawn
+            else OrphanedListing(newest, 0, is_paused=False, before=version_ids)
+        )
     stocks = [
         stock
         for version_id in version_ids
@@ -108,17 +112,17 @@ def _left(chains: Chains, records: Sequence[Record]) -> LeftLot | None:
     newest_stock = next((stock for stock in stocks if stock.lot_id == entry.id), None)
     if newest_stock is None:
         return None
-    paused = put_by(chains, entry.author, newest_stock)
+    paused = paused_amount(chains, entry.author, newest_stock)
     free = sum(stock.remaining for stock in stocks) + paused
     if not free and not any(stock.reserved for stock in stocks):
         return None
-    return LeftLot(
+    return OrphanedListing(
         newest, free, is_paused=paused > 0 and not newest_stock.remaining, before=version_ids
     )
 
 
 async def list_again(
-    node: Lister, lots: Sequence[LeftLot], promised: Mapping[bytes, int]
+    node: Lister, lots: Sequence[OrphanedListing], promised: Mapping[bytes, int]
 ) -> dict[bytes, Record]:
     """Relist a lost device's listings, and map each old version's ID to the new record.
 
@@ -131,7 +135,7 @@ async def list_again(
         promised: the quantities that will be reserved again, by the ID of any version. They are
             added to the relisted amount.
     """
-    drafts: list[tuple[LeftLot, Draft]] = []
+    drafts: list[tuple[OrphanedListing, Draft]] = []
     for lot in lots:
         amount = lot.free + sum(promised.get(version_id, 0) for version_id in lot.before)
         if lot.is_offer and not amount:
@@ -148,7 +152,7 @@ async def list_again(
     listed: dict[bytes, Record] = {}
     for start in range(0, len(drafts), API_LOTS_MAX):
         batch = drafts[start : start + API_LOTS_MAX]
-        records = await node.say([draft for _, draft in batch])
+        records = await node.append_drafts([draft for _, draft in batch])
         for (lot, __), record in zip(batch, records, strict=True):
             listed |= dict.fromkeys(lot.before, record)
     return listed

@@ -25,12 +25,12 @@ from typing import Final
 import trio
 
 from passby.geo.allocation import steps_around, suggest
-from passby.geo.book_lots import BookLot, Side, gtin14, in_book
-from passby.geo.map_cells import MapCell, counted
+from passby.geo.book_lots import BookLot, Side, gtin14, to_book_lot
+from passby.geo.map_cells import MapCell, count_by_cell
 from passby.geo.match import NO_TRUST, Match, Trust, matches_in_steps
 from passby.geo.order_book import Book, PutResult
-from passby.ledger.frame_ingest import Places
-from passby.ledger.lot_views import (
+from passby.ledger.frame_ingest import AffectedRecords
+from passby.ledger.open_lots import (
     OpenLot,
     OpenRequest,
     Skipped,
@@ -45,15 +45,15 @@ from passby.node.market.find_lots import (
     FoundLot,
     LotQuery,
     Viewpoint,
+    apply_offer_terms,
     lots_by_meaning,
     lots_by_words,
     lots_near,
-    to_be_had,
 )
 from passby.node.market.fulltext import WordSearch
 from passby.node.market.indexing_backlog import Backlog, BacklogSlice, ChangedLots, LotPlace
 from passby.node.market.limits import EXPIRE_EVERY_S
-from passby.node.market.name_classifier import NameClassifier, Naming
+from passby.node.market.name_classifier import BackgroundClassifier, NameClassifier
 from passby.node.storage.callbacks import Forgotten
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import LOAD_SLICE
@@ -105,14 +105,14 @@ class Market:
         self.skipped = Skipped()
         self.trust: Callable[[], Trust] = lambda: NO_TRUST
         self.is_shunned: Callable[[bytes], bool] = lambda _author: False
-        """Returns whether an author is blocked. Call `shun` after the result has changed."""
+        """Returns whether an author is blocked. Call `refresh_blocked` when the result changes."""
         self.left_out: frozenset[bytes] = frozenset()
         """The original IDs (from before any edits) of listings that are not added to the books."""
         self.own_devices: Callable[[], frozenset[bytes]] = lambda: frozenset({chains.author})
         """Returns the keys of the user's devices, whose listings must not match each other."""
         self._fulltext = WordSearch(words_path, chains)
         self.meanings = NameClassifier() if meanings is None else meanings
-        self._naming = Naming(
+        self._naming = BackgroundClassifier(
             self.meanings, chains, is_alone=words_path is None, tell=self._notify_new_lot
         )
         self._backlog = Backlog(lambda: chains.pace.is_behind)
@@ -136,7 +136,7 @@ class Market:
     async def run(self) -> None:
         """Load the order books, then keep them up to date and expire listings, until cancelled."""
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._backlog.work_off, self._apply_backlog_batch)
+            nursery.start_soon(self._backlog.drain, self._apply_backlog_batch)
             nursery.start_soon(self._fulltext.run, lambda: self._books if self._is_loaded else None)
             await self._load()
             # Start classifying only after loading, or it would take half of the processor time from
@@ -159,10 +159,10 @@ class Market:
         snapshot lacks.
         """
         reader, now_ms = self._chains.reader, self._clock()
-        missing_offers = offers.agree(
+        missing_offers = offers.reconcile(
             ((lot.author, lot.seq), lot.id, lot.remaining) for lot in reader.opened(now_ms)
         )
-        missing_requests = requests.agree(
+        missing_requests = requests.reconcile(
             ((request.author, request.seq), request.id, None)
             for request in reader.requested(now_ms)
             if not reader.noted(EntryType.WITHDRAW, request.id, request.author)
@@ -181,7 +181,7 @@ class Market:
         """Return the offer and request books, or None while they lag behind the ledger."""
         return self._books if self.is_whole else None
 
-    def read_by(self) -> str:
+    def lexicon_version(self) -> str:
         """Return the version of the lexicon that classified the names in the order books.
 
         Returns "" while some names are waiting to be reclassified after a lexicon change.
@@ -233,10 +233,10 @@ class Market:
     # --- Following the ledger --------------------------------------------------------
 
     def _on_records(self, records: Sequence[Record]) -> None:
-        if not self._backlog.put_off(records):
+        if not self._backlog.try_defer(records):
             self._apply_records(records)
 
-    async def _see_to_bulk(self, places: Places) -> None:
+    async def _see_to_bulk(self, places: AffectedRecords) -> None:
         await self._backlog.add(places, STALE_MAX)
 
     def _apply_backlog_batch(self, batch: BacklogSlice) -> None:
@@ -324,7 +324,7 @@ class Market:
     def _insert_offer(self, lot: OpenLot, *, tell: bool) -> None:
         def build_lot(kind: str | None) -> BookLot:
             times = lot.at_ms, lot.until_ms
-            return in_book(lot.id, lot.author, *times, lot.remaining, lot.offer, kind)
+            return to_book_lot(lot.id, lot.author, *times, lot.remaining, lot.offer, kind)
 
         self._insert(self.offers, lot.author, build_lot, lot.offer, tell=tell)
 
@@ -333,7 +333,7 @@ class Market:
 
         def build_lot(kind: str | None) -> BookLot:
             times = open_listing.at_ms, open_listing.until_ms
-            return in_book(
+            return to_book_lot(
                 open_listing.id, open_listing.author, *times, payload.amount, payload, kind
             )
 
@@ -370,7 +370,7 @@ class Market:
 
     # --- Hiding and restoring listings -----------------------------------------------
 
-    def shun(self, authors: Iterable[bytes]) -> None:
+    def refresh_blocked(self, authors: Iterable[bytes]) -> None:
         """Re-apply `is_shunned` to `authors`: hide the listings of blocked ones, restore others."""
         for author in authors:
             if self.is_shunned(author):
@@ -491,7 +491,7 @@ class Market:
         """Count other people's open listings in each non-empty map cell around the user."""
         totals: dict[int, MapCell] = {}
         for side in sides:
-            for counts in counted(
+            for counts in count_by_cell(
                 self._books[side], self.home, resolution, self._clock(), self.own_devices()
             ):
                 previous = totals.get(counts.cell, MapCell(counts.cell, 0, 0))
@@ -568,7 +568,7 @@ class Market:
 
     def to_be_had(self, found: Iterable[Match]) -> list[Match]:
         """Drop swap-only offers from the matches, and cap quantities at what one buyer may take."""
-        return [*to_be_had(self._chains, found)]
+        return [*apply_offer_terms(self._chains, found)]
 
     def _is_between_devices(self, match: Match, devices: frozenset[bytes]) -> bool:
         return match.offer.author in devices and match.request.author in devices
@@ -601,6 +601,10 @@ class Market:
                     party.id for match in available for party in (match.offer, match.request)
                 )
                 yield available
+
+    # Deprecated aliases.
+    read_by = lexicon_version
+    shun = refresh_blocked
 
 
 def best_matches(found: Sequence[list[Match]], limit: int) -> list[Match]:

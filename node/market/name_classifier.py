@@ -1,8 +1,8 @@
 """Classification of listing names on this node, using the lexicon and the user's corrections.
 
 Classifying a name takes about a millisecond, and a town's market has hundreds of thousands of
-names. `NameClassifier` therefore caches its results, and `Naming` classifies large batches of new
-names in a background thread.
+names. `NameClassifier` therefore caches its results, and `BackgroundClassifier` classifies large
+batches of new names in a background thread.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ import trio
 from msgspec import structs
 
 from passby.geo.book_lots import BookLot, Side
-from passby.geo.categories import SEPARATOR, takes_in
-from passby.geo.lexicon.classify import SURE, ThingNames, shipped_names
+from passby.geo.categories import SEPARATOR, includes_category
+from passby.geo.lexicon.classify import SURE, Lexicon, shipped_names
 from passby.geo.lexicon.name_index import ThingLine, read_lines
 from passby.geo.limits import WAY_LENGTH_MAX
 from passby.geo.order_book import Book
-from passby.geo.product_kinds import UNKNOWN, AskedCategory, is_unknown, kind_of
+from passby.geo.product_kinds import UNKNOWN, CategoryFilter, is_unknown, kind_of
 from passby.geo.ride_matching import way_kind, without_destination
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.storage.chains import Chains
@@ -78,7 +78,7 @@ _SEPARATORS: Final = re.compile(r"[,|\n\r\v\f\x1c-\x1e\x85\u2028\u2029]")
 _load_lock: Final = threading.Lock()
 
 
-def listed_names() -> ThingNames:
+def listed_names() -> Lexicon:
     """Return the built-in lexicon, under a lock so that two threads never load separate copies."""
     with _load_lock:
         return shipped_names()
@@ -96,7 +96,7 @@ class NameClassifier:
         self._kinds: dict[tuple[Side, str, str], str] = {}
 
     @property
-    def names(self) -> ThingNames:
+    def names(self) -> Lexicon:
         """The lexicon including the user's corrections. The first access takes up to a second."""
         return self._corrections.names
 
@@ -130,15 +130,15 @@ class NameClassifier:
         self._own, self._kinds = None, {}
         return listed_names().meaning(name).thing is None
 
-    def asked(self, category: str) -> AskedCategory:
+    def asked(self, category: str) -> CategoryFilter:
         """Return the filter for a category that is given without a product name."""
-        return AskedCategory(category, _product_of_category(category) or category + SEPARATOR)
+        return CategoryFilter(category, _product_of_category(category) or category + SEPARATOR)
 
     def prepare(self) -> None:
         """Load the lexicon now, so that later calls do not block."""
         self.names.meaning("")
         # Loading temporarily needs twice the memory that the lexicon retains.
-        give_back()
+        trim_heap()
 
     def has_read(self, said: Offer | Request) -> bool:
         """Return whether `kind` can answer for this listing without classifying a new name."""
@@ -166,7 +166,7 @@ class NameClassifier:
                 name is not checked.
             category: the category of an automation rule, or None for all categories.
         """
-        if category is None or takes_in(category, chosen):
+        if category is None or includes_category(category, chosen):
             return True
         meaning = self.names.meaning(name)
         return meaning.likeness >= SURE and self.asked(category).names(meaning.thing)
@@ -207,7 +207,7 @@ class _Corrections(NamedTuple):
 
     categories: dict[str, str]
     """Maps each normalised name to the category that the user chose for it."""
-    names: ThingNames
+    names: Lexicon
     """The built-in lexicon, plus the corrected names that it does not recognise."""
 
     @classmethod
@@ -290,7 +290,7 @@ def _walk_files(root: Traversable) -> Iterator[Traversable]:
 log = logging.getLogger(__name__)
 
 
-class Naming:
+class BackgroundClassifier:
     """Assigns product types to the listings in both order books, inline or in the background.
 
     Args:
@@ -440,7 +440,7 @@ def _split_ids(joined: bytes) -> Iterator[bytes]:
     return (joined[offset : offset + 32] for offset in range(0, len(joined), 32))
 
 
-def give_back() -> None:
+def trim_heap() -> None:
     """Return freed heap memory to the operating system after a temporary peak.
 
     This calls glibc's `malloc_trim`. Other allocators retain less, and there it does nothing.

@@ -12,7 +12,7 @@ import msgspec
 
 from passby.geo.cells import is_cell
 from passby.ledger.entry_drafts import Change, Close, Draft
-from passby.ledger.lot_views import cell_until, said_in
+from passby.ledger.open_lots import cell_until, said_in
 from passby.node.clock import Clock
 from passby.node.market.listing import AtMs, lot_json
 from passby.node.market.location_privacy import LocationPrivacy
@@ -209,7 +209,7 @@ def _allowed_replacers(chains: Chains, author: bytes) -> list[bytes]:
     ]
 
 
-def put_by(chains: Chains, lister: bytes, stock: LotStock) -> int:
+def paused_amount(chains: Chains, lister: bytes, stock: LotStock) -> int:
     """Return the quantity that an offer's current pause withholds, or 0 if it is not paused."""
     seq = stock.last_seq
     while seq > stock.lot_seq:
@@ -322,7 +322,7 @@ def taken_off(old: Entry, stock: LotStock | None, *, is_asked: bool) -> list[Dra
 def pausing(stock: LotStock, put_by: int) -> Draft:
     """Return the draft that pauses an offer by setting its available quantity to 0.
 
-    The entry records `put_by`, the quantity to restore when the offer resumes.
+    The entry records `paused_amount`, the quantity to restore when the offer resumes.
     """
     payload = encode_payload(Adjust(paused=put_by))
     return Draft(EntryType.ADJUST, (stock.lot_id,), payload=payload, move=Change(stock.lot_seq, 0))
@@ -378,5 +378,7 @@ class Lister(Protocol):
     def location_privacy(self) -> LocationPrivacy:
         """The privacy policy that chooses the cell that a listing publishes."""
 
-    async def say(self, drafts: Sequence[Draft], note: Noter | None = None) -> list[Record]:
+    async def append_drafts(
+        self, drafts: Sequence[Draft], note: Noter | None = None
+    ) -> list[Record]:
         """Append `drafts` to this device's chain, storing the local `note`, and publish them."""

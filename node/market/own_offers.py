@@ -28,7 +28,7 @@ import trio
 
 from passby.geo.cells import cell_text, parent_at, resolution_of
 from passby.ledger.entry_drafts import Change, Draft
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.node.callbacks import Callbacks
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.rollback_guard import RestoredError
@@ -44,13 +44,13 @@ from passby.node.market.offer_entries import (
     listed_twice,
     listing_of,
     newest_id,
+    paused_amount,
     pausing,
-    put_by,
     replacing,
     taken_off,
 )
 from passby.node.parsing.json_value import Json
-from passby.node.storage.trade_queries import asked_for
+from passby.node.storage.trade_queries import pending_proposals
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import PLACED_TYPES, EntryType
 from passby.protocol.errors import LocalError, RefusedError, UsageError
@@ -172,7 +172,9 @@ class OwnOffers:
         """
         old = record.entry
         has_proposals = self._has_proposals(old.id)
-        records = await self._node.say([*taken_off(old, stock, is_asked=has_proposals), new])
+        records = await self._node.append_drafts(
+            [*taken_off(old, stock, is_asked=has_proposals), new]
+        )
         new_id = records[-1].entry.id
         if stock is not None and (stock.reserved or has_proposals):
             self._remember(replaced={old.id.hex(): new_id.hex()})
@@ -190,10 +192,12 @@ class OwnOffers:
             )
             raise_draft = Draft(EntryType.ADJUST, (stock.lot_id,), move=increase)
             empty_draft = Draft(EntryType.ADJUST, (stock.lot_id,), move=to_zero)
-            await self._node.say([raise_draft, pausing(stock, amount) if amount else empty_draft])
+            await self._node.append_drafts(
+                [raise_draft, pausing(stock, amount) if amount else empty_draft]
+            )
         elif amount != stock.remaining:
             move = Change(stock.lot_seq, amount)
-            await self._node.say([Draft(EntryType.ADJUST, (stock.lot_id,), move=move)])
+            await self._node.append_drafts([Draft(EntryType.ADJUST, (stock.lot_id,), move=move)])
 
     async def pause(self, lot: bytes, until_ms: int = 0, from_ms: int = 0) -> bytes:
         """Pause one of this device's offers, and return its original ID.
@@ -377,7 +381,7 @@ class OwnOffers:
         elif until_ms and until_ms <= self._node.clock():
             await self._resume(first)
         elif stock.remaining:
-            await self._node.say([pausing(stock, stock.remaining + self._put_by(stock))])
+            await self._node.append_drafts([pausing(stock, stock.remaining + self._put_by(stock))])
 
     # --- Duplicates relisted by the user's other devices -------------------------------------
 
@@ -407,7 +411,7 @@ class OwnOffers:
         if stock is None or not stock.closed:
             log.info("%s is listed by another device of yours as well", lot.hex()[:12])
             try:
-                await self._node.say(taken_off(record.entry, stock, is_asked=False))
+                await self._node.append_drafts(taken_off(record.entry, stock, is_asked=False))
             except LocalError:
                 self._may_have_duplicates = True  # retry on the next pass
                 raise
@@ -416,11 +420,11 @@ class OwnOffers:
         stock = self._chains.reader.lot(self.newest(first))
         if stock is not None and not stock.closed and (withheld := self._put_by(stock)):
             move = Change(stock.lot_seq, stock.remaining + withheld)
-            await self._node.say([Draft(EntryType.ADJUST, (stock.lot_id,), move=move)])
+            await self._node.append_drafts([Draft(EntryType.ADJUST, (stock.lot_id,), move=move)])
         self._forget(paused=first)
 
     def _put_by(self, stock: LotStock) -> int:
-        return put_by(self._chains, self._chains.author, stock)
+        return paused_amount(self._chains, self._chains.author, stock)
 
     async def _bring_back(self, old: bytes, new: bytes) -> None:
         """Move released stock from the replaced offer `old` to its newest version.
@@ -444,14 +448,14 @@ class OwnOffers:
                 drafts.append(Draft(EntryType.ADJUST, (lot,), move=Change(target.lot_seq, total)))
                 if withheld:
                     drafts.append(pausing(target, total))
-        await self._node.say(drafts)
+        await self._node.append_drafts(drafts)
         if not stock.reserved and not has_proposals:
             self._forget(replaced=old)
 
     def _has_proposals(self, lot: bytes) -> bool:
-        return any(asked_for(self._chains, lot, self._node.clock()))
+        return any(pending_proposals(self._chains, lot, self._node.clock()))
 
-    async def give_back(self, trade: Trade) -> None:
+    async def restock_replaced(self, trade: Trade) -> None:
         """Move stock back to replaced offers so that a proposal for them can be accepted.
 
         For each replaced offer in `trade`, the shortfall is taken from the newest version, if that
@@ -467,7 +471,7 @@ class OwnOffers:
             if 0 < shortfall <= newest.remaining:
                 decrease = Change(newest.lot_seq, newest.remaining - shortfall)
                 increase = Change(old.lot_seq, old.remaining + shortfall)
-                await self._node.say(
+                await self._node.append_drafts(
                     [
                         Draft(EntryType.ADJUST, (newest.lot_id,), move=decrease),
                         Draft(EntryType.ADJUST, (old.lot_id,), move=increase),
@@ -477,8 +481,8 @@ class OwnOffers:
     def free(self, lot: bytes, *, is_freed: bool = False) -> int:
         """Return the quantity that accepting a proposal for the offer `lot` could reserve.
 
-        This includes the stock that `give_back` can take from the newest version. With `is_freed`,
-        it also includes stock that is reserved for other trades.
+        This includes the stock that `restock_replaced` can take from the newest version. With
+        `is_freed`, it also includes stock that is reserved for other trades.
         """
         stocks = self._source_stocks(lot)
         return sum(stock.remaining + (stock.reserved if is_freed else 0) for stock in stocks)
@@ -572,3 +576,6 @@ class OwnOffers:
                 paused={lot: until for lot, until in notes.paused.items() if lot != paused.hex()},
             )
         )
+
+    # Deprecated alias.
+    give_back = restock_replaced

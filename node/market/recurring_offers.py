@@ -17,7 +17,7 @@ import msgspec
 import trio
 from msgspec import Meta
 
-from passby.ledger.lot_views import cell_until
+from passby.ledger.open_lots import cell_until
 from passby.node.clock import Clock
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.market.listing import WholeAmount
@@ -60,7 +60,7 @@ class Repeat(msgspec.Struct, frozen=True):
     day: Annotated[int, Meta(ge=0, le=31)] = 0
 
 
-class Repeats:
+class RecurringOffers:
     """Relists this device's recurring offers whenever they expire."""
 
     def __init__(self, path: Path | None, offers: OwnOffers, chains: Chains, clock: Clock) -> None:

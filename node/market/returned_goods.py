@@ -7,14 +7,14 @@ refers to the return entry, so the goods are relisted only once and anyone can v
 
 from __future__ import annotations
 
-from passby.ledger.lot_views import cell_until, said_in
+from passby.ledger.open_lots import cell_until, said_in
 from passby.node.market.ended_listings import listed_anew
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.market.offer_entries import (
     Lister,
     as_told,
     names_return,
-    put_by,
+    paused_amount,
     replacing,
 )
 from passby.node.market.own_offers import OwnOffers
@@ -22,7 +22,7 @@ from passby.protocol.payloads import Offer
 from passby.protocol.trade import Leg
 
 
-class BackOnOffer:
+class ReturnRelister:
     """Relists returned goods whose original offer can no longer take them back."""
 
     def __init__(self, own_offers: OwnOffers, lister: Lister) -> None:
@@ -54,14 +54,14 @@ class BackOnOffer:
         stock = self._chains.reader.lot(record.entry.id) if is_mine else None
         if stock is not None and stock.closed:
             stock = None
-        quantity = 0 if stock is None else stock.remaining + put_by(self._chains, me, stock)
+        quantity = 0 if stock is None else stock.remaining + paused_amount(self._chains, me, stock)
         fields = listed_anew(record, now_ms) | {"amount": quantity + amount}
         if not is_mine:
             fields["thing"] = None  # the item entry belongs to the other device
         draft = draft_of(read_listed(fields), self._node.market.home, now_ms, as_told)
         replacement = replacing(draft, record, returned)
         if stock is None:
-            await self._node.say([replacement])
+            await self._node.append_drafts([replacement])
         else:
             await self._own_offers.replace(record, stock, replacement)
         return True

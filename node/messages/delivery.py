@@ -4,7 +4,7 @@ The sender does not need to know which peer is the recipient. It offers the encr
 each connected peer in turn, and only the recipient can respond with the matching receipt. If no
 peer does, the message is deposited in the recipient's mailbox, if the recipient has one. From then
 on it is offered only to peers that are known to be the recipient, or claim to be. Transient
-messages (`PASSING`) are never deposited.
+messages (`TRANSIENT_KINDS`) are never deposited.
 
 The states of an outgoing message (`MessageState`):
 
@@ -32,7 +32,7 @@ import trio
 
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
-from passby.node.messages.message_store import PASSING, MessageState, MessageStore
+from passby.node.messages.message_store import TRANSIENT_KINDS, MessageState, MessageStore
 from passby.node.messages.retention_limits import MAIL_ASK_AGAIN_S, TALK_FOR_S
 from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.network.interface import Network, PeerId
@@ -64,7 +64,7 @@ _UNDELIVERED: Final = frozenset({"waiting", "held", "unsaid"})
 log = logging.getLogger(__name__)
 
 
-class MailboxErrand(Enum):
+class MailboxOperation(Enum):
     """An operation on a recipient's mailbox: deposit, query or withdraw a message."""
 
     LEAVE = auto()
@@ -75,7 +75,7 @@ class MailboxErrand(Enum):
 class MailboxRoute(Protocol):
     """A callable that performs an operation on the mailbox of a message's recipient."""
 
-    async def __call__(self, message: Message, errand: MailboxErrand) -> MailStatus:
+    async def __call__(self, message: Message, errand: MailboxOperation) -> MailStatus:
         """Perform `errand` at the recipient's mailbox and return the message's status there."""
 
 
@@ -243,7 +243,7 @@ class Delivery:
                 if stored is None:
                     continue
                 if stored.state == "unsaid":
-                    await self._contact_mailbox(message, MailboxErrand.TAKE_BACK)
+                    await self._contact_mailbox(message, MailboxOperation.TAKE_BACK)
                     continue
                 in_mailbox = stored.state == "held"
                 candidates = [
@@ -254,9 +254,9 @@ class Delivery:
                     self._last_peer_of[recipient] = peer
                     peers.remove(peer)
                     peers.insert(0, peer)
-                elif message.kind not in PASSING:
+                elif message.kind not in TRANSIENT_KINDS:
                     # Queue bids are only useful right now, so they are not left in a mailbox.
-                    errand = MailboxErrand.ASK if in_mailbox else MailboxErrand.LEAVE
+                    errand = MailboxOperation.ASK if in_mailbox else MailboxOperation.LEAVE
                     await self._contact_mailbox(message, errand)
 
     def _is_recipient(self, peer: PeerId, recipient: bytes) -> bool:
@@ -287,7 +287,7 @@ class Delivery:
             log.debug("%s does not take a message: %s", peer, error)
             return Status.NOT_NOW
 
-    async def _contact_mailbox(self, message: Message, errand: MailboxErrand) -> None:
+    async def _contact_mailbox(self, message: Message, errand: MailboxOperation) -> None:
         """Perform an operation at the recipient's mailbox and update the message's state."""
         status = MailStatus.NOT_SERVED
         if self.mailbox is not None:
@@ -297,13 +297,13 @@ class Delivery:
                 self._set_state(message, "sent")
             case _, MailStatus.REFUSED:
                 self._set_state(message, "refused")
-            case MailboxErrand.TAKE_BACK, _:
+            case MailboxOperation.TAKE_BACK, _:
                 stored = self._kept.get(message.id)
                 if status in _ERASED and stored is not None:
                     self._kept.drop([stored])
-            case MailboxErrand.LEAVE, MailStatus.HELD:
+            case MailboxOperation.LEAVE, MailStatus.HELD:
                 self._set_state(message, "held")
-            case MailboxErrand.ASK, _ if status is not MailStatus.HELD:
+            case MailboxOperation.ASK, _ if status is not MailStatus.HELD:
                 # The mailbox has lost the message or is unreachable.
                 self._set_state(message, "waiting")
             case _:

@@ -23,7 +23,13 @@ from passby.node.home.atomic_files import PrivateFile
 from passby.node.messages.messenger import Messenger
 from passby.node.parsing.json_value import HexText
 from passby.node.storage.chains import Chains
-from passby.protocol.direct_messages import Message, MessageKind, MessageText, Order, OrderResult
+from passby.protocol.direct_messages import (
+    DeviceRequest,
+    DeviceResponse,
+    Message,
+    MessageKind,
+    MessageText,
+)
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
 from passby.protocol.limits import ORDER_MAX
 
@@ -101,12 +107,12 @@ class DeviceRpc:
             raise RefusedError("That is no device of yours.", "`passby device list` shows them.")
         if len(body) > ORDER_MAX:
             raise UsageError("This is too much to have another device do.", "Type it there.")
-        content = MessageText(text, order=Order(path, body))
-        return self._messenger.say(device, MessageKind.SAY, about, content)
+        content = MessageText(text, order=DeviceRequest(path, body))
+        return self._messenger.send(device, MessageKind.SAY, about, content)
 
     async def ask(
         self, device: bytes, about: bytes, path: str, body: bytes, text: str, within_s: float
-    ) -> OrderResult | None:
+    ) -> DeviceResponse | None:
         """Send a request like `send`, and wait up to `within_s` seconds for its result.
 
         Returns None on timeout. The request then stays queued and may still be executed.
@@ -120,7 +126,7 @@ class DeviceRpc:
         finally:
             del self._result_events[order.id]
 
-    def outcome(self, order: bytes) -> OrderResult | None:
+    def outcome(self, order: bytes) -> DeviceResponse | None:
         """Return the result of the request with message id `order`, or None if none has arrived."""
         for _, body in self._messages_from_own_devices():
             if body.outcome is not None and body.outcome.order == order:
@@ -150,7 +156,7 @@ class DeviceRpc:
                     await self._run_order(message, body.order)
             await self._wakeup.wait()
 
-    async def _run_order(self, message: Message, order: Order) -> None:
+    async def _run_order(self, message: Message, order: DeviceRequest) -> None:
         assert self._execute is not None
         own_author = self._chains.author
         try:
@@ -165,13 +171,15 @@ class DeviceRpc:
         else:
             status, response = await self._execute(order.path, order.body)
         log.info("another device of yours asked for %s: %s", order.path, status)
-        outcome = OrderResult(message.id, status, response if len(response) <= ORDER_MAX else b"{}")
+        outcome = DeviceResponse(
+            message.id, status, response if len(response) <= ORDER_MAX else b"{}"
+        )
         reply = MessageText("done" if status < 400 else "refused", outcome=outcome)
         # The reply may be evicted from the store long before the request. Mark the request as done
         # so that it is not executed again then.
         self._messenger.carried_out(message)
         try:
-            self._messenger.say(message.author, MessageKind.SAY, message.about, reply)
+            self._messenger.send(message.author, MessageKind.SAY, message.about, reply)
         except LocalError as error:
             log.warning("your other device is not told what came of it: %s", error)
         await self._messenger.try_save()
@@ -229,7 +237,7 @@ class DeviceRpc:
             if device not in recipients:
                 content = MessageText("The codes of this device.", codes=self._own_codes)
                 try:
-                    self._messenger.say(device, MessageKind.SAY, genesis.entry.id, content)
+                    self._messenger.send(device, MessageKind.SAY, genesis.entry.id, content)
                 except RefusedError as error:
                     log.info("%s is not told the codes: %s", device.hex()[:8], error)
 

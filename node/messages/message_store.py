@@ -33,14 +33,14 @@ TALK_BYTES_MAX: Final = 2 * 2**20
 Encoded as base64 in JSON, they still fit into `PRIVATE_FILE_MAX`.
 """
 
-PASSING: Final = frozenset({MessageKind.SEEK, MessageKind.FLOORS})
+TRANSIENT_KINDS: Final = frozenset({MessageKind.SEEK, MessageKind.FLOORS})
 """The transient message kinds: queue bids and their responses.
 
 Nodes exchange these many times an hour, so they are not written to disk.
 """
 _REPLACEABLE_KINDS: Final = (
     frozenset({MessageKind.QUOTE, MessageKind.PLACE, MessageKind.BID, MessageKind.PAYMENT})
-    | PASSING
+    | TRANSIENT_KINDS
 )
 """The message kinds for which a newer message replaces the previous one on the same subject."""
 MessageState = Literal["in", "done", "waiting", "held", "unsaid", "sent", "refused"]
@@ -194,7 +194,8 @@ class MessageStore:
     async def save(self) -> None:
         """Write all pending changes to disk. They are durable when this returns.
 
-        Transient messages (`PASSING`) are never written. Does nothing if the store has no file.
+        Transient messages (`TRANSIENT_KINDS`) are never written. Does nothing if the store has no
+        file.
 
         Raises:
             LocalError: the write failed. The changes stay in memory and are written by the next
@@ -232,12 +233,12 @@ class MessageStore:
         return [
             MessageLine(stored.message.raw, stored.state, stored.unread, stored.begun_at)
             for stored in self._messages.values()
-            if stored.message.kind not in PASSING
+            if stored.message.kind not in TRANSIENT_KINDS
         ]
 
     def _mark_dirty(self, message: Message) -> None:
         """Queue a line with the message's current state for the next save."""
-        if message.kind in PASSING or self._log is None or self._needs_rewrite:
+        if message.kind in TRANSIENT_KINDS or self._log is None or self._needs_rewrite:
             return
         stored = self._messages.get(message.id)
         self._unsaved[message.id] = (

@@ -21,7 +21,7 @@ import trio
 
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
-from passby.node.messages.delivery import TALK_PROTOCOL, Delivery, MailboxErrand, MailboxRoute
+from passby.node.messages.delivery import TALK_PROTOCOL, Delivery, MailboxOperation, MailboxRoute
 from passby.node.messages.message_filter import MessageFilter
 from passby.node.messages.message_store import MessageStore, StoredMessage, is_between_devices
 from passby.node.messages.retention_limits import TALK_WAITING_MAX
@@ -59,7 +59,7 @@ TALK_PEERS_METERED_MAX: Final = 1024
 The oldest is evicted first, which resets its limit.
 """
 
-__all__ = ["TALK_PROTOCOL", "MailboxErrand", "MailboxRoute", "Messenger"]
+__all__ = ["TALK_PROTOCOL", "MailboxOperation", "MailboxRoute", "Messenger"]
 
 
 class Messenger:
@@ -238,7 +238,7 @@ class Messenger:
 
     # --- sending ---------------------------------------------------------------------
 
-    def say(self, to: bytes, kind: MessageKind, about: bytes, body: MessageBody) -> Message:
+    def send(self, to: bytes, kind: MessageKind, about: bytes, body: MessageBody) -> Message:
         """Sign a message for the device `to`, queue it for delivery and return it.
 
         A device that has written to us can be answered even if its chain, which contains its box
@@ -318,7 +318,7 @@ class Messenger:
             if not self._buckets.take(stream.peer, trio.current_time()):
                 await stream.send_all(encode_status(Status.NOT_NOW))
                 return
-            status, receipt = await self.hear(framed)
+            status, receipt = await self.receive(framed)
             response = encode_status(status, receipt)
             if status is Status.NOT_MINE and self.has_guests and self._is_loopback(stream.peer):
                 response = await self._delivery.pass_on(framed) or response
@@ -334,7 +334,7 @@ class Messenger:
             address.startswith("/ip4/127.") for address in info.addresses
         )
 
-    async def hear(self, sealed: bytes) -> tuple[Status, bytes]:
+    async def receive(self, sealed: bytes) -> tuple[Status, bytes]:
         """Decrypt, validate and store an incoming message, from a peer or from a mailbox.
 
         Returns:
@@ -367,3 +367,7 @@ class Messenger:
         for callback in self.on_heard:
             callback(message)
         return Status.TAKEN
+
+    # Deprecated aliases.
+    say = send
+    hear = receive

@@ -138,7 +138,7 @@ def taken(address: Multiaddr) -> LocalError:
     return PortTakenError(*explain_listen_port_in_use(host, port))
 
 
-def reachable(listening: str) -> list[str]:
+def expand_wildcard(listening: str) -> list[str]:
     """Expand a wildcard listen multiaddr into one multiaddr per local IP address.
 
     Link-local and short-lived addresses are omitted. IPv4 loopback comes last, and IPv6 loopback is

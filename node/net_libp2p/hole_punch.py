@@ -38,7 +38,7 @@ from passby.node.net_libp2p.relay import Relay
 from passby.node.net_libp2p.stream import Libp2pStream
 from passby.node.network.interface import PeerId, Stream, StreamHandler
 from passby.node.network.limits import ASK_WITHIN_S
-from passby.node.network.peer_exchange import may_hear
+from passby.node.network.peer_exchange import may_share_address
 from passby.node.network.rpc import read_framed
 from passby.node.network.subnets import Address, ip_in
 from passby.node.network.token_bucket import Buckets
@@ -82,7 +82,7 @@ Also bounds the number of peers in the hole punching rate limiter.
 SEEN_PROTOCOL: Final = "/passby/seen/1"
 
 
-class WhereSeen:
+class ObservedAddresses:
     """Client and server of the protocol in which a relay reports the addresses that it observes.
 
     Args:
@@ -256,7 +256,7 @@ class Puncher:
         self._swarm: GuardedSwarm = host.get_network()
         self.port = ListenPort()
         """The listening ports, from which hole punching dials are made."""
-        self.seen = WhereSeen(host, self.port, relay, open_stream)
+        self.seen = ObservedAddresses(host, self.port, relay, open_stream)
         """Queries relays for the observed addresses of both ends, and answers such queries."""
         self.handlers: dict[str, StreamHandler] = {
             DCUTR: self.serve,
@@ -356,7 +356,7 @@ class Puncher:
             if (
                 observed is not None
                 and claimed.ip == observed.ip
-                and may_hear(own_address.ip, str(claimed))
+                and may_share_address(own_address.ip, str(claimed))
             ):
                 self._check_gate(peer, claimed.ip)
                 return claimed

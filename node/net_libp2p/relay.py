@@ -278,7 +278,7 @@ class Relay:
         """Stop starting background tasks. Running tasks end with their nursery."""
         self._nursery = None
 
-    async def ask_place(self, address: str) -> None:
+    async def request_reservation(self, address: str) -> None:
         """Request a reservation from the relay at `address`.
 
         A background task renews it until the relay disconnects or refuses.
@@ -469,6 +469,9 @@ class Relay:
             await self.dial(relay_address, target)
         except Exception as error:  # noqa: BLE001 - libp2p raises many types; a redial follows
             log.info("the circuit to %s ends, and there is no other: %r", target, error)
+
+    # Deprecated alias.
+    ask_place = request_reservation
 
 
 _STATUS_TEXTS: Final = {

@@ -13,13 +13,13 @@ from passby.node.clock import Clock
 from passby.node.network.interface import Network, PeerId, Stream, ip_of
 from passby.node.network.known_peers import PastNeighbours
 from passby.node.network.limits import ASK_WITHIN_S
-from passby.node.network.peer_exchange import may_hear
+from passby.node.network.peer_exchange import may_share_address
 from passby.node.network.rpc import ask, read_framed
 from passby.node.network.subnets import Address, ip_in, read_ip
 from passby.node.network.token_bucket import Buckets
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.discovery_messages import (
-    AddressNews,
+    AddressUpdate,
     PeerRecord,
     encode_address_news,
     owner_in,
@@ -58,7 +58,7 @@ NEWS_PEERS_MAX: Final = 1024
 
 # Address updates: peers exchange their current addresses, and those of each other's lost peers.
 #
-# The request and the response have the same length-prefixed format (`AddressNews`). A peer's own
+# The request and the response have the same length-prefixed format (`AddressUpdate`). A peer's own
 # address is accepted only if it has the IP from which the peer is connected, or goes through a
 # relay that this node already knows at that address.
 #
@@ -85,7 +85,7 @@ class _SentUpdate:
     missed: frozenset[PeerId]
 
 
-class NewsExchange:
+class AddressUpdates:
     """Client and server of the address update protocol, which helps peers find each other again.
 
     Args:
@@ -191,14 +191,14 @@ class NewsExchange:
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S):
             packed = await read_framed(stream, NEWS_MAX)
-            response = AddressNews()
+            response = AddressUpdate()
             if self._accept_buckets.take(stream.peer, trio.current_time()):
                 self._apply_update(stream.peer, parse_address_news(packed))
                 response = self._build_update(stream.peer)
             packed = encode_address_news(response)
             await stream.send_all(encode_uvarint(len(packed)) + packed)
 
-    def _build_update(self, peer: PeerId) -> AddressNews:
+    def _build_update(self, peer: PeerId) -> AddressUpdate:
         """Build the address update for a peer, and record it as sent."""
         peer_ip, now_s, now_ms, key = (
             ip_of(self._network, peer),
@@ -207,17 +207,19 @@ class NewsExchange:
             self._key(),
         )
         own_addresses = [
-            address for address in self._own() if owner_in(address) and may_hear(peer_ip, address)
+            address
+            for address in self._own()
+            if owner_in(address) and may_share_address(peer_ip, address)
         ]
         own_addresses = own_addresses[:EXCHANGE_OWN_MAX]
         records = [] if key is None else self._sign(key, own_addresses, now_ms)
         forwarded = self._unsent_records_for(peer)[: NEWS_RECORDS_MAX - len(records)]
         for record in forwarded:
             self._missed_by[peer][record.peer] = record.at_ms
-        records += [record for record in forwarded if may_hear(peer_ip, record.address)]
+        records += [record for record in forwarded if may_share_address(peer_ip, record.address)]
         missed = tuple(self.missed())[:NEWS_MISSED_MAX]
         self._last_sent[peer] = _SentUpdate(now_s, now_s + NEWS_EVERY_S, frozenset(missed))
-        return AddressNews(str(peer_ip or ""), tuple(own_addresses), tuple(records), missed)
+        return AddressUpdate(str(peer_ip or ""), tuple(own_addresses), tuple(records), missed)
 
     def _sign(self, key: SigningKey, addresses: Sequence[str], now_ms: int) -> list[PeerRecord]:
         """Return a signed record per address, all with one timestamp at most NEWS_EVERY_S old."""
@@ -232,7 +234,7 @@ class NewsExchange:
 
     # --- receiving ---------------------------------------------------------------------
 
-    def _apply_update(self, peer: PeerId, news: AddressNews) -> None:
+    def _apply_update(self, peer: PeerId, news: AddressUpdate) -> None:
         peer_ip, now_ms, connected = (
             ip_of(self._network, peer),
             self._clock(),
@@ -254,7 +256,7 @@ class NewsExchange:
         forwarded = [
             record
             for record in news.records
-            if record.peer not in connected and may_hear(peer_ip, record.address)
+            if record.peer not in connected and may_share_address(peer_ip, record.address)
         ]
         if moved := self._past.hear(forwarded, now_ms):
             self.on_moved(moved)

@@ -21,7 +21,7 @@ from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock, machine_clock
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.network.blocklist import Blocklist
-from passby.node.network.subnets import Address, is_at_home, owner_of, subnet_of
+from passby.node.network.subnets import Address, is_private_address, owner_of, subnet_of
 from passby.protocol.errors import LocalError
 
 SCORE_CUT: Final = -100
@@ -111,7 +111,7 @@ class Bans:
         is_spared: returns whether an address is exempt from subnet bans.
     """
 
-    is_spared: Callable[[Address], bool] = is_at_home
+    is_spared: Callable[[Address], bool] = is_private_address
     _held: dict[str, Ban] = field(default_factory=dict)
 
     def ban(self, peer: str, address: Address | None, now_s: float) -> list[Ban]:
@@ -376,7 +376,7 @@ class Gate:
 
     # --- updates -----------------------------------------------------------------------
 
-    def blame(self, peer: str, amount: float, address: Address | None) -> bool:
+    def penalise(self, peer: str, amount: float, address: Address | None) -> bool:
         """Subtract `amount` from a peer's score, and return whether to disconnect the peer.
 
         A peer whose score reaches SCORE_CUT is also banned, unless it is an anchor. An anchor is
@@ -493,3 +493,6 @@ class Gate:
             self.save()
         except LocalError as error:
             log.warning("scores and bans cannot be saved: %s", error)
+
+    # Deprecated alias.
+    blame = penalise

@@ -90,7 +90,7 @@ def next_to_dial(
     return in_group[int(roll * len(groups) % 1 * len(in_group))]
 
 
-def who_leaves(guests: Sequence[ConnectedPeer], spared: Collection[str] = ()) -> str | None:
+def choose_eviction(guests: Sequence[ConnectedPeer], spared: Collection[str] = ()) -> str | None:
     """Choose the inbound peer to evict: the newest one in the most crowded network group.
 
     The CALLERS_PROTECTED longest-connected peers and the CALLERS_PROTECTED fastest peers are

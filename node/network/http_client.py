@@ -40,7 +40,7 @@ class HttpEndpoint(NamedTuple):
     address: str
 
 
-def find_place(url: str, *, at_home: bool) -> HttpEndpoint:
+def resolve_endpoint(url: str, *, at_home: bool) -> HttpEndpoint:
     """Parse, resolve and validate the base URL of an HTTP service.
 
     Args:
@@ -85,7 +85,7 @@ class HttpResponse(NamedTuple):
     data: bytes
 
 
-def ask_place(
+def http_get(
     place: HttpEndpoint, path: str, headers: Mapping[str, str], *, within_s: float, most: int
 ) -> tuple[int, bytes]:
     """Send a GET request to the endpoint `place`, and return the status code and body.
@@ -101,7 +101,7 @@ def ask_place(
     return response.status, response.data
 
 
-def tell_place(
+def http_post(
     place: HttpEndpoint, path: str, headers: Mapping[str, str], body: bytes, *, within_s: float
 ) -> HttpResponse:
     """Send a POST request to the endpoint `place`, and return the response.

@@ -246,7 +246,7 @@ class Network(Protocol):
         """Return the trio time at which each connected peer connected. Cheaper than `peers`."""
 
     def penalise(self, peer: PeerId, amount: float) -> None:
-        """Lower a peer's score. At SCORE_CUT it is disconnected and banned. See `Gate.blame`."""
+        """Lower a peer's score. At SCORE_CUT it is disconnected and banned. See `Gate.penalise`."""
 
 
 class RelayingNetwork(Network, Protocol):

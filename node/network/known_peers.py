@@ -162,7 +162,7 @@ class KnownPeers:
     def get(self, peer: str) -> KnownPeer | None:
         return self._entries.get(peer)
 
-    def tell(self, peer: str, addresses: Sequence[str], teller: str) -> bool:
+    def add_reported(self, peer: str, addresses: Sequence[str], teller: str) -> bool:
         """Record unverified addresses for `peer`, as reported by the peer `teller`.
 
         Returns False if a new peer was not added because it has no addresses, the reporter's quota
@@ -254,6 +254,9 @@ class KnownPeers:
             self._file.write(contents)
         except LocalError as error:
             log.warning("known peers cannot be saved: %s", error)
+
+    # Deprecated alias.
+    tell = add_reported
 
 
 def _protected_addresses(entry: KnownPeer, teller: str) -> tuple[str, ...]:
@@ -501,7 +504,7 @@ Each is dialled until it responds, and one that responds reports the others.
 """
 
 
-def to_call(home: Home) -> list[str]:
+def bootstrap_addresses_for_backup(home: Home) -> list[str]:
     """Return one address each for up to TO_CALL_MAX past peers, to be stored in a backup.
 
     Only peers that have proved their identity are included, whether inbound or outbound.

@@ -23,11 +23,11 @@ from passby.node.network.interface import Network, PeerId, Stream, ip_of
 from passby.node.network.known_peers import KnownPeers
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.rpc import ask, read_framed
-from passby.node.network.subnets import Address, ip_in, is_at_home, subnet_of
+from passby.node.network.subnets import Address, ip_in, is_private_address, subnet_of
 from passby.node.network.token_bucket import Buckets
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.discovery_messages import (
-    PeersAsked,
+    PeersRequest,
     encode_peers_asked,
     encode_peers_told,
     parse_peers_asked,
@@ -110,7 +110,7 @@ class PeerExchange:
         while len(self._shareable) >= EXCHANGE_PEERS_MAX:
             del self._shareable[next(iter(self._shareable))]
         self._shareable[peer] = (cell, valid)
-        self._known.tell(peer, valid, peer)
+        self._known.add_reported(peer, valid, peer)
 
     def _addresses_for(self, client: PeerId, cell: int) -> list[str]:
         """Return the addresses to share with `client`, most recently announced first.
@@ -127,7 +127,9 @@ class PeerExchange:
                 and peer in connected
                 and (peer_cell in nearby_cells or not peer_cell or not cell)
             ):
-                shared.extend(address for address in addresses if may_hear(client_ip, address))
+                shared.extend(
+                    address for address in addresses if may_share_address(client_ip, address)
+                )
         return shared[:EXCHANGE_TOLD_MAX]
 
     # --- client ------------------------------------------------------------------------
@@ -138,23 +140,23 @@ class PeerExchange:
         Raises:
             RemoteError: the request failed or the response is malformed.
         """
-        packed = encode_peers_asked(PeersAsked(self._cell, tuple(self._own())))
+        packed = encode_peers_asked(PeersRequest(self._cell, tuple(self._own())))
         framed = encode_uvarint(len(packed)) + packed
         response = await ask(self._network, peer, EXCHANGE_PROTOCOL, framed, EXCHANGE_MAX)
         accepted = 0
         for address in parse_peers_told(response):
             reported_peer = peer_in(address)
-            if reported_peer in (None, self._network.peer_id) or not may_hear(
+            if reported_peer in (None, self._network.peer_id) or not may_share_address(
                 ip_of(self._network, peer), address
             ):
                 continue
             if not self._accept_buckets.take(peer, trio.current_time()):
                 break
-            accepted += self._known.tell(str(reported_peer), [address], peer)
+            accepted += self._known.add_reported(str(reported_peer), [address], peer)
         return accepted
 
 
-def may_hear(seen: Address | None, text: str) -> bool:
+def may_share_address(seen: Address | None, text: str) -> bool:
     """Return whether the multiaddr `text` may be exchanged with a peer at the IP `seen`.
 
     A public address always may. A private address is meaningful only within its own subnet, and a
@@ -163,7 +165,7 @@ def may_hear(seen: Address | None, text: str) -> bool:
     address = ip_in(text)
     if address is None:
         return False
-    if not is_at_home(address):
+    if not is_private_address(address):
         return True
     return seen is not None and subnet_of(seen) == subnet_of(address)
 

@@ -7,7 +7,7 @@ from enum import Enum, StrEnum, auto
 from typing import Final
 
 from passby.node.network.routing_table import Router
-from passby.node.network.subnets import Address, is_at_home
+from passby.node.network.subnets import Address, is_private_address
 
 LEASE_S: Final = 1200
 """Lease duration in seconds that is requested for a port mapping.
@@ -17,7 +17,7 @@ mapping of a killed node also expires soon.
 """
 
 
-class AskedBy(StrEnum):
+class MappingProtocol(StrEnum):
     """A protocol with which a router is asked to map a port."""
 
     PCP = "PCP"
@@ -52,7 +52,7 @@ class OpenedPort:
     """
 
     wanted: WantedPort
-    way: AskedBy
+    way: MappingProtocol
     outer: Address
     outer_port: int
     lifetime_s: int
@@ -61,11 +61,15 @@ class OpenedPort:
     @property
     def is_outside(self) -> bool:
         """Whether the external address is public. It is private behind a second NAT."""
-        return not is_at_home(self.outer)
+        return not is_private_address(self.outer)
 
 
 def read_opened(
-    wanted: WantedPort, way: AskedBy, outer: Address | None, outer_port: int, lifetime_s: int
+    wanted: WantedPort,
+    way: MappingProtocol,
+    outer: Address | None,
+    outer_port: int,
+    lifetime_s: int,
 ) -> OpenedPort | NotOpened:
     """Validate a router's response and return the mapping, or REFUSED if it is implausible."""
     is_usable = outer is not None and not (

@@ -20,7 +20,7 @@ import trio
 from passby.node.network.interface import Network, PeerId, Stream, ip_of
 from passby.node.network.limits import ASK_WITHIN_S, REACH_BURST
 from passby.node.network.rpc import ask, read_framed
-from passby.node.network.subnets import Address, ip_in, is_at_home, read_ip
+from passby.node.network.subnets import Address, ip_in, is_private_address, read_ip
 from passby.node.network.token_bucket import Buckets
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.discovery_messages import (
@@ -105,7 +105,7 @@ class Reachability:
     def __init__(
         self,
         network: Network,
-        is_home: Callable[[Address], bool] = is_at_home,
+        is_home: Callable[[Address], bool] = is_private_address,
         outer_port: Callable[[int], int] = lambda _version: 0,
     ) -> None:
         self._network = network
@@ -281,7 +281,7 @@ class RelayFinder:
         network: Network,
         reach: Reachability,
         ask_relay: Callable[[str], Awaitable[None]],
-        is_home: Callable[[Address], bool] = is_at_home,
+        is_home: Callable[[Address], bool] = is_private_address,
     ) -> None:
         self._network = network
         self._reach = reach

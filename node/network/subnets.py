@@ -76,7 +76,7 @@ def owner_of(text: str) -> str:
     return text if not isinstance(address, IPv6Address) else str(subnet_of(address))
 
 
-def is_at_home(address: Address) -> bool:
+def is_private_address(address: Address) -> bool:
     """Return whether an address is loopback, link-local, private or carrier-grade NAT.
 
     Such an address cannot be dialled from the internet, and its subnet is shared with other
@@ -93,7 +93,7 @@ def distance_of_dial(multiaddr: str) -> int:
     if "/p2p-circuit" in multiaddr:
         return 2
     address = ip_in(multiaddr)
-    if address is None or not is_at_home(address):
+    if address is None or not is_private_address(address):
         return 0
     return 3 if address.is_loopback else 1
 

@@ -22,7 +22,7 @@ from passby.node.nlu.tagger import TOKEN, Tagged, network
 from passby.node.nlu.time_slots import past, when
 from passby.node.nlu.tokenizer import TypedWord, words_of
 from passby.node.parsing.am_pm import with_half_of_day
-from passby.node.parsing.ambiguity import UNKNOWN, Habits
+from passby.node.parsing.ambiguity import UNKNOWN, LocaleConventions
 from passby.node.parsing.amount_words import CONTAINERS, NUMBERS, PARTS
 from passby.node.parsing.calendar_words import DAYS_ON, EACH_WEEK, SHORT_WEEKDAYS, WEEKDAYS
 from passby.node.parsing.datetime_grammar import Now
@@ -79,7 +79,7 @@ class KnownHere(NamedTuple):
     """
 
     currency: str = "EUR"
-    habits: Habits = UNKNOWN
+    habits: LocaleConventions = UNKNOWN
     people: Collection[str] = ()
     things: Collection[str] = ()
 

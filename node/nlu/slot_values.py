@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.nlu.parse_result import SaidMeaning
 from passby.node.nlu.tokenizer import TypedWord, is_slip, words_of
-from passby.node.parsing.ambiguity import Mark, TwoReadings
+from passby.node.parsing.ambiguity import AmbiguousInput, Mark
 from passby.node.parsing.amount_words import (
     AND,
     CONTAINERS,
@@ -155,7 +155,7 @@ def _money(low: Sequence[str], writing: Writing) -> SaidMeaning | None:
             found = parse_price(said, writing.currency, None, mark)
         except UnclearCurrency as error:  # dollars in Europe are those of the USA
             found = parse_price(said, error.code, None, mark)
-    except TwoReadings as error:
+    except AmbiguousInput as error:
         return SaidMeaning({"price": 0}, error.message)
     except UsageError:
         return None
@@ -289,7 +289,7 @@ def _measured(said: str, name: str) -> SaidMeaning | None:
     """Return an amount in the unit of readings; time in days where days were said."""
     try:
         value, unit = parse_amount(said)
-    except (AmbiguousMeasure, TwoReadings) as error:
+    except (AmbiguousMeasure, AmbiguousInput) as error:
         return SaidMeaning({"amount": 0}, error.message)
     except UsageError:
         return None

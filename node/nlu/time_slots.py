@@ -42,7 +42,7 @@ from passby.node.parsing.calendar_words import (
     WEEKDAYS,
     WEEKENDS,
 )
-from passby.node.parsing.clock_phrases import Clock
+from passby.node.parsing.clock_phrases import TimeOfDay
 from passby.node.parsing.datetime_grammar import (
     Span,
     When,
@@ -51,7 +51,7 @@ from passby.node.parsing.datetime_grammar import (
     read_when,
     span_of,
 )
-from passby.node.parsing.day_phrases import apart
+from passby.node.parsing.day_phrases import normalise_day_phrases
 from passby.node.parsing.epoch_ms import from_ms, to_ms
 from passby.node.parsing.periods import parse_period
 from passby.node.parsing.sentence_times import timely_words
@@ -190,7 +190,7 @@ def _with_months(low: list[str], now: Now) -> tuple[str, ...]:
             is_over = int(day[1]) < today.day
             low[at] = f"{day[1]} {_MONTH_NAMES[(today.month - 1 + is_over) % 12]}"
     said = re.sub(r"(?<=end of )(?:the|this) month\b", _MONTH_NAMES[today.month - 1], " ".join(low))
-    found = apart(said).split()
+    found = normalise_day_phrases(said).split()
     return tuple(word for word in found if word not in ("the", "den", "der") or len(found) < 2)
 
 
@@ -409,7 +409,7 @@ _CONTINENTAL: Final = words("om um naar uur uhr morgen vanavond vanmiddag vandaa
 """Beside these, "half 5" is 4:30."""
 
 
-def _hour(when: When, clock: Clock, plain: str, now: Now) -> tuple[int, str]:
+def _hour(when: When, clock: TimeOfDay, plain: str, now: Now) -> tuple[int, str]:
     """Return the moment of an hour, and the doubt if it may be in the morning or in the evening."""
     at_ms = span_of(when, now).from_ms
     said = re.search(rf"(?<!\w)half ([0-9]+|{'|'.join(_ENGLISH)})(?!\w)", plain)

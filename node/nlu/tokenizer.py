@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final, NamedTuple
 
-from passby.node.parsing.day_phrases import apart
+from passby.node.parsing.day_phrases import normalise_day_phrases
 
 _BARE: Final = str.maketrans("àáâäãåçèéêëìíîïñòóôöõùúûüýÿ’", "aaaaaaceeeeiiiinooooouuuuyy'")
 _OPENING: Final = "\"'“„«([¿¡"
@@ -73,7 +73,7 @@ def words_of(text: str) -> list[TypedWord]:
         if low.endswith(",-"):  # 25,-
             is_named = found and found[-1].low in ("€", "eur", "euro")
             low = low[:-2] + ("" if is_named or not low[0].isdecimal() else "€")
-        low = apart(low)  # "samstagabend" is two words to those who read times
+        low = normalise_day_phrases(low)  # "samstagabend" is two words to those who read times
         found.append(TypedWord(word, low, bare(low), mark, start, start + len(word)))
     return _with_holidays(found)
 

@@ -16,17 +16,17 @@ from typing import Final
 import trio
 
 from passby.geo.book_lots import Side
-from passby.ledger.frame_ingest import Places
-from passby.ledger.lot_views import said_in
+from passby.ledger.frame_ingest import AffectedRecords
+from passby.ledger.open_lots import said_in
 from passby.node.market.offer_entries import first_id, newest_id, paused_by
 from passby.node.messages.message_store import is_between_devices
 from passby.node.notifications.notice_store import Kind, Notice, NoticeStore, notice_id, shortened
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.localised import show_amount, show_money
+from passby.node.parsing.display_formatting import show_amount, show_money
 from passby.node.parsing.times import local_zone, show_moment
 from passby.node.participant import Participant
 from passby.node.trade.conversations import Threads
-from passby.node.trade.failure_notices import Ending
+from passby.node.trade.failure_notices import TradeFailure
 from passby.node.trade.limits import LOT_SETTLES_S
 from passby.protocol.direct_messages import Bid, Message, MessageKind, MessageText, Quote
 from passby.protocol.entry import Entry, Record
@@ -35,7 +35,7 @@ from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import Catalogue, use_catalogue
 from passby.protocol.i18n import gettext as _
 from passby.protocol.trade import Leg, Trade, TradeState
-from passby.protocol.trade_parties import uint_fact
+from passby.protocol.trade_model import uint_fact
 
 NEWS_LOOK_S: Final = 600
 """Seconds between checks for approaching deadlines. A delay of ten minutes is acceptable."""
@@ -43,7 +43,7 @@ _ACCEPTED = frozenset({TradeState.RESERVED, TradeState.CONFIRMED})
 _ACCEPTED_OR_LATER = _ACCEPTED | {TradeState.IN_CUSTODY, TradeState.DELIVERED, TradeState.SETTLED}
 
 
-class News:
+class NotificationProducer:
     """Subscribes to trade, message and ledger events and stores notifications about them."""
 
     def __init__(
@@ -124,13 +124,13 @@ class News:
         if leg.returned and any(
             step.party == me and step.type == EntryType.ADJUST for step in steps
         ):
-            title = thing_called(self._node, leg.lot)
+            title = quoted_title(self._node, leg.lot)
             text = _("{thing} is back. It is on offer again when you say so.", thing=title)
             self._notify_step("reminder", leg.lot, leg.returned, text, trade)
         elif trade.state is TradeState.SETTLED and trade.taker == me and _is_paid_last(leg):
             assert leg.money_receipt is not None
             sender_name = self._node.names.shown(leg.money_receipt.author)
-            title = thing_called(self._node, leg.lot)
+            title = quoted_title(self._node, leg.lot)
             text = _(
                 "{who} has your money for {thing}. You can rate it.", who=sender_name, thing=title
             )
@@ -138,12 +138,12 @@ class News:
 
     def _notify_accepted(self, trade: Trade, reserve: Entry) -> None:
         lot = trade.legs[0].lot
-        seller_name, title = self._node.names.shown(reserve.author), thing_called(self._node, lot)
+        seller_name, title = self._node.names.shown(reserve.author), quoted_title(self._node, lot)
         text = _("{who} says yes: {thing} is set aside for you.", who=seller_name, thing=title)
         self._notify_step("yes", lot, reserve, text, trade)
 
     def _notify_proposal(self, trade: Trade, lot: bytes, *, is_agreed: bool) -> None:
-        buyer_name, title = self._node.names.shown(trade.taker), thing_called(self._node, lot)
+        buyer_name, title = self._node.names.shown(trade.taker), quoted_title(self._node, lot)
         text = (
             _(
                 "{who} has asked for {thing}, and your node has said yes.",
@@ -162,7 +162,7 @@ class News:
         if self._book.is_news(entry.at_ms):
             self._add(notice_id(kind, trade.id), kind, text, entry.author, lot, trade.id)
 
-    def _on_ending(self, ending: Ending) -> None:
+    def _on_ending(self, ending: TradeFailure) -> None:
         if self._book.is_news(ending.at_ms):
             notification_id = notice_id("ended", ending.trade, ending.why)
             self._add(
@@ -184,7 +184,7 @@ class News:
 
     def _describe_message(self, message: Message, lot: bytes) -> tuple[Kind, str] | None:
         """Return the kind and text of the notification for a message, or None if it needs none."""
-        sender_name, title = self._node.names.shown(message.author), thing_called(self._node, lot)
+        sender_name, title = self._node.names.shown(message.author), quoted_title(self._node, lot)
         match message.body:
             case MessageText(until_ms=int(until_ms)):
                 day = show_moment(until_ms, local_zone())
@@ -277,7 +277,7 @@ class News:
         self._book.forget(entry.author.hex(), entry.id.hex())
         self._moved.set()
 
-    async def _on_bulk_ingest(self, _places: Places) -> None:
+    async def _on_bulk_ingest(self, _places: AffectedRecords) -> None:
         self._moved.set()
 
 
@@ -317,7 +317,7 @@ ASKED_FOR_MS: Final = 30 * 24 * 3600 * 1000
 _ENQUIRY_KINDS = frozenset({MessageKind.SAY, MessageKind.BID})
 
 
-def thing_called(node: Participant, lot: bytes) -> str:
+def quoted_title(node: Participant, lot: bytes) -> str:
     """Return a listing's title in quotation marks, or "something" if it is unavailable.
 
     The title is taken from this version of the listing, even if it was edited later.
@@ -351,7 +351,7 @@ def things_spoken_of(node: Participant, had: Collection[bytes]) -> Iterator[Noti
         if newest != lot:
             yield from _offer_change_notices(node, original_id, newest)
         elif lot not in proposed_lots and _is_gone(node, lot):
-            text = _("{thing} is no longer on offer.", thing=thing_called(node, lot))
+            text = _("{thing} is no longer on offer.", thing=quoted_title(node, lot))
             yield _make_notice(node, "gone", lot, text, original_id)
 
 
@@ -389,7 +389,7 @@ def _offer_change_notices(node: Participant, original_id: bytes, newest: bytes) 
     text = _(
         "{who} has changed {thing}: {amount} for {price} now.",
         who=node.names.shown(lot.author),
-        thing=thing_called(node, newest),
+        thing=quoted_title(node, newest),
         amount=show_amount(TypedAmount(lot.remaining, lot.unit)),
         price=show_money(lot.price.total_minor(lot.remaining, node.clock()), lot.price.currency),
     )
@@ -414,7 +414,7 @@ def ends_soon(node: Participant) -> Iterator[Notice]:
         if 0 < lot.until_ms - now_ms <= OFFER_ENDS_MS < (lot.until_ms - lot.at_ms) // 2:
             text = _(
                 "{thing} leaves the market on {day}, unless you let it stay.",
-                thing=thing_called(node, lot.id),
+                thing=quoted_title(node, lot.id),
                 day=show_moment(lot.until_ms, local_zone()),
             )
             yield _make_notice(node, "ends", lot.id, text, str(lot.until_ms))
@@ -430,7 +430,7 @@ def _deadline_notices(node: Participant, trade: Trade, now_ms: int) -> Iterator[
             text = _(
                 "{who} waits for your answer about {thing} until {day}.",
                 who=node.names.shown(trade.taker),
-                thing=thing_called(node, trade.legs[0].lot),
+                thing=quoted_title(node, trade.legs[0].lot),
                 day=show_moment(trade.respond_by_ms, local_zone()),
             )
             yield _make_notice(node, "ends", trade.legs[0].lot, text, trade.id, trade=trade.id)
@@ -439,7 +439,7 @@ def _deadline_notices(node: Participant, trade: Trade, now_ms: int) -> Iterator[
         if due_ms is not None and 0 < due_ms - now_ms <= LOAN_DUE_MS:
             text = _(
                 "{thing} is to be back by {day}.",
-                thing=thing_called(node, leg.lot),
+                thing=quoted_title(node, leg.lot),
                 day=show_moment(due_ms, local_zone()),
             )
             yield _make_notice(node, "ends", leg.lot, text, str(due_ms), trade=trade.id)

@@ -133,7 +133,7 @@ def shortened(text: str) -> str:
     return printable if len(printable) <= TEXT_SHOWN_MAX else printable[: TEXT_SHOWN_MAX - 1] + "…"
 
 
-def in_one(notices: Sequence[Notice]) -> str:
+def summarise(notices: Sequence[Notice]) -> str:
     """Return one summary text for a batch of notifications, with the most urgent kinds first.
 
     A notification that is the only one of its kind appears in full. Several of the same kind are
@@ -149,7 +149,7 @@ def in_one(notices: Sequence[Notice]) -> str:
     )
 
 
-def told_as(notices: Sequence[Notice]) -> Json:
+def notification_payload(notices: Sequence[Notice]) -> Json:
     """Return the JSON payload that delivery channels receive for a batch of notifications.
 
     It has the summary under "text", the common kind (or "several") under "kind", and the individual
@@ -157,7 +157,7 @@ def told_as(notices: Sequence[Notice]) -> Json:
     """
     kinds = {notice.kind for notice in notices}
     return {
-        "text": in_one(notices),
+        "text": summarise(notices),
         "kind": next(iter(kinds)) if len(kinds) == 1 else "several",
         "notices": [shown(notice) for notice in notices],
     }
@@ -310,7 +310,7 @@ class NoticeStore:
             raise
         return pending
 
-    async def see(self, shown: Collection[str] | None = None) -> None:
+    async def mark_seen(self, shown: Collection[str] | None = None) -> None:
         """Record that the user has viewed the notifications, so that they need no delivery.
 
         Args:
@@ -368,3 +368,6 @@ class NoticeStore:
         self._is_saved = self._is_saved and not notices
         for notice in notices:
             self._notices[notice.id] = msgspec.structs.replace(notice, told=True)
+
+    # Deprecated alias.
+    see = mark_seen

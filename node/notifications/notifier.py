@@ -23,7 +23,7 @@ from urllib.parse import quote
 import trio
 
 from passby.node.home.config import Config
-from passby.node.notifications.notice_store import Notice, NoticeStore, told_as
+from passby.node.notifications.notice_store import Notice, NoticeStore, notification_payload
 from passby.node.parsing.json_value import Json
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
@@ -131,14 +131,14 @@ class Notifier:
         """Retry the notifications that found no desktop earlier and that the user has not seen."""
         async with self._delivery_lock:
             missed = [notice for notice in self._book.unseen() if notice.id in self._missed]
-            self._missed = {notice.id for notice in missed if "desktop" in self.ways()}
+            self._missed = {notice.id for notice in missed if "desktop" in self.enabled_channels()}
             if self._missed and not self.is_quiet():
-                if await self._desktop.tell(told_as(missed)) is None:
+                if await self._desktop.tell(notification_payload(missed)) is None:
                     self.faults.pop("desktop", None)
                 if not self._desktop.is_absent:
                     self._missed.clear()
 
-    def ways(self) -> list[str]:
+    def enabled_channels(self) -> list[str]:
         """Return the names of the currently enabled delivery channels (keys of `by`)."""
         config = self._config
         return [name for name, channel in self.by.items() if channel.is_on(config)]
@@ -153,8 +153,8 @@ class Notifier:
             For each channel name, an error message, or None if the delivery succeeded.
         """
         async with self._delivery_lock:
-            payload, errors = told_as(notices), {}
-            for channel in self.ways():
+            payload, errors = notification_payload(notices), {}
+            for channel in self.enabled_channels():
                 error = await self.by[channel].tell(self._config, payload)
                 errors[channel] = error
                 if error is None:
@@ -172,7 +172,7 @@ class Notifier:
         Only enabled channels count, and a desktop failure counts only if the `notify` setting is
         "on". The message lists the working channels on success, and the errors otherwise.
         """
-        channels = self.ways()
+        channels = self.enabled_channels()
         # A missing desktop is an error only if the user explicitly enabled desktop notifications.
         optional = set() if self._config.notify == "on" else {"desktop"}
         errors = [
@@ -198,6 +198,9 @@ class Notifier:
         """Return whether the local time is within the user's configured quiet hours."""
         hours = self._config.notify_quiet
         return hours is not None and is_within(datetime.now().astimezone(), hours)
+
+    # Deprecated alias.
+    ways = enabled_channels
 
 
 def is_within(now: datetime, hours: str) -> bool:

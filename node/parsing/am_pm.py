@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from passby.node.parsing.ambiguity import TwoReadings
+from passby.node.parsing.ambiguity import AmbiguousInput
 from passby.node.parsing.amount_words import NUMBERS
 from passby.node.parsing.calendar_words import DAYS_ON, EACH_WEEK, HOURS, MONTHS, OCLOCK, WEEKDAYS
 from passby.node.parsing.money_words import CURRENCIES
@@ -65,7 +65,7 @@ def with_clear_hour(text: str) -> str:
     text = with_half_of_day(text, text)
     match = _BARE_HOUR.search(text)
     if match and _hour(match) >= _AMBIGUOUS_FROM_HOUR:
-        raise TwoReadings(text[match.start("at") : match.end()], _am_and_pm(match))
+        raise AmbiguousInput(text[match.start("at") : match.end()], _am_and_pm(match))
     return text
 
 

@@ -13,7 +13,7 @@ Mark = Literal[".", ","]
 """The decimal separator: a point as in 2.50, or a comma as in 2,50."""
 
 
-class Habits(NamedTuple):
+class LocaleConventions(NamedTuple):
     """Locale conventions for writing numbers and dates. A field is None if it is unknown.
 
     Args:
@@ -27,10 +27,10 @@ class Habits(NamedTuple):
     has_gaps: bool = False
 
 
-UNKNOWN: Final = Habits()
+UNKNOWN: Final = LocaleConventions()
 
 
-class TwoReadings(UsageError):  # noqa: N818 - more a question to the user than an error
+class AmbiguousInput(UsageError):  # noqa: N818 - more a question to the user than an error
     """Raised when a phrase has two possible meanings and the user must choose one.
 
     Args:
@@ -61,7 +61,7 @@ _DECIMAL_POINT_COUNTRIES: Final = words("US GB IE CA AU NZ IN CH LI MX JP CN KR 
 _MONTH_FIRST_COUNTRIES: Final = frozenset({"US", "PH"})
 
 
-def habits_of(language: str | None, currency: str | None = None) -> Habits:
+def habits_of(language: str | None, currency: str | None = None) -> LocaleConventions:
     """Return the number and date conventions of a locale such as "nl", "en-US" or "de_DE.UTF-8".
 
     A plain "en" is the default language setting, so it does not indicate a locale. In that case, or
@@ -84,7 +84,7 @@ def habits_of(language: str | None, currency: str | None = None) -> Habits:
     )
     if language_code == "fr" and country == "CA":
         has_point = False
-    return Habits(
+    return LocaleConventions(
         "." if has_point else ",",
         country in _MONTH_FIRST_COUNTRIES,
         language_code in _SPACE_GROUPING_LANGUAGES,

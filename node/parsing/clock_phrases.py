@@ -13,7 +13,7 @@ from passby.node.parsing.calendar_words import (
 from passby.node.parsing.table_loader import meanings_of, words
 
 
-class Clock(NamedTuple):
+class TimeOfDay(NamedTuple):
     """A parsed time of day, with flags for deciding between a.m. and p.m.
 
     Args:
@@ -28,13 +28,13 @@ class Clock(NamedTuple):
     is_half: bool = False
     is_exact: bool = False
 
-    def later(self) -> Clock:
+    def later(self) -> TimeOfDay:
         """Return the p.m. version of an ambiguous morning time, or this time unchanged."""
         if not self.may_be_later or self.at.hour >= _HOURS_PER_HALF_DAY:
             return self
-        return Clock(self.at.replace(hour=self.at.hour + _HOURS_PER_HALF_DAY))
+        return TimeOfDay(self.at.replace(hour=self.at.hour + _HOURS_PER_HALF_DAY))
 
-    def in_evening(self) -> Clock:
+    def in_evening(self) -> TimeOfDay:
         """Return the time as meant in an afternoon or evening context: 10:45 becomes 22:45.
 
         A time with an explicit "am" or "pm" is unchanged.
@@ -63,7 +63,7 @@ _PAST: Final = words("past after nach over")
 _BEFORE: Final = words("to before vor voor")
 
 
-def read_clock(text: str) -> Clock | None:
+def read_clock(text: str) -> TimeOfDay | None:
     """Parse a lower-case time of day such as "6pm" or "halb acht", or return None."""
     tokens = text.split()
     is_exact = len(tokens) > 1 and tokens[-1] in OCLOCK and not tokens[-1].startswith("o")
@@ -79,7 +79,7 @@ def read_clock(text: str) -> Clock | None:
         return None
     match tokens[:-1]:
         case []:
-            return Clock(time(hour % 24), may_be_later=True)
+            return TimeOfDay(time(hour % 24), may_be_later=True)
         case ["halb" | "half" as half]:  # in German and Dutch, half an hour before
             is_before = half == "halb" or tokens[-1] not in _ENGLISH_HOURS
             return _offset_clock(hour, -30 if is_before else 30)
@@ -102,20 +102,20 @@ def _parse_hour(word: str) -> int | None:
     return int(number) if number is not None and is_hour and word not in ("a", "an") else None
 
 
-def _offset_clock(hour: int, minutes: int) -> Clock:
+def _offset_clock(hour: int, minutes: int) -> TimeOfDay:
     total = (hour * 60 + minutes) % (24 * 60)
-    return Clock(time(total // 60, total % 60), may_be_later=True)
+    return TimeOfDay(time(total // 60, total % 60), may_be_later=True)
 
 
-def _parse_numeric_time(match: re.Match[str]) -> Clock | None:
+def _parse_numeric_time(match: re.Match[str]) -> TimeOfDay | None:
     hour, am_pm = int(match[1]), match[4]
     if am_pm:
         if not 1 <= hour <= _HOURS_PER_HALF_DAY:
             return None
         hour = hour % _HOURS_PER_HALF_DAY + _HOURS_PER_HALF_DAY * am_pm.startswith("p")
     if hour == 24 and not int(match[2] or 0):
-        return Clock(time.max)  # 24:00 is the end of this day, not the start of the next
+        return TimeOfDay(time.max)  # 24:00 is the end of this day, not the start of the next
     if hour > 23 or int(match[2] or 0) > 59 or int(match[3] or 0) > 59:
         return None
     is_ambiguous = not am_pm and match[2] is None and 1 <= hour <= _HOURS_PER_HALF_DAY
-    return Clock(time(hour, int(match[2] or 0), int(match[3] or 0)), is_ambiguous, bool(am_pm))
+    return TimeOfDay(time(hour, int(match[2] or 0), int(match[3] or 0)), is_ambiguous, bool(am_pm))

@@ -27,7 +27,7 @@ from passby.node.parsing.calendar_words import (
     TO,
     UNTIL,
 )
-from passby.node.parsing.clock_phrases import Clock, read_clock
+from passby.node.parsing.clock_phrases import TimeOfDay, read_clock
 from passby.node.parsing.day_phrases import Days, read_days
 from passby.node.parsing.epoch_ms import from_ms, to_ms
 from passby.node.parsing.months import months_later
@@ -94,7 +94,7 @@ class When(NamedTuple):
 
     days: Days | None = None
     hours: tuple[int, int] | None = None
-    clock: Clock | None = None
+    clock: TimeOfDay | None = None
     is_spoken: bool = False
     """Whether the hour is colloquial ("at three", "half past seven") and so may mean p.m."""
 
@@ -247,7 +247,7 @@ def span_of(when: When, now: Now) -> Span:
     return span
 
 
-def _resolve_clock(when: When, clock: Clock, days: Days, now: Now) -> int:
+def _resolve_clock(when: When, clock: TimeOfDay, days: Days, now: Now) -> int:
     """Resolve a clock time to Unix milliseconds, choosing the day and a.m. or p.m."""
     is_ambiguous = when.is_spoken and when.hours is None and not clock.is_exact
     if when.hours is not None and when.hours[0] >= _NOON:
@@ -355,7 +355,9 @@ def _with_clock(when: When | None) -> When | None:
     if when is None or when.hours is None or when.hours[0] != when.hours[1] or when.clock:
         return when
     is_midnight = when.hours[0] == _MIDNIGHT
-    return when._replace(hours=None, clock=Clock(time.max if is_midnight else time(when.hours[0])))
+    return when._replace(
+        hours=None, clock=TimeOfDay(time.max if is_midnight else time(when.hours[0]))
+    )
 
 
 def _clock_range(first: When, last: When, now: Now) -> Span | None:
@@ -388,7 +390,9 @@ def _clock_range(first: When, last: When, now: Now) -> Span | None:
     return span
 
 
-def _resolve_am_pm(start: Clock, end: Clock, *, is_late: bool) -> tuple[Clock, Clock]:
+def _resolve_am_pm(
+    start: TimeOfDay, end: TimeOfDay, *, is_late: bool
+) -> tuple[TimeOfDay, TimeOfDay]:
     """Resolve a.m. and p.m. for the two ends of a range: "7-11pm", "11-1pm", "9-5".
 
     `is_late` means that the phrase names the afternoon or evening, as in "evening 9-1".

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from datetime import date, timedelta
 from typing import Final, NamedTuple
 
-from passby.node.parsing.ambiguity import TwoReadings
+from passby.node.parsing.ambiguity import AmbiguousInput
 from passby.node.parsing.calendar_words import (
     DAYS_ON,
     HOLIDAYS,
@@ -48,7 +48,7 @@ _MONTH_END: Final = re.compile(
 )
 
 
-def apart(text: str) -> str:
+def normalise_day_phrases(text: str) -> str:
     """Normalise date phrases in `text` so that the date grammar can parse them.
 
     Splits compounds such as "Freitagabend" into two words, and rewrites "the end of January" as "31
@@ -166,7 +166,7 @@ def _parse_numeric_date(
 ) -> Days | None:
     """Resolve a numeric date such as "24/12/2026", "24.12." or "12-24".
 
-    Returns None if the date is invalid or looks like a time of day. Raises `TwoReadings` if the
+    Returns None if the date is invalid or looks like a time of day. Raises `AmbiguousInput` if the
     order of day and month cannot be decided.
     """
     first, second, separator = int(match[1]), int(match[3]), match["mark"]
@@ -190,7 +190,7 @@ def _parse_numeric_date(
     upcoming = [day for day in candidates if day >= today]
     if len(upcoming) == 1:
         return _single_day(upcoming[0])
-    raise TwoReadings(match[0], (_format_date(candidates[0]), _format_date(candidates[1])))
+    raise AmbiguousInput(match[0], (_format_date(candidates[0]), _format_date(candidates[1])))
 
 
 def _format_date(day: date) -> str:
@@ -229,7 +229,7 @@ def _parse_relative(text: str, today: date) -> Days | None:
         return None
     coming = today + _DAY * ((WEEKDAYS[noun] - today.weekday() - 1) % 7 + 1)
     if is_next and coming < monday + _WEEK:
-        raise TwoReadings(text, (_format_date(coming), _format_date(coming + _WEEK)))
+        raise AmbiguousInput(text, (_format_date(coming), _format_date(coming + _WEEK)))
     return _single_day(coming)
 
 

@@ -8,7 +8,7 @@ from msgspec import Meta
 
 Json = dict[str, Any]
 HexText = Annotated[str, Meta(pattern=r"^([0-9a-f]{2})*\Z")]
-"""A byte string as lower-case hex, as `plain` writes it.
+"""A byte string as lower-case hex, as `to_jsonable` writes it.
 
 If a file in the data directory has any other value in such a field, the file is corrupt.
 """
@@ -16,14 +16,14 @@ Latitude = Annotated[float, Meta(ge=-90, le=90)]
 Longitude = Annotated[float, Meta(ge=-180, le=180)]
 
 
-def plain(value: Any) -> Any:
+def to_jsonable(value: Any) -> Any:
     """Return `value` with bytes converted to hex for JSON, recursing into lists and dicts."""
     match value:
         case bytes():
             return value.hex()
         case list():
-            return [plain(member) for member in value]
+            return [to_jsonable(member) for member in value]
         case dict():
-            return {key: plain(member) for key, member in value.items()}
+            return {key: to_jsonable(member) for key, member in value.items()}
         case _:
             return value

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from datetime import UTC
 
 from passby.geo.cells import centre_of, parse_cell
+from passby.node.parsing.csv_escaping import Cell, decimal
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.lot_fields import FIELDS, LotField
 from passby.node.parsing.prices import show_price
-from passby.node.parsing.spreadsheet import Cell, decimal
 from passby.node.parsing.times import from_ms
 from passby.protocol.errors import UsageError
 from passby.protocol.price import price_from
@@ -25,7 +25,7 @@ def cells_of(lot: Json, now_ms: int) -> dict[str, Cell]:
     """
     latitude, longitude = centre_of(parse_cell(lot["cell"]))
     return {
-        **{field.column: text for field in FIELDS if (text := written(field, lot))},
+        **{field.column: text for field in FIELDS if (text := format_field(field, lot))},
         "price": moving_price(lot) or _format_price(lot, now_ms),
         "lat": round(latitude, 5),
         "lon": round(longitude, 5),
@@ -41,7 +41,7 @@ def photo_name(picture: str) -> str:
     return f"photos/{picture[:16]}.jpg"
 
 
-def written(field: LotField, lot: Json) -> str:
+def format_field(field: LotField, lot: Json) -> str:
     """Format one field of a listing as cell text, or return "" if it is unset or the default."""
     value = lot.get(field.name)
     if not value or (field.kind == "part" and value == 1):

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from fractions import Fraction
 from typing import Final
 
-from passby.node.parsing.ambiguity import Mark, TwoReadings
+from passby.node.parsing.ambiguity import AmbiguousInput, Mark
 from passby.node.parsing.limits import TYPED_MAX
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -60,7 +60,7 @@ def parse_number(text: str, mark: Mark | None = None) -> Fraction:
         return point
     if mark == ",":
         return comma
-    raise TwoReadings(text, (text.replace(",", ""), text.replace(",", ".")))
+    raise AmbiguousInput(text, (text.replace(",", ""), text.replace(",", ".")))
 
 
 def mark_of(texts: Iterable[str]) -> Mark | None:

@@ -6,7 +6,7 @@ import re
 from datetime import datetime, time
 from typing import Any, Final, NamedTuple
 
-from passby.node.parsing.ambiguity import Habits, TwoReadings
+from passby.node.parsing.ambiguity import AmbiguousInput, LocaleConventions
 from passby.node.parsing.amount_words import CONTAINERS, NUMBERS
 from passby.node.parsing.amounts import Counted, Measure, TypedAmount, parse_amount, show_amount
 from passby.node.parsing.datetime_grammar import (
@@ -21,9 +21,14 @@ from passby.node.parsing.limits import TYPED_MAX
 from passby.node.parsing.numbers import DIGITS, shown
 from passby.node.parsing.prices import TypedPrice, parse_price
 from passby.node.parsing.sentence_audience import take_trust
-from passby.node.parsing.sentence_limits import in_unit_of, say_person, take_place, take_share
 from passby.node.parsing.sentence_money import take_price
 from passby.node.parsing.sentence_parts import GAP
+from passby.node.parsing.sentence_per_person_limits import (
+    in_unit_of,
+    say_person,
+    take_place,
+    take_share,
+)
 from passby.node.parsing.sentence_times import Times, take_times
 from passby.node.parsing.table_loader import phrases, tables, words
 from passby.node.parsing.times import from_ms, to_ms
@@ -66,7 +71,7 @@ class BeforeChange(NamedTuple):
     now: Now
     currency: str | None
     measure: Measure | None
-    habits: Habits
+    habits: LocaleConventions
 
 
 def one_change(said: str, about: BeforeChange) -> dict[str, Any] | None:
@@ -148,7 +153,7 @@ def _left(said: str, about: BeforeChange) -> dict[str, Any] | None:
         return None
     try:
         amount = parse_amount(plain, about.measure, about.habits.mark)
-    except TwoReadings:
+    except AmbiguousInput:
         raise
     except UsageError:
         return None
@@ -232,7 +237,7 @@ def _price(said: str, about: BeforeChange) -> dict[str, Any] | None:
         plain = plain[found.end() :]
     if plain.isdecimal() and about.lot.amount.value > 1:
         money = f"{plain} {about.currency or 'EUR'}"
-        raise TwoReadings(plain, (money, f"{plain} left"))
+        raise AmbiguousInput(plain, (money, f"{plain} left"))
     if _BARE.fullmatch(plain):
         price = parse_price(plain, about.currency, about.measure, about.habits.mark)
         return {"price": NewPrice(price, about.lot.price)}

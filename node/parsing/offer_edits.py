@@ -11,7 +11,7 @@ from datetime import tzinfo
 from functools import cache
 from typing import Any, Final, NamedTuple
 
-from passby.node.parsing.ambiguity import UNKNOWN, Habits
+from passby.node.parsing.ambiguity import UNKNOWN, LocaleConventions
 from passby.node.parsing.amounts import Measure, TypedAmount, show_amount
 from passby.node.parsing.datetime_grammar import Now, Span
 from passby.node.parsing.limits import SENTENCE_MAX
@@ -87,7 +87,7 @@ def read_change(
     zone: tzinfo,
     currency: str | None = None,
     measure: Measure | None = None,
-    habits: Habits = UNKNOWN,
+    habits: LocaleConventions = UNKNOWN,
 ) -> TypedChange:
     """Return what `text` changes about `lot`.
 

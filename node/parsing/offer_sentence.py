@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from datetime import tzinfo
 from typing import Final
 
-from passby.node.parsing.ambiguity import UNKNOWN, Habits, TwoReadings
+from passby.node.parsing.ambiguity import UNKNOWN, AmbiguousInput, LocaleConventions
 from passby.node.parsing.amount_words import NUMBERS
 from passby.node.parsing.amounts import Measure, TypedAmount, show_amount
 from passby.node.parsing.calendar_words import LENGTHS, SHORT_WEEKDAYS, WEEKDAYS
@@ -19,20 +19,14 @@ from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.limits import SENTENCE_MAX
 from passby.node.parsing.money_words import CENTS, CURRENCIES, UNSURE
 from passby.node.parsing.prices import TypedPrice, show_price
-from passby.node.parsing.quantity_phrase import Much, count_things, take_amount, tidy_name
-from passby.node.parsing.sentence_audience import TrustedFirst, check_trust, take_trust
-from passby.node.parsing.sentence_limits import (
-    in_unit_of,
-    say_person,
-    take_back,
-    take_collected,
-    take_haggling,
-    take_lending,
-    take_opening,
-    take_place,
-    take_share,
+from passby.node.parsing.quantity_phrase import (
+    ExtractedAmount,
+    count_things,
+    take_amount,
+    tidy_name,
 )
-from passby.node.parsing.sentence_loans import hours_said, offered_again, with_times
+from passby.node.parsing.sentence_audience import TrustedFirst, check_trust, take_trust
+from passby.node.parsing.sentence_loan_periods import hours_said, offered_again, with_times
 from passby.node.parsing.sentence_money import (
     Falling,
     Priced,
@@ -53,6 +47,17 @@ from passby.node.parsing.sentence_parts import (
     until_said,
     window_said,
     words_in,
+)
+from passby.node.parsing.sentence_per_person_limits import (
+    in_unit_of,
+    say_person,
+    take_back,
+    take_collected,
+    take_haggling,
+    take_lending,
+    take_opening,
+    take_place,
+    take_share,
 )
 from passby.node.parsing.sentence_times import Times, take_times
 from passby.node.parsing.sentence_words import BEFORE, MONEY_THINGS, RIDES
@@ -77,7 +82,7 @@ def read_sentence(
     zone: tzinfo,
     currency: str | None = None,
     measure: Measure | None = None,
-    habits: Habits = UNKNOWN,
+    habits: LocaleConventions = UNKNOWN,
     *,
     lend: bool | None = None,
 ) -> Sentence:
@@ -212,10 +217,10 @@ def _check_whole(priced: Priced, price: TypedPrice, found: Sentence, *, is_guess
     money = f"{priced.said} {price.currency}" if priced.said[-1:].isdecimal() else priced.said
     is_shared = found.per_person is not None and is_guess
     if found.amount.unit is Unit.PIECE or (found.amount.unit is Unit.SEAT and is_shared):
-        raise TwoReadings(priced.said, (f"{money} each", f"{money} for all"))
+        raise AmbiguousInput(priced.said, (f"{money} each", f"{money} for all"))
     if found.per_person is not None and is_guess:  # 2 kilo per person, 5 euro
         share = show_amount(found.per_person)
-        raise TwoReadings(priced.said, (f"{money} per {share}", f"{money} in all"))
+        raise AmbiguousInput(priced.said, (f"{money} per {share}", f"{money} in all"))
 
 
 def _unit_of(amount: TypedAmount | None) -> Unit | None:
@@ -223,8 +228,8 @@ def _unit_of(amount: TypedAmount | None) -> Unit | None:
 
 
 def _much(
-    text: str, per: TypedAmount | str | None, measure: Measure | None, habits: Habits
-) -> Much:
+    text: str, per: TypedAmount | str | None, measure: Measure | None, habits: LocaleConventions
+) -> ExtractedAmount:
     """Return how much `text` names, for a price that is for `per`."""
     priced_in = per.unit if isinstance(per, TypedAmount) else None
     much = take_amount(text, measure, habits.mark, priced_in)
@@ -233,8 +238,8 @@ def _much(
     first, comma, rest = text.partition(",")  # 5 jars of honey, 500 g, 6 euro each
     counted = take_amount(first, measure, habits.mark)
     if counted.amount is not None and counted.amount.unit is Unit.PIECE:
-        return Much(counted.amount, counted.text + comma + rest)
-    return Much(None, text)  # honey, 500 g, 6 euro a jar
+        return ExtractedAmount(counted.amount, counted.text + comma + rest)
+    return ExtractedAmount(None, text)  # honey, 500 g, 6 euro a jar
 
 
 def _notes(
@@ -302,7 +307,7 @@ def _quoted(text: str) -> tuple[str, list[str]]:
     return _QUOTES.sub(_HELD, text), [found.strip() for found in _QUOTES.findall(text)]
 
 
-def _name(much: Much, names: list[str]) -> str:
+def _name(much: ExtractedAmount, names: list[str]) -> str:
     name = tidy_name(much.text)
     if much.amount is not None and much.amount.unit is Unit.SEAT:
         name = _TO.sub(lambda found: f"{_RIDE[found[0].casefold()]} {found[0]}", name)

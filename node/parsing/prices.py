@@ -11,7 +11,7 @@ from datetime import tzinfo
 from fractions import Fraction
 from typing import Final, Literal, NamedTuple
 
-from passby.node.parsing.ambiguity import Mark, TwoReadings
+from passby.node.parsing.ambiguity import AmbiguousInput, Mark
 from passby.node.parsing.amount_words import NUMBERS, PARTS
 from passby.node.parsing.amounts import Measure, TypedAmount, parse_amount, show_amount
 from passby.node.parsing.limits import TYPED_MAX
@@ -190,7 +190,7 @@ def _currency(money: Money, default: str | None) -> str:
 
 
 def _minor_units(money: Money, currency: str, mark: Mark | None) -> int:
-    """Convert `money` to minor units, or raise `TwoReadings` if its number is ambiguous."""
+    """Convert `money` to minor units, or raise `AmbiguousInput` if its number is ambiguous."""
     if money.is_cents:
         return to_minor(parse_number(money.number, mark) / 100, currency)
     point, comma = meanings(money.number)
@@ -205,7 +205,7 @@ def _minor_units(money: Money, currency: str, mark: Mark | None) -> int:
         if len(exact) == 2:
             larger, smaller = max(exact), min(exact)
             readings = (str(larger), f"{float(smaller):.{decimals}f}")
-            raise TwoReadings(
+            raise AmbiguousInput(
                 money.number,
                 readings,
                 _(

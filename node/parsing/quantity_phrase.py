@@ -59,7 +59,7 @@ _AMOUNT_WORDS_MAX: Final = 5
 """Maximum number of words in an amount, as in "two and a half litres"."""
 
 
-class Much(NamedTuple):
+class ExtractedAmount(NamedTuple):
     """The result of `take_amount`: the amount, or None, and the text with the amount removed."""
 
     amount: TypedAmount | None
@@ -68,7 +68,7 @@ class Much(NamedTuple):
 
 def take_amount(
     text: str, measure: Measure | None, mark: Mark | None, priced_in: Unit | None = None
-) -> Much:
+) -> ExtractedAmount:
     """Extract the quantity from a product phrase and return it with the remaining text.
 
     The amount is None if no number in the text is a quantity. `priced_in` is the unit of the price.
@@ -81,25 +81,29 @@ def take_amount(
     """
     words = words_in(text)
     if not words:
-        return Much(None, text)
+        return ExtractedAmount(None, text)
     clauses = _parts(words)
     if priced_in is Unit.METRE:
         length = re.search(r"\b([0-9]+(?:[.,][0-9]+)?) ?(?:m|metres?|meters?)\b", text)
         if length:
-            return Much(parse_amount(length[0], measure, mark), cut(text, *length.span()))
+            return ExtractedAmount(
+                parse_amount(length[0], measure, mark), cut(text, *length.span())
+            )
     bracket = re.search(r"\(([1-9][0-9]{0,3})\)", text)
     if bracket and is_plural(clauses[0]):  # "moving boxes (30)"
-        return Much(TypedAmount(int(bracket[1]), Unit.PIECE), cut(text, *bracket.span()))
+        return ExtractedAmount(TypedAmount(int(bracket[1]), Unit.PIECE), cut(text, *bracket.span()))
     pieces = _PIECES.search(text)
     if pieces and IN_PIECES.isdisjoint(word.low for word in words):  # "tyres, 4 Stück 195/65"
-        return Much(TypedAmount(int(pieces[1]), Unit.PIECE), cut(text, *pieces.span()))
+        return ExtractedAmount(TypedAmount(int(pieces[1]), Unit.PIECE), cut(text, *pieces.span()))
     lone_number = _LONE_NUMBER.search(text)
     if lone_number and _is_quantity(lone_number, clauses[0], priced_in):
-        return Much(TypedAmount(int(lone_number[2]), Unit.PIECE), cut(text, *lone_number.span()))
+        return ExtractedAmount(
+            TypedAmount(int(lone_number[2]), Unit.PIECE), cut(text, *lone_number.span())
+        )
     for clause in clauses if len(clauses) > 1 else []:
         if _is_amount(clause) and not _is_size(clause[-1], words):
             amount_text = text[clause[0].start : clause[-1].end]
-            return Much(
+            return ExtractedAmount(
                 parse_amount(amount_text, measure, mark), cut(text, clause[0].start, clause[-1].end)
             )
     leading = _take_leading(text, clauses[0], measure, mark)
@@ -109,7 +113,7 @@ def take_amount(
         trailing = _take_trailing(text, clause, measure, mark)
         if trailing is not None:
             return trailing
-    return Much(None, text)
+    return ExtractedAmount(None, text)
 
 
 def _is_quantity(lone: re.Match[str], name: list[SaidWord], priced_in: Unit | None) -> bool:
@@ -197,13 +201,13 @@ def _is_size(unit: SaidWord, words: list[SaidWord]) -> bool:
 
 def _take_leading(
     text: str, clause: list[SaidWord], measure: Measure | None, mark: Mark | None
-) -> Much | None:
+) -> ExtractedAmount | None:
     """Extract a quantity from the start of `clause`, or return None if nothing there matches.
 
     For "a ladder", the article is removed and the amount is None.
     """
     if _is_title(clause) or _is_list(clause):
-        return Much(None, text)
+        return ExtractedAmount(None, text)
     for size in range(min(_AMOUNT_WORDS_MAX, len(clause)), 0, -1):
         if _is_amount(clause[:size]) and _quantifies(clause[:size], clause[size:]):
             amount_text = text[clause[0].start : clause[size - 1].end]
@@ -215,12 +219,16 @@ def _take_leading(
                 continue  # "2 six packs"
             rest = clause[size:]
             if not rest:
-                return Much(amount, text[: clause[0].start] + text[clause[size - 1].start :])
+                return ExtractedAmount(
+                    amount, text[: clause[0].start] + text[clause[size - 1].start :]
+                )
             if rest[0].low in WITH:  # in "two pots with rosemary", the product is the pots
-                return Much(amount, text[: clause[0].start] + text[clause[size - 1].start :])
+                return ExtractedAmount(
+                    amount, text[: clause[0].start] + text[clause[size - 1].start :]
+                )
             start = rest[1].start if rest[0].low in OF and len(rest) > 1 else rest[0].start
             start += 2 * bool(re.match(r"[dD]['’]", text[start:]))
-            return Much(amount, text[: clause[0].start] + text[start:])
+            return ExtractedAmount(amount, text[: clause[0].start] + text[start:])
     return _take_count(text, clause)
 
 
@@ -290,7 +298,7 @@ def _quantifies(amount: list[SaidWord], rest: list[SaidWord]) -> bool:
 _SEATS: Final = frozenset(["seats", "sitzplätze", "plätze", "zitplaatsen", "plazas", "asientos"])
 
 
-def _take_count(text: str, clause: list[SaidWord]) -> Much | None:
+def _take_count(text: str, clause: list[SaidWord]) -> ExtractedAmount | None:
     """Extract a leading count without a unit, as in "4 chairs", "2x6 eggs" or "6x eggs"."""
     first, rest = clause[0], clause[1:]
     if not rest:
@@ -301,7 +309,7 @@ def _take_count(text: str, clause: list[SaidWord]) -> Much | None:
             first.text in ("A", "An", "One") and sum(word.text[0].isupper() for word in rest) > 1
         )
         is_name |= first.low == "one" and rest[0].low in ATTRIBUTES
-        return None if is_name else Much(None, text[: first.start] + remaining_text)
+        return None if is_name else ExtractedAmount(None, text[: first.start] + remaining_text)
     times = _MULTIPLICATION.fullmatch(first.text)
     if times and is_plural(rest) and first.text not in ("4x4", "2x4"):
         packs, per_pack = int(times[1]), int(times[2])
@@ -325,9 +333,11 @@ def _take_count(text: str, clause: list[SaidWord]) -> Much | None:
     return _as_pieces(count, text, first, remaining_text)
 
 
-def _as_pieces(count: int, text: str, first: SaidWord, remaining_text: str) -> Much | None:
+def _as_pieces(
+    count: int, text: str, first: SaidWord, remaining_text: str
+) -> ExtractedAmount | None:
     return (
-        Much(TypedAmount(count, Unit.PIECE), text[: first.start] + remaining_text)
+        ExtractedAmount(TypedAmount(count, Unit.PIECE), text[: first.start] + remaining_text)
         if count
         else None
     )
@@ -389,13 +399,13 @@ _LIST_SEPARATOR: Final = re.compile(r",? (?:and|und|en|et|y) |, ", re.IGNORECASE
 
 def _take_trailing(
     text: str, clause: list[SaidWord], measure: Measure | None, mark: Mark | None
-) -> Much | None:
+) -> ExtractedAmount | None:
     """Extract a quantity from the end of `clause`, as in "milk 1 l", "eggs x6" or "jam 3 jars"."""
     last = clause[-1]
     times = re.fullmatch(r"[x×]([1-9][0-9]{0,5})|([1-9][0-9]{0,5})[x×]", last.text)
     if times and len(clause) > 1:
         count = int(times[1] or times[2])
-        return Much(TypedAmount(count, Unit.PIECE), cut(text, last.start, last.end))
+        return ExtractedAmount(TypedAmount(count, Unit.PIECE), cut(text, last.start, last.end))
     if _unit_code(last) in (None, "IE", "DAY", "HUR", "MIN") or _is_size(last, clause):
         return None
     for size in range(min(_AMOUNT_WORDS_MAX, len(clause) - 1), 0, -1):
@@ -410,7 +420,7 @@ def _take_trailing(
                 if size > 2:
                     continue  # "DOT 4 500 ml"
                 raise
-            return Much(parsed, cut(text, amount[0].start, last.end))
+            return ExtractedAmount(parsed, cut(text, amount[0].start, last.end))
     return None
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final, NamedTuple
 
-from passby.node.parsing.ambiguity import TwoReadings
+from passby.node.parsing.ambiguity import AmbiguousInput
 from passby.node.parsing.datetime_grammar import Now, read_length, read_moment, read_when, span_of
 from passby.node.parsing.sentence_parts import cut, words_in
 from passby.protocol.errors import UsageError
@@ -255,7 +255,7 @@ def check_trust(name: str, text: str) -> None:
             is_only = re.fullmatch(_ALONE, part, re.IGNORECASE) or re.search(
                 _STRANGERS, part, re.IGNORECASE
             )
-            raise TwoReadings(
+            raise AmbiguousInput(
                 words,
                 (f"{'only' if is_only else 'first'} for people I trust", f'"{words}"'),
                 _('"{words}" may say who can have it, or be part of the name', words=words),

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from functools import cache
 from typing import Final, NamedTuple
 
-from passby.node.parsing.ambiguity import UNKNOWN, Habits, Mark, TwoReadings
+from passby.node.parsing.ambiguity import UNKNOWN, AmbiguousInput, LocaleConventions, Mark
 from passby.node.parsing.amount_words import CONTAINERS, NUMBERS, UNITS
 from passby.node.parsing.amounts import Counted, Measure
 from passby.node.parsing.money_words import CENTS, CURRENCIES, EACH, FOR, ONLY, PER, UNSURE, WHOLE
@@ -98,7 +98,9 @@ _PER: Final = re.compile(
 )
 
 
-def take_price(text: str, currency: str | None, measure: Measure | None, habits: Habits) -> Priced:
+def take_price(
+    text: str, currency: str | None, measure: Measure | None, habits: LocaleConventions
+) -> Priced:
     """Return the price in `text`, and the text without it.
 
     Raises:
@@ -169,7 +171,7 @@ _SMALL: Final = re.compile(r"[,;]\s*([0-5][.,][0-9]{2})(?=\s*(?:$|[,;\n]))")
 
 
 def take_unit_price(
-    text: str, currency: str | None, measure: Measure | None, habits: Habits
+    text: str, currency: str | None, measure: Measure | None, habits: LocaleConventions
 ) -> Priced:
     """Return a price without a currency that cannot be an hour: "apples tomorrow, 2.50 a kilo"."""
     found, small = _PER_UNIT.search(text), _SMALL.search(text)
@@ -179,7 +181,7 @@ def take_unit_price(
         is_measured = UNITS.get(unit, "IE") != "IE"  # 6 a person is a share
         is_price = is_measured or (unit in CONTAINERS | UNITS.keys() and has_cents)
         if not unit and found[1].isdecimal() and int(found[1]) <= _PEOPLE_MAX:
-            raise TwoReadings(found[0], (f"{found[1]} {currency} each", f"{found[1]} a person"))
+            raise AmbiguousInput(found[0], (f"{found[1]} {currency} each", f"{found[1]} a person"))
         if not unit or is_price:
             per = f"per {found[2]}" if unit else "each"
             price = parse_price(f"{found[1]} {currency} {per}", currency, measure, habits.mark)
@@ -191,7 +193,10 @@ def take_unit_price(
 
 
 def take_bare_price(
-    text: str, currency: str | None, measure: Measure | None = None, habits: Habits = UNKNOWN
+    text: str,
+    currency: str | None,
+    measure: Measure | None = None,
+    habits: LocaleConventions = UNKNOWN,
 ) -> Priced:
     """Return a price without a currency: "bike for 50", "bike, 50", "apples, 2.50 a kilo".
 
@@ -209,7 +214,7 @@ def take_bare_price(
         number = found[1]
         if number.isdecimal() and int(number) <= _PEOPLE_MAX:
             said = found[0].strip()
-            raise TwoReadings(said, (f"{said} {currency}", f"{said} people"))
+            raise AmbiguousInput(said, (f"{said} {currency}", f"{said} people"))
         return Priced(
             parse_price(number, currency), cut(text, found.start(), found.end()), is_for_all=True
         )
@@ -278,7 +283,7 @@ def _price(
     """Return the price in `said`; None where words behind it are no part of it."""
     try:
         price = parse_price(said, currency, measure, mark)
-    except TwoReadings:
+    except AmbiguousInput:
         raise
     except UsageError:
         if must_be:

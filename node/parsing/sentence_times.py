@@ -45,7 +45,7 @@ from passby.node.parsing.datetime_grammar import (
     read_when,
     span_of,
 )
-from passby.node.parsing.day_phrases import apart
+from passby.node.parsing.day_phrases import normalise_day_phrases
 from passby.node.parsing.money_words import FOR
 from passby.node.parsing.months import MONTH_S, months_said
 from passby.node.parsing.sentence_parts import GAP, SaidWord, cut, words_in
@@ -100,7 +100,7 @@ def take_times(text: str, now: Now) -> Times:
         UsageError: a day that cannot be, or one with two readings.
     """
     text = _BEFORE.sub("before ", re.sub("fin de semana", "finde", text, flags=re.IGNORECASE))
-    found = Times(apart(text))
+    found = Times(normalise_day_phrases(text))
     for _ in range(_PARTS_MAX):
         more = _next(found, now)
         if more is None:

@@ -141,9 +141,11 @@ def _normalise(text: str) -> str:
     """
     if len(text) > TYPED_MAX:
         return ""
-    from passby.node.parsing.day_phrases import apart
+    from passby.node.parsing.day_phrases import normalise_day_phrases
 
-    normalised = apart(" ".join(text.casefold().split())).replace("fin de semana", "finde")
+    normalised = normalise_day_phrases(" ".join(text.casefold().split())).replace(
+        "fin de semana", "finde"
+    )
     return (
         normalised[: normalised.index(" (")]
         if normalised.endswith(")") and " (" in normalised

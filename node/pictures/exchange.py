@@ -19,7 +19,7 @@ from typing import Final, NamedTuple
 
 import trio
 
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.node import installation
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
@@ -41,7 +41,7 @@ from passby.protocol.picture import (
     HASH_BYTES,
     QUESTION_BYTES,
     SKETCH_BYTES,
-    PictureAsked,
+    PictureRequest,
     PictureSize,
     check_jpeg,
     encode_answer,
@@ -129,7 +129,7 @@ class Pictures:
         self._chains = chains
         self._identities = identities
         self.store = store
-        self._resizer = Shrinking()
+        self._resizer = PhotoResizer()
         self._reference_by_file: OrderedDict[bytes, bytes] = OrderedDict()
         """The photo reference produced from each source file, keyed by the file's SHA-256."""
         self._listers: OrderedDict[bytes, tuple[bytes, int]] = OrderedDict()
@@ -286,7 +286,7 @@ class Pictures:
         del peers[PICTURE_PEERS_ASKED:]
         for allowed_hops in (0, hops) if hops else (0,):
             for peer in list(peers):
-                response = await self._request_from_peer(peer, PictureAsked(*key, allowed_hops))
+                response = await self._request_from_peer(peer, PictureRequest(*key, allowed_hops))
                 if response is None:
                     peers.remove(peer)
                 elif response:
@@ -301,7 +301,7 @@ class Pictures:
             self._missed.popitem(last=False)
         return None
 
-    async def _request_from_peer(self, peer: PeerId, request: PictureAsked) -> bytes | None:
+    async def _request_from_peer(self, peer: PeerId, request: PictureRequest) -> bytes | None:
         """Request a photo from one peer and return the validated response.
 
         Returns empty bytes if the peer lacks the photo, or None if the request failed and the peer
@@ -331,7 +331,7 @@ class Pictures:
                 payload = b""
             await stream.send_all(encode_uvarint(len(payload)) + payload)
 
-    async def _forward_request(self, request: PictureAsked, requester: PeerId) -> bytes | None:
+    async def _forward_request(self, request: PictureRequest, requester: PeerId) -> bytes | None:
         """Forward a peer's photo request to other peers. Return their response, or None."""
         key = request.picture, request.size
         # Do not join a pending download: the request may have looped back, and would then wait for
@@ -389,7 +389,7 @@ class Photo(NamedTuple):
         return picture_hash(self.small, self.large) + self.sketch
 
 
-class Shrinking:
+class PhotoResizer:
     """Resizes uploaded photos in a subprocess, one at a time, unless the browser already has."""
 
     def __init__(self) -> None:
@@ -408,10 +408,10 @@ class Shrinking:
         if data.startswith(SHRUNK) and len(data) <= _SHRUNK_MAX:
             return _parse_resized(data[len(SHRUNK) :])
         async with self._limiter:
-            return _parse_resized(await ask_reader("resize", data) or b"")
+            return _parse_resized(await run_image_subprocess("resize", data) or b"")
 
 
-async def ask_reader(module: str, photo: bytes) -> bytes | None:
+async def run_image_subprocess(module: str, photo: bytes) -> bytes | None:
     """Run a module of this package as a subprocess, with `photo` on stdin, and return stdout.
 
     Returns None if the subprocess fails or times out.

@@ -188,10 +188,10 @@ class PictureStore:
     async def run(self) -> None:
         """Delete expired photos periodically, until cancelled."""
         while True:
-            await self.forget()
+            await self.delete_expired()
             await trio.sleep(FORGET_EVERY_S)
 
-    async def forget(self) -> None:
+    async def delete_expired(self) -> None:
         """Delete all expired photos that are not pinned."""
         now_ms = self._clock()
         async with self._write_lock:
@@ -223,6 +223,9 @@ class PictureStore:
                 files.append(self._file(key, is_own=stored.is_own))
         if files:
             await in_thread(_remove, files)
+
+    # Deprecated alias.
+    forget = delete_expired
 
 
 def _set_expiry(file: Path, until_ms: int) -> None:

@@ -19,7 +19,7 @@ from typing import Any, Final
 import trio
 
 from passby.node.storage.limits import SYNC_STALL_S, TICK_MIN_S
-from passby.node.storage.writer_tasks import Judged
+from passby.node.storage.writer_tasks import ValidatedTask
 
 TICK_MAX_S: Final = 0.25
 """Longest batching interval in seconds, used under overload. Users do not notice this delay."""
@@ -134,7 +134,7 @@ class _WriteBatch:
     """Write requests that will share one transaction."""
 
     def __init__(self) -> None:
-        self.requests: list[Judged[Any]] = []
+        self.requests: list[ValidatedTask[Any]] = []
         self.since_s = trio.current_time()
         self.over = trio.Event()
         """Set when every request in the batch has its outcome."""
@@ -150,7 +150,7 @@ class WriteBatches:
     """
 
     def __init__(
-        self, write: Callable[[Sequence[Judged[Any]]], Awaitable[None]], pace: BatchPace
+        self, write: Callable[[Sequence[ValidatedTask[Any]]], Awaitable[None]], pace: BatchPace
     ) -> None:
         self._write = write
         self._pace = pace
@@ -158,7 +158,7 @@ class WriteBatches:
         self._write_lock = trio.Lock()
         self._last_s = -math.inf
 
-    async def put(self, request: Judged[Any]) -> None:
+    async def put(self, request: ValidatedTask[Any]) -> None:
         """Add `request` to the current batch and wait until the batch has been written.
 
         On return, the request has its outcome and all callbacks have run. The wait is shielded from

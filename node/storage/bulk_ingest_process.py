@@ -33,11 +33,11 @@ from typing import BinaryIO, Final
 
 import msgspec
 
-from passby.ledger.frame_ingest import Digest, Frames, Places, places_in
+from passby.ledger.frame_ingest import AffectedRecords, Frames, IngestSummary, places_in
 from passby.ledger.store_sqlite import SqliteStore
 from passby.node import installation
 from passby.node.storage.writer import BulkWriterGoneError
-from passby.node.storage.writer_tasks import side_by_side
+from passby.node.storage.writer_tasks import parallel_map
 from passby.protocol.errors import Exit, LocalError
 
 BULK_PIPE: Final = 1024 * 1024
@@ -67,7 +67,7 @@ class Trouble(msgspec.Struct, frozen=True):
     exit_code: int
 
 
-_BulkResponse = tuple[Digest | None, Places | None, Trouble | None]
+_BulkResponse = tuple[IngestSummary | None, AffectedRecords | None, Trouble | None]
 _encode = msgspec.msgpack.Encoder().encode
 _decode_request = msgspec.msgpack.Decoder(list[bytes]).decode
 _decode_response = msgspec.msgpack.Decoder(_BulkResponse).decode
@@ -140,7 +140,7 @@ class BulkProcess:
         assert self._process.stdout is not None
         return self._process.stdout  # type: ignore[return-value]  # unbuffered, so a RawIOBase
 
-    def take(self, frames: Sequence[bytes]) -> tuple[Digest, Places]:
+    def take(self, frames: Sequence[bytes]) -> tuple[IngestSummary, AffectedRecords]:
         """Have the helper validate and commit `frames`. Blocks until it has responded.
 
         Raises:
@@ -235,7 +235,7 @@ def serve(path: Path, requests: BinaryIO, answers: BinaryIO) -> None:
 def _store(store: SqliteStore, frames: Sequence[bytes]) -> _BulkResponse:
     intake = Frames(frames)
     try:
-        batch, digest = intake.judge(store.view(intake.records), side_by_side)
+        batch, digest = intake.judge(store.view(intake.records), parallel_map)
         store.commit([batch], durable=False)
     except LocalError as error:
         return None, None, Trouble(error.message, error.hint, int(error.exit_code))

@@ -21,7 +21,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final, TypeVar
 
-from passby.ledger.frame_ingest import Places
+from passby.ledger.frame_ingest import AffectedRecords
 from passby.node.callbacks import Callbacks
 from passby.protocol.entry import Entry, Record, encode_record
 from passby.protocol.limits import RUN_MAX
@@ -50,7 +50,7 @@ class ChainCallbacks:
         """Called after each commit with the authors whose heads have changed."""
         self.on_records = Callbacks[Callable[[Sequence[Record]], None]]()
         """Called after each commit with the records that are new or have gained a payload."""
-        self.on_bulk = Callbacks[Callable[[Places], Awaitable[None]]]()
+        self.on_bulk = Callbacks[Callable[[AffectedRecords], Awaitable[None]]]()
         """Awaited instead of `on_records` after a bulk transfer.
 
         The argument says where the new records belong, but does not contain them. The callback
@@ -85,7 +85,7 @@ def call_all(callbacks: Iterable[Callable[[T], None]], news: T) -> None:
 # from disk once per peer.
 
 
-class Recent:
+class RecentRecords:
     """Caches the latest consecutive records of each chain, up to `RECENT_BYTES_MAX` in total.
 
     The chain that was appended to least recently is evicted first.

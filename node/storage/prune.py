@@ -252,7 +252,7 @@ def _uncovered_chains(
                 return
 
 
-def bound(reader: SqliteReader, own: Collection[bytes], now_ms: int) -> set[bytes]:
+def open_trade_parties(reader: SqliteReader, own: Collection[bytes], now_ms: int) -> set[bytes]:
     """Return the parties of all open trades in which one of the devices `own` takes part."""
     open_parties: set[bytes] = set()
     for propose_id in reader.trades(0):

@@ -40,7 +40,7 @@ class Mended:
     kept: Path
 
 
-def wrong_in(path: Path) -> list[str]:
+def integrity_problems(path: Path) -> list[str]:
     """Check the integrity of the ledger at `path`, and return the problems found.
 
     Safe to call while a node is writing to the ledger.

@@ -16,7 +16,7 @@ from passby.protocol.limits import FUTURE_MAX_S, TRADE_STEPS_MAX
 from passby.protocol.payloads import LotTerms, Offer, Propose, Terms, decode_payload, terms_hash
 from passby.protocol.trade import Leg, Trade, TradeState, fold
 from passby.protocol.trade_marks import Mark, marks
-from passby.protocol.trade_parties import causes
+from passby.protocol.trade_model import causes
 from passby.protocol.trade_turns import Step
 
 LOT_ENTRIES_BEHIND_MAX: Final = 256
@@ -161,7 +161,7 @@ def _may_be_answered_by_adjust(entry: Entry) -> bool:
     return entry.body.type == EntryType.RECEIPT and entry.body.facts[0] == Receipted.GOODS
 
 
-def asked_for(chains: Chains, lot: bytes, now_ms: int) -> Iterator[Trade]:
+def pending_proposals(chains: Chains, lot: bytes, now_ms: int) -> Iterator[Trade]:
     """Yield the unanswered proposals for this device's offer `lot`, newest first."""
     offer = chains.reader.record(lot)
     # The buyer's clock may be behind ours.

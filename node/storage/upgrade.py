@@ -64,7 +64,7 @@ class _Closable(Protocol):
 _LEDGER: Final = "passby.db"
 _SCHEMAS: Final[dict[str, tuple[int, Callable[[Path], _Closable]]]] = {
     _LEDGER: (schema.VERSION, SqliteStore),
-    "things.db": (item_events_sqlite.VERSION, item_events_sqlite.LifeStore),
+    "things.db": (item_events_sqlite.VERSION, item_events_sqlite.ItemHistoryStore),
     "makers.db": (side_databases.VERSION, side_databases.ValueStore),
     "series.db": (sensor_series_sqlite.VERSION, sensor_series_sqlite.SeriesStore),
 }

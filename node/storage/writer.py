@@ -4,7 +4,7 @@ How a task is executed depends on its type:
 
     Call                               runs alone, in its own transaction
     Intake of BULK_MIN bytes or more   goes to the bulk process, while all other writes wait
-    any other (`Judged`)               shares a transaction with the adjacent tasks
+    any other (`ValidatedTask`)               shares a transaction with the adjacent tasks
 
 If a shared transaction fails, each of its tasks is retried alone, so that one bad task does not
 fail the others. This device's own entries are appended in these steps, and a crash at any point is
@@ -25,12 +25,12 @@ from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
 from passby.ledger.corruption_recovery import sound_to
-from passby.ledger.frame_ingest import Digest, Places
+from passby.ledger.frame_ingest import AffectedRecords, IngestSummary
 from passby.ledger.store_sqlite import SqliteStore
 from passby.ledger.verdicts import Head
 from passby.ledger.write_batch import Batch, Overlay
 from passby.node.storage.limits import BULK_MIN
-from passby.node.storage.writer_tasks import AnyWriterTask, Call, Intake, Judged
+from passby.node.storage.writer_tasks import AnyWriterTask, Call, Intake, ValidatedTask
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 
@@ -116,9 +116,9 @@ class OwnAppends:
             self.refusal = error
         else:
             if self.refusal is not None:
-                self.check_again()
+                self.recheck_rollback_guard()
 
-    def check_again(self) -> None:
+    def recheck_rollback_guard(self) -> None:
         """Re-check the rollback guard, and allow appends if our chain has caught up with it.
 
         A guard that is missing, copied or from another machine cannot confirm the newest entry, so
@@ -134,7 +134,7 @@ class OwnAppends:
     def refusal_at(self, head: Head | None) -> RefusedError | None:
         """Return the error that forbids appending after our `head`, or None if it is allowed."""
         if self.refusal is None and _seq(head) < self._highest_used_seq:
-            self.check_again()
+            self.recheck_rollback_guard()
         return self.refusal
 
     def wrote(self, head: Head | None) -> None:
@@ -161,6 +161,9 @@ class OwnAppends:
         self._guard.renew(stored_head)
         self.refusal = None
 
+    # Deprecated alias.
+    check_again = recheck_rollback_guard
+
 
 def _seq(head: Head | None) -> int:
     return head.seq if head is not None else 0
@@ -179,7 +182,7 @@ class BulkWriter(Protocol):
     def is_ready(self) -> bool:
         """Return whether the bulk writer can be used now. The first call may start it."""
 
-    def take(self, frames: Sequence[bytes]) -> tuple[Digest, Places]:
+    def take(self, frames: Sequence[bytes]) -> tuple[IngestSummary, AffectedRecords]:
         """Validate and commit sync frames. The caller must not write to the ledger meanwhile.
 
         Raises:
@@ -229,12 +232,12 @@ class Writer:
         if head is None or last_intact_seq < head.seq:
             self._store.cut(author, last_intact_seq, "not what was written")
         if author == self._own_author:
-            self._own_appends.check_again()
+            self._own_appends.recheck_rollback_guard()
         return self._store.head(author)
 
     def serve(self, requests: Sequence[AnyWriterTask[Any]]) -> None:
         """Execute and finish all tasks in order, sharing transactions where possible."""
-        shared: list[Judged[Any]] = []
+        shared: list[ValidatedTask[Any]] = []
         for task in requests:
             if isinstance(task, Call):
                 self._store_all(shared)
@@ -269,7 +272,7 @@ class Writer:
         """Delegate a task to the bulk process, which has sole use of the store until it replies."""
         assert self._helper is not None
         if task.is_void:
-            task.settle(Digest())
+            task.settle(IngestSummary())
             task.finish()
             return
         try:
@@ -290,7 +293,7 @@ class Writer:
 
     # --- tasks that share a transaction ------------------------------------------------
 
-    def _store_all(self, tasks: Sequence[Judged[Any]]) -> None:
+    def _store_all(self, tasks: Sequence[ValidatedTask[Any]]) -> None:
         """Store the tasks in one transaction, or each in its own if that fails."""
         if not tasks:
             return
@@ -310,7 +313,7 @@ class Writer:
         for task in tasks:
             task.finish()
 
-    def _store_together(self, tasks: Sequence[Judged[Any]]) -> bool:
+    def _store_together(self, tasks: Sequence[ValidatedTask[Any]]) -> bool:
         """Store `tasks` in one transaction. Return False if they must be retried one by one."""
         try:
             view = Overlay(self._store.view(record for task in tasks for record in task.records))
@@ -338,13 +341,13 @@ class Writer:
         return True
 
     def _validate(
-        self, tasks: Sequence[Judged[Any]], view: Overlay
-    ) -> list[tuple[Judged[Any], Batch]]:
+        self, tasks: Sequence[ValidatedTask[Any]], view: Overlay
+    ) -> list[tuple[ValidatedTask[Any], Batch]]:
         """Validate the tasks in order, and return a batch for each task that is not refused.
 
         Each task sees the changes of the tasks before it.
         """
-        validated: list[tuple[Judged[Any], Batch]] = []
+        validated: list[tuple[ValidatedTask[Any], Batch]] = []
         for task in tasks:
             if task.own is not None:
                 refusal = self._own_appends.refusal_at(view.head(self._own_author))
@@ -360,7 +363,7 @@ class Writer:
             validated.append((task, batch))
         return validated
 
-    def _update_guard(self, head: Head | None, tasks: Sequence[Judged[Any]]) -> None:
+    def _update_guard(self, head: Head | None, tasks: Sequence[ValidatedTask[Any]]) -> None:
         """Record our committed head in the guard. If that fails, fail the append tasks."""
         try:
             self._own_appends.wrote(head)

@@ -1,14 +1,14 @@
 """The tasks that the ledger writer executes, and their results.
 
 Every task is a `WriterTask`. It is submitted, executed and finished, after which `outcome` returns
-its result or raises its error. Most tasks are `Judged`: they validate and store records, in a
-transaction that they may share with other tasks.
+its result or raises its error. Most tasks are `ValidatedTask`: they validate and store records, in
+a transaction that they may share with other tasks.
 
     Admission      records from a peer
     Intake         sync frames from a peer, which contain records
     EvidenceTask   the evidence from a misbehaviour proof
     OwnAppend      new entries of this device
-    Call           any other function on the store; not `Judged`, and in its own transaction
+    Call           any other function on the store; not `ValidatedTask`, and in its own transaction
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Final, Generic, TypeAlias, TypeVar
 
-from passby.ledger.frame_ingest import Digest, Frames, Places, places_in
+from passby.ledger.frame_ingest import AffectedRecords, Frames, IngestSummary, places_in
 from passby.ledger.ingest import SignatureCheck, accuse, admit
 from passby.ledger.store_sqlite import SqliteStore
 from passby.ledger.verdicts import Append, Breach, Evidence, Fork, Outcome
@@ -40,7 +40,7 @@ With more, decoding and validation become the bottleneck.
 R = TypeVar("R")
 
 
-def side_by_side(work: Callable[[T], R], items: Sequence[T]) -> list[R]:
+def parallel_map(work: Callable[[T], R], items: Sequence[T]) -> list[R]:
     """Apply `work` to each item on several threads, and return the results in order."""
     results: dict[int, R] = {}
     indices = iter(range(len(items)))
@@ -114,7 +114,7 @@ class WriterTask(Generic[T]):
         return self._result[0]
 
 
-class Judged(WriterTask[T], ABC):
+class ValidatedTask(WriterTask[T], ABC):
     """A task that validates and stores records, in a transaction that other tasks may share."""
 
     own: bytes | None = None
@@ -150,7 +150,7 @@ class Judged(WriterTask[T], ABC):
         self.completed = batch.payloads
 
 
-class Admission(Judged[Sequence[Outcome]]):
+class Admission(ValidatedTask[Sequence[Outcome]]):
     """A task that validates and stores records from a peer. Returns one outcome per record."""
 
     def __init__(self, records: Sequence[Record], check: SignatureCheck) -> None:
@@ -163,7 +163,7 @@ class Admission(Judged[Sequence[Outcome]]):
         return self._records
 
     def judge(self, view: Overlay) -> Batch:
-        batch = admit(view, self._records, self._check, side_by_side)
+        batch = admit(view, self._records, self._check, parallel_map)
         self.settle(batch.outcomes)
         self.proven = [
             (outcome.author, record.entry.seq)
@@ -173,7 +173,7 @@ class Admission(Judged[Sequence[Outcome]]):
         return batch
 
 
-class EvidenceTask(Judged[bool]):
+class EvidenceTask(ValidatedTask[bool]):
     """A task that stores a verified proof's evidence and so freezes its author.
 
     Its result is whether the evidence was stored. See `passby.ledger.ingest.accuse` for when it is
@@ -200,7 +200,7 @@ class PeerFrames:
     refused: bool = False
 
 
-class Intake(Judged[Digest]):
+class Intake(ValidatedTask[IngestSummary]):
     """A task that stores sync frames from a peer. They are decoded only when the writer runs it.
 
     Args:
@@ -211,7 +211,7 @@ class Intake(Judged[Digest]):
     def __init__(self, frames: Sequence[bytes], line: PeerFrames | None = None) -> None:
         super().__init__()
         self.frames = list(frames)
-        self.places: Places | None = None
+        self.places: AffectedRecords | None = None
         """For a bulk transfer, a summary of what changed. It is set instead of `appended`."""
         self._session = line or PeerFrames()
         self._was_refused = False
@@ -242,7 +242,7 @@ class Intake(Judged[Digest]):
         """Whether the session has a refused frame, so that further frames are ignored."""
         return self._session.refused
 
-    def settle(self, value: Digest) -> None:
+    def settle(self, value: IngestSummary) -> None:
         self._was_refused = self._session.refused
         self._session.refused |= value.fault is not None
         self.proven = value.proven
@@ -259,9 +259,9 @@ class Intake(Judged[Digest]):
 
     def judge(self, view: Overlay) -> Batch:
         if self.is_void:
-            self.settle(Digest())
+            self.settle(IngestSummary())
             return Batch()
-        batch, digest = self._decoded().judge(view, side_by_side)
+        batch, digest = self._decoded().judge(view, parallel_map)
         self.settle(digest)
         return batch
 
@@ -272,7 +272,7 @@ class Intake(Judged[Digest]):
             self.places = places_in(batch)
 
 
-class OwnAppend(Judged[list[Record]]):
+class OwnAppend(ValidatedTask[list[Record]]):
     """A task that atomically appends this device's new records, along with any private notes."""
 
     def __init__(self, author: bytes, make: Composer, notes: Sequence[Noter] = ()) -> None:
@@ -303,5 +303,5 @@ class Call(WriterTask[T]):
         self.work = work
 
 
-AnyWriterTask: TypeAlias = Judged[T] | Call[T]
+AnyWriterTask: TypeAlias = ValidatedTask[T] | Call[T]
 """Any task that the writer can execute."""

@@ -42,7 +42,7 @@ wrote more than this elsewhere, before coming here, has to be followed explicitl
 PARTIES_MAX = SCOPE_AUTHORS_MAX - FOLLOWED_MAX
 
 
-class Interest:
+class FollowedChains:
     """Maintains the set of chains that this node replicates, and the scope sent to peers.
 
     Args:
@@ -98,7 +98,7 @@ class Interest:
 
     def takes_in(self, author: bytes) -> bool:
         """Return whether this node replicates the author's chain and subscribes to it."""
-        return self._scope.takes_in(author, self.spoken) or author in self._peer_authors.values()
+        return self._scope.includes(author, self.spoken) or author in self._peer_authors.values()
 
     # --- updates -----------------------------------------------------------------------
 

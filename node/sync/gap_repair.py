@@ -8,7 +8,7 @@ from typing import Final, Protocol
 
 import trio
 
-from passby.ledger.corruption_recovery import completed, recheck
+from passby.ledger.corruption_recovery import recheck, repairs_from_copy
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.sync import SyncSession
 from passby.ledger.sync_events import Copied
@@ -18,7 +18,7 @@ from passby.protocol.entry import Record
 from passby.protocol.errors import DamagedError, LocalError
 from passby.protocol.keys import SIGNATURE_BYTES
 from passby.protocol.limits import PAYLOADS_ASKED_MAX, PAYLOADS_PER_FRAME_MAX, RUN_MAX
-from passby.protocol.sync_messages import Copy
+from passby.protocol.sync_messages import EntryCopy
 
 log = logging.getLogger(__name__)
 
@@ -131,7 +131,7 @@ class GapFiller:
 
     async def _restore_set_aside(self) -> None:
         """Restore entries that were set aside after damage, once peers have filled the gap."""
-        records = await self._chains.call(lambda store: store.set_aside(RUN_MAX))
+        records = await self._chains.call(lambda store: store.restorable_records(RUN_MAX))
         if records:
             # Validate them like a peer's records, because they come from a damaged file.
             await self._chains.admit(records, SignatureCheck.EACH)
@@ -159,7 +159,7 @@ class GapFiller:
         if progress.place == 0:
             progress.news = self._change_count
         try:
-            incomplete = self._chains.reader.lacking(progress.place, PAYLOADS_ASKED_MAX)
+            incomplete = self._chains.reader.incomplete_entries(progress.place, PAYLOADS_ASKED_MAX)
         except DamagedError as error:
             # The next reader of that chain will quarantine it.
             log.warning("%s", error)
@@ -171,7 +171,7 @@ class GapFiller:
         """Store the payload or signature in one response. After the last response, ask for more."""
         progress, stored = link.asked, self._chains.reader.record(event.copy.id)
         if stored is not None:
-            entry, full_record = completed(stored, event.copy.signature, event.copy.carried)
+            entry, full_record = repairs_from_copy(stored, event.copy.signature, event.copy.carried)
             if entry is not None:
                 resigned = entry
                 await self._chains.call(lambda store: store.sign_again(resigned))
@@ -187,26 +187,28 @@ class GapFiller:
             self._pending_ask = None
             self._ask_next_peer(links)
 
-    def copies(self, ids: Sequence[bytes]) -> list[Copy]:
+    def copies(self, ids: Sequence[bytes]) -> list[EntryCopy]:
         """Return the stored signature and payload of each entry that a peer has asked for.
 
-        An entry that is not stored gets an empty `Copy`.
+        An entry that is not stored gets an empty `EntryCopy`.
         """
         return [self._copy(entry_id) for entry_id in ids]
 
-    def _copy(self, entry_id: bytes) -> Copy:
+    def _copy(self, entry_id: bytes) -> EntryCopy:
         try:
             stored = self._chains.reader.record(entry_id)
         except DamagedError as error:
             log.warning("%s", error)
             stored = None
         if stored is None:
-            return Copy(entry_id)
+            return EntryCopy(entry_id)
         carried = stored.salt + stored.payload if stored.salt and stored.payload else b""
-        return Copy(entry_id, stored.entry.raw[:SIGNATURE_BYTES], carried)
+        return EntryCopy(entry_id, stored.entry.raw[:SIGNATURE_BYTES], carried)
 
 
-async def keep_whole(refill: GapFiller, links: Iterable[GapNeighbour], pace: BatchPace) -> None:
+async def repair_incomplete_entries(
+    refill: GapFiller, links: Iterable[GapNeighbour], pace: BatchPace
+) -> None:
     """Repair incomplete entries in the background, until cancelled.
 
     A round runs every `REFILL_EVERY_S` while there is work, or every `REFILL_LATEST_S` while the

@@ -18,7 +18,7 @@ from typing import Final
 
 import trio
 
-from passby.ledger.frame_ingest import Digest
+from passby.ledger.frame_ingest import IngestSummary
 from passby.ledger.fraud_proof import proof_frames, prove_evidence
 from passby.ledger.sync import SyncSession
 from passby.ledger.sync_events import Received, Wanted
@@ -54,7 +54,7 @@ class IncomingFrames:
         heed: called in order with the result of each stored group of frames and its size in bytes.
     """
 
-    def __init__(self, chains: Chains, heed: Callable[[Digest, int], None]) -> None:
+    def __init__(self, chains: Chains, heed: Callable[[IngestSummary, int], None]) -> None:
         self._chains = chains
         self._on_stored = heed
         self._waiting: deque[Received] = deque()
@@ -238,7 +238,7 @@ class SyncNeighbour:
 
     ring = wake_writer  # alias
 
-    def _handle_stored(self, digest: Digest, size: int) -> None:
+    def _handle_stored(self, digest: IngestSummary, size: int) -> None:
         """Update the session after frames were stored: return credit and handle bad ranges."""
         session = self.session
         session.consumed(size)

@@ -3,7 +3,7 @@
 The same limits apply whether an entry arrives by gossip or by sync. Each stranger has an allowance
 of entries and bytes, which grows with every day for which this node has stored the chain. The dates
 in the chain do not count, because its author chooses them. All strangers of one topic cell also
-share a pool of limited size (see `Crowd`).
+share a pool of limited size (see `StrangerPools`).
 
 Sync requests only as many entries as are certain to fit, a few at a time, so that nothing is
 downloaded and then discarded. When a pool overflows, whole chains are evicted and are not fetched
@@ -101,7 +101,7 @@ class Member(msgspec.Struct, frozen=True, gc=False):
         return max(self.size, CHAIN_WEIGHT_MIN)
 
 
-class Crowd:
+class StrangerPools:
     """Tracks the storage that unvouched authors use in each topic cell's pool ("room")."""
 
     def __init__(self, cells: Iterable[int]) -> None:
@@ -201,7 +201,7 @@ class Quotas:
     def __init__(self, chains: Chains, circle: WebOfTrust, cells: Iterable[int]) -> None:
         self._chains = chains
         self._web_of_trust = circle
-        self._crowd = Crowd(cells)
+        self._crowd = StrangerPools(cells)
         self._unsaved_first_seen: dict[bytes, int] = {}
         """The first-seen times of new authors that are not saved to disk yet."""
         self._used_up: set[bytes] = set()

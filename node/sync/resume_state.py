@@ -7,7 +7,7 @@ from typing import Final
 
 import trio
 
-from passby.ledger.sync_events import Heard
+from passby.ledger.sync_events import ResumeState
 from passby.node.network.interface import PeerId
 
 PEERS_HEARD_MAX: Final = 256
@@ -34,11 +34,11 @@ class FormerSessions:
     """The state needed to resume sync, for up to `PEERS_HEARD_MAX` disconnected peers."""
 
     def __init__(self) -> None:
-        self._resume_state: dict[PeerId, Heard] = {}
+        self._resume_state: dict[PeerId, ResumeState] = {}
         self._to_prove: dict[PeerId, set[bytes]] = {}
         """For each peer in `_resume_state`, the frozen authors whose proofs it may lack."""
 
-    def heard(self, peer: PeerId) -> Heard | None:
+    def heard(self, peer: PeerId) -> ResumeState | None:
         """Return the state for resuming sync with a peer, or None if it must list all its heads."""
         return self._resume_state.get(peer)
 
@@ -46,7 +46,7 @@ class FormerSessions:
         """Return the frozen authors whose misbehaviour proofs the peer may lack."""
         return self._to_prove.get(peer, ())
 
-    def keep(self, peer: PeerId, heard: Heard | None, proven: Mapping[bytes, float]) -> None:
+    def keep(self, peer: PeerId, heard: ResumeState | None, proven: Mapping[bytes, float]) -> None:
         """Save the state of a session that has ended, replacing any earlier state.
 
         Args:

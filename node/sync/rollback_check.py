@@ -343,7 +343,7 @@ class RollbackCheck:
 #     entries of our own chain are missing      no confirmation helps until they are re-synced
 
 
-class ReadingOnly:
+class ReadOnlyMode:
     """Ends the read-only mode that the rollback guard imposes on a moved or copied node.
 
     Args:
@@ -383,7 +383,7 @@ class ReadingOnly:
         await self._own_head.certain()
         await self._vouch(self._chains.heads.get(self._chains.author))
         if not self._chains.head_seq(self._chains.author):
-            await self._chains.say(lambda _at_ms: [self._genesis()])
+            await self._chains.append(lambda _at_ms: [self._genesis()])
 
     async def run(self) -> None:
         """After a move to another machine, allow appends once peers know of no newer entry.

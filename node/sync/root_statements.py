@@ -21,7 +21,7 @@ from typing import Final
 import trio
 
 from passby.ledger.device_status import has_say, statement_in
-from passby.ledger.frame_ingest import Places
+from passby.ledger.frame_ingest import AffectedRecords
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import BULK_SLICE
 from passby.protocol.entry import Record
@@ -115,7 +115,7 @@ class DeviceStatements:
         if not self._remember(statement):
             return False
         try:
-            added = await self._chains.state(statement)
+            added = await self._chains.add_statement(statement)
         except LocalError:
             self._known = None
             raise
@@ -175,7 +175,7 @@ class DeviceStatements:
         # The genesis entry shows who owns the device, so statements about it can now be checked.
         return self._remember_all(self._chains.reader.statements(author))
 
-    async def _on_bulk(self, places: Places) -> None:
+    async def _on_bulk(self, places: AffectedRecords) -> None:
         new_raws: list[bytes] = []
         for index, raw in enumerate(places.statements):
             new_raws += self._remember_all([parse_statement(raw)])

@@ -11,7 +11,7 @@ the buyer the "taker", and each offer in a trade a "lot" or "leg".
 - `terms_check`: verify that the terms to be signed are those that the user saw.
 - `handover`: handover codes, handovers, returns and receipts.
 - `quotes`: negotiate a price with bids and quotes before a proposal.
-- `auto_accept`: the user's automation rules in `rules.toml`.
+- `automation_rules`: the user's automation rules in `rules.toml`.
 - `reschedule`: agree on a new deadline for a handover or a loan.
 - `device_takeover`: continue the trades of a lost device.
 - `balances`: outstanding payments and refunds.

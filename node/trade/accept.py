@@ -27,7 +27,7 @@ from passby.protocol.errors import RefusedError
 from passby.protocol.trade import Trade
 
 
-class Free(Protocol):
+class AvailableStock(Protocol):
     """Callback that returns the quantity of an offer that is available to reserve."""
 
     def __call__(self, lot: bytes, *, is_freed: bool = False) -> int:
@@ -63,7 +63,7 @@ class ProposalAcceptor:
         """Callback that returns the quoted total price for each of our lots in a trade, if any."""
         self.prepare: Callable[[Trade], Awaitable[None]] | None = None
         """Hook that runs just before a proposal is accepted, while the trade write lock is held."""
-        self.free: Free = self._remaining
+        self.free: AvailableStock = self._remaining
         """Callback that returns how much of a lot can be reserved once `prepare` has run."""
 
     def _remaining(self, lot: bytes, *, is_freed: bool = False) -> int:
@@ -104,12 +104,12 @@ class ProposalAcceptor:
         if not (if_vouched or trade.taker == me or self._is_vouched(trade.taker)):
             check_stranger(trade, () if if_freed else self._open_with(trade.taker), me)
 
-    async def say(self, trade: Trade) -> None:
+    async def accept(self, trade: Trade) -> None:
         """Accept a proposal and reserve its stock, even if the offer has been edited since.
 
         Runs the `prepare` hook first. Raises `RefusedError` if the proposal fails the checks.
         """
-        if self._handovers.mine(trade, EntryType.RESERVE):
+        if self._handovers.allowed_steps(trade, EntryType.RESERVE):
             if (refusal := self.refusal(trade)) is not None:
                 raise refusal
             if self.prepare is not None:
@@ -126,7 +126,9 @@ class ProposalAcceptor:
                 do not match the offers, too little stock is left, or the buyer would exceed a
                 per-person limit.
         """
-        leg_numbers = [step.number for step in self._handovers.mine(trade, EntryType.RESERVE)]
+        leg_numbers = [
+            step.number for step in self._handovers.allowed_steps(trade, EntryType.RESERVE)
+        ]
         if not leg_numbers:
             raise self._handovers.out_of_turn(trade, EntryType.RESERVE)
         self._check(trade)
@@ -137,4 +139,7 @@ class ProposalAcceptor:
             in_time(at_ms, trade.respond_by_ms)
             return reserve_entries(trade, legs, hashes, at_ms)
 
-        await self._chains.say(draft)
+        await self._chains.append(draft)
+
+    # Deprecated alias.
+    say = accept

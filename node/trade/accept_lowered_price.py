@@ -32,7 +32,7 @@ from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import offer_of, terms_in
 from passby.node.trade.fulfilled_requests import FulfilledRequests
 from passby.node.trade.limits import QUOTE_FOR_S
-from passby.node.trade.quotes import Quotes
+from passby.node.trade.price_negotiation import Quotes
 from passby.node.trade.terms_check import as_seen, seen_of
 from passby.node.trade.trade_service import TradeService
 from passby.protocol.direct_messages import Message, MessageKind, Quote
@@ -90,15 +90,15 @@ class LoweredPriceAcceptor:
         """Prepare to accept a proposal, or send a quote instead if the price has been lowered.
 
         A quote is sent only for a single-lot trade whose edited offer has enough stock left.
-        Otherwise `OwnOffers.give_back` moves stock back to the offer version that the proposal
-        references.
+        Otherwise `OwnOffers.restock_replaced` moves stock back to the offer version that the
+        proposal references.
 
         Raises:
             LoweredPriceError: the offer is cheaper now, and the lower price has been quoted.
         """
         if self._quote_lower_price(trade):
             raise LoweredPriceError("You have made it cheaper since they asked, and they pay that.")
-        await self._offers.give_back(trade)
+        await self._offers.restock_replaced(trade)
 
     def _quote_lower_price(self, trade: Trade) -> bool:
         """Quote the current price if it is lower than the proposed one, and return whether it is.

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from types import MappingProxyType
 from typing import Final, NamedTuple
 
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import priced_in, speaks_for
@@ -14,7 +14,7 @@ from passby.protocol.direct_messages import MessageText
 from passby.protocol.entry import Record
 from passby.protocol.payloads import Offer, Terms
 from passby.protocol.trade import Leg, Trade, TradeState
-from passby.protocol.trade_parties import uint_fact
+from passby.protocol.trade_model import uint_fact
 
 GetRecord = Callable[[bytes], Record | None]
 COUNTED: Final = frozenset(

@@ -73,7 +73,7 @@ class ContactDetails:
         if any(message.body == body for message in sent):
             return
         try:
-            self._messenger.say(party, kind, trade.id, body)
+            self._messenger.send(party, kind, trade.id, body)
         except LocalError as error:
             description = "where to come" if kind is MessageKind.PLACE else "how to pay"
             log.warning("trade %s: cannot tell %s: %s", trade.id.hex()[:12], description, error)

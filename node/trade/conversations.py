@@ -12,10 +12,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.node.market.market import Market
 from passby.node.market.offer_entries import first_id, newest_id
-from passby.node.messages.message_store import PASSING, StoredMessage, is_between_devices
+from passby.node.messages.message_store import TRANSIENT_KINDS, StoredMessage, is_between_devices
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import speaks_for
@@ -76,7 +76,7 @@ class Threads:
         by_subject: dict[tuple[bytes, bytes], tuple[Thread, bool]] = {}
         for stored in sorted(self._messenger.every(), key=lambda stored: stored.message.at_ms):
             message = stored.message
-            if message.kind in PASSING or is_between_devices(message):
+            if message.kind in TRANSIENT_KINDS or is_between_devices(message):
                 continue
             is_incoming = stored.state in _INCOMING_STATES
             other = message.author if is_incoming else message.to
@@ -108,7 +108,7 @@ class Threads:
         subject = message.body.lot if isinstance(message.body, Quote) else message.about
         return first_id(self._chains, self._lot_of(subject, message.author))
 
-    def said_of(self, lot: bytes) -> Offer | Request | None:
+    def latest_listing(self, lot: bytes) -> Offer | Request | None:
         """Return the content of a listing's latest version, or None if it is not available.
 
         Falls back to the version `lot` itself if the latest one cannot be read.
@@ -162,6 +162,9 @@ class Threads:
         if record is None or record.entry.body.type != EntryType.PROPOSE:
             return None
         return record.entry
+
+    # Deprecated alias.
+    said_of = latest_listing
 
 
 def _is_duplicate(stored: StoredMessage, previous: StoredMessage) -> bool:

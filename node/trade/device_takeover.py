@@ -28,7 +28,7 @@ from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import parties_of, speaks_for, terms_in
 from passby.node.trade.fulfilled_requests import FulfilledRequests
-from passby.node.trade.quotes import Quotes
+from passby.node.trade.price_negotiation import Quotes
 from passby.node.trade.trade_service import TradeService
 from passby.protocol.direct_messages import Message, MessageKind, Quote
 from passby.protocol.entry import Record
@@ -77,7 +77,7 @@ class DeviceTakeover:
 
     # --- for the owner of the lost device ------------------------------------------------
 
-    def left(self, device: bytes) -> list[Trade]:
+    def unfinished_trades(self, device: bytes) -> list[Trade]:
         """Return the trades of the lost `device` that are still open and await a handover.
 
         These are its trades in the states PROPOSED, RESERVED and CONFIRMED.
@@ -104,7 +104,7 @@ class DeviceTakeover:
         Repeating the call sends nothing twice.
 
         Args:
-            trade: one of the trades returned by `left`.
+            trade: one of the trades returned by `unfinished_trades`.
             device: the key of the lost device.
             listed: the replacements for the lost device's listings, by their old ids.
 
@@ -238,7 +238,7 @@ class DeviceTakeover:
         while self._to_cancel:
             trade_id, _ = self._to_cancel.popitem()
             await self._trade_service.cancel(trade_id)
-            self._trade_service.look()
+            self._trade_service.recheck_all()
 
     def _replaced_trade(self, trade: Trade) -> Trade | None:
         """Return the trade with a lost device of the same buyer that `trade` replaces, or None.
@@ -316,6 +316,9 @@ class DeviceTakeover:
     def _on_message(self, message: Message) -> None:
         if message.kind is MessageKind.QUOTE:
             self._wakeup.set()
+
+    # Deprecated alias.
+    left = unfinished_trades
 
 
 def _single_lot_terms(chains: Chains, trade: Trade) -> LotTerms | None:

@@ -16,8 +16,8 @@ from typing import Any, Final, Literal
 import msgspec
 import trio
 
-from passby.ledger.frame_ingest import Places
-from passby.ledger.lot_views import said_in
+from passby.ledger.frame_ingest import AffectedRecords
+from passby.ledger.open_lots import said_in
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.events import Events, trade_ended
@@ -45,7 +45,7 @@ ENDINGS_SHOWN_MS: Final = 2 * 24 * 3600 * 1000
 Why = Literal["declined", "unanswered", "withdrawn", "called-off", "gone"]
 
 
-class Ending(msgspec.Struct, frozen=True):
+class TradeFailure(msgspec.Struct, frozen=True):
     """Describes why a trade fell through.
 
     Attributes:
@@ -77,7 +77,7 @@ class _PendingProposal(msgspec.Struct):
     """
 
 
-class Endings:
+class FailedTrades:
     """Detects this device's failed trades, reports each once and remembers the most recent.
 
     Args:
@@ -100,17 +100,17 @@ class Endings:
         self._names = names
         self._clock = clock
         self._events = events
-        self._ended: dict[bytes, Ending] = {}
+        self._ended: dict[bytes, TradeFailure] = {}
         """The recent failures by trade id, in the order in which they were detected."""
         self._pending_proposals: dict[bytes, _PendingProposal] = {}
-        self.on_ended = Callbacks[Callable[[Ending], None]]()
+        self.on_ended = Callbacks[Callable[[TradeFailure], None]]()
         """Callbacks for each failure as it is detected, including old ones after a restart."""
         self._moved = trio.Event()
         """Set when the stock of an offer may have changed, to trigger a re-check."""
         chains.on_records(self._on_records)
         chains.on_bulk(self._on_bulk_ingest)
 
-    def lately(self) -> list[Ending]:
+    def lately(self) -> list[TradeFailure]:
         """Return the failed trades of the last two days, newest first.
 
         At most `ENDINGS_SHOWN_MAX` are returned. If there are more, each author's newest failure is
@@ -118,7 +118,7 @@ class Endings:
         """
         since_ms = self._clock() - ENDINGS_SHOWN_MS
         by_author: Counter[bytes] = Counter()
-        ranked: list[tuple[int, int, Ending]] = []
+        ranked: list[tuple[int, int, TradeFailure]] = []
         for ending in reversed(self._ended.values()):
             if ending.at_ms >= since_ms:
                 ranked.append((by_author[ending.author], -ending.at_ms, ending))
@@ -126,7 +126,7 @@ class Endings:
         selected = sorted(ranked, key=lambda row: row[:2])[:ENDINGS_SHOWN_MAX]
         return [ending for _, _, ending in sorted(selected, key=lambda row: row[1])]
 
-    def _report(self, ending: Ending) -> None:
+    def _report(self, ending: TradeFailure) -> None:
         previous = self._ended.pop(ending.trade, None)
         if previous is not None and not self._is_new_information(ending, previous):
             self._ended[ending.trade] = previous
@@ -148,11 +148,11 @@ class Endings:
             callback(ending)
         # Send no events for trades that had already ended before the node started.
         if self._trade_service.is_watched(ending.trade):
-            self._events.tell(
+            self._events.emit(
                 trade_ended(ending.trade, ending.lot, ending.author, ending.why, ending.text)
             )
 
-    def _is_new_information(self, ending: Ending, previous: Ending) -> bool:
+    def _is_new_information(self, ending: TradeFailure, previous: TradeFailure) -> bool:
         """Return whether `ending` adds to the failure already reported for the same trade.
 
         An answer can arrive late at a node that was offline, and change the reason. That the seller
@@ -184,7 +184,7 @@ class Endings:
             # The goods were reported as gone, but the trade is going ahead after all.
             self._ended.pop(trade.id, None)
 
-    def _ending(self, trade: Trade) -> Ending | None:
+    def _ending(self, trade: Trade) -> TradeFailure | None:
         """Return why a trade fell through, or None if it did not or if this device left it."""
         releases = [leg.release for leg in trade.legs if leg.release]
         released = min(releases, key=lambda entry: entry.at_ms, default=None)
@@ -206,7 +206,7 @@ class Endings:
             case _:
                 return None
 
-    def _withdrawal(self, trade: Trade, entry: Entry, why: Why) -> Ending | None:
+    def _withdrawal(self, trade: Trade, entry: Entry, why: Why) -> TradeFailure | None:
         if entry.author == self._chains.author:
             return None
         author_name, title = self._names.shown(entry.author), self._trade_title(trade)
@@ -221,9 +221,9 @@ class Endings:
             text = _(
                 "{who} took back the yes to your request for {thing}.", who=author_name, thing=title
             )
-        return Ending(trade.id, trade.legs[0].lot, entry.author, why, text, entry.at_ms)
+        return TradeFailure(trade.id, trade.legs[0].lot, entry.author, why, text, entry.at_ms)
 
-    def _lapsed(self, trade: Trade) -> Ending | None:
+    def _lapsed(self, trade: Trade) -> TradeFailure | None:
         """Describe a trade that expired because one party did not respond in time.
 
         Returns None if that party is this device as the seller, since the user knows already.
@@ -257,7 +257,7 @@ class Endings:
                 who=silent_name,
                 thing=title,
             )
-        return Ending(trade.id, trade.legs[0].lot, silent_party, "unanswered", text, at_ms)
+        return TradeFailure(trade.id, trade.legs[0].lot, silent_party, "unanswered", text, at_ms)
 
     def _trade_title(self, trade: Trade) -> str:
         """Return the quoted title of our own offer in a sale, or of the first lot in a purchase."""
@@ -297,10 +297,10 @@ class Endings:
         if self._pending_proposals and any(record.entry.body.stock for record in records):
             self._moved.set()
 
-    async def _on_bulk_ingest(self, _places: Places) -> None:
+    async def _on_bulk_ingest(self, _places: AffectedRecords) -> None:
         self._moved.set()
 
-    def _unavailable_ending(self, trade: Trade) -> Ending | None:
+    def _unavailable_ending(self, trade: Trade) -> TradeFailure | None:
         """Return a "gone" failure if a seller no longer has the requested amount, or else None.
 
         Our own offers, and offers that were replaced by an edited version, are skipped.
@@ -315,7 +315,7 @@ class Endings:
                 continue
             text = self._describe_unavailable(leg, stock)
             lister = leg.lister or b""
-            return Ending(trade.id, leg.lot, lister, "gone", text, self._clock())
+            return TradeFailure(trade.id, leg.lot, lister, "gone", text, self._clock())
         return None
 
     def _was_replaced(self, leg: Leg, stock: LotStock) -> bool:
@@ -386,4 +386,4 @@ class Alerts:
         for trade in self._trade_service.open_trades():
             for warning in warnings_of(self._chains, trade):
                 if warning["author"] == author.hex():
-                    self._events.tell({"kind": "warning", "trade": trade.id.hex(), **warning})
+                    self._events.emit({"kind": "warning", "trade": trade.id.hex(), **warning})

@@ -13,7 +13,7 @@ import trio
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.match import Match, fit, same_product
 from passby.geo.quantity_rules import can_compare
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.node.clock import Clock
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.market.limits import BOOKS_REST_S
@@ -24,7 +24,7 @@ from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import fold_of
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.trade import Trade, TradeState
-from passby.protocol.trade_parties import uint_fact
+from passby.protocol.trade_model import uint_fact
 from passby.protocol.units import Unit
 
 FULFILLED_MAX: Final = 1000

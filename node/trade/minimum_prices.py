@@ -25,7 +25,7 @@ from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import offer_of
 from passby.node.trade.limits import QUOTE_FOR_S
-from passby.node.trade.quotes import Quotes
+from passby.node.trade.price_negotiation import Quotes
 from passby.protocol.direct_messages import Bid, Message
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _

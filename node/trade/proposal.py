@@ -14,12 +14,17 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from passby.ledger.entry_drafts import Draft
-from passby.ledger.lot_views import cell_until
+from passby.ledger.open_lots import cell_until
 from passby.node.market.find_lots import share_of
 from passby.node.parsing.times import local_zone, show_moment
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import offer_of
-from passby.node.trade.proposal_checks import check_amount, handover_until, is_kept_from, latest_ms
+from passby.node.trade.proposal_checks import (
+    check_amount,
+    handover_until,
+    is_restricted_for,
+    latest_ms,
+)
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -34,7 +39,7 @@ from passby.protocol.payloads import (
     terms_of,
 )
 from passby.protocol.sealed_box import Sealed
-from passby.protocol.trade_parties import TAKER
+from passby.protocol.trade_model import TAKER
 from passby.protocol.units import SYMBOL, Unit
 
 ProposedLots = Sequence[tuple[bytes, int | None]]
@@ -242,7 +247,7 @@ def _load_offer(chains: Chains, lot_id: bytes, now_ms: int, *, backup: bool) -> 
     if isinstance(until_ms, int) and until_ms < now_ms:
         raise RefusedError("This offer has ended.", "`passby book` lists what is still there.")
     offer = offer_of(record)
-    if is_kept_from(chains, chains.author, lister, offer, now_ms):
+    if is_restricted_for(chains, chains.author, lister, offer, now_ms):
         raise RefusedError(
             "This is first for people whom its owner trusts.",
             _(

@@ -21,7 +21,7 @@ from typing import Final
 from passby.ledger.device_status import certificate_in
 from passby.node.market.find_lots import is_swapped_only
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.localised import show_amount
+from passby.node.parsing.display_formatting import show_amount
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import fold_of, offer_of, terms_in
 from passby.node.trade.limits import HANDOVER_GRACE_S, PROPOSE_SKEW_MAX_S
@@ -31,7 +31,7 @@ from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Offer, Terms, at_quoted, terms_of
 from passby.protocol.trade import Leg, Trade, TradeState
-from passby.protocol.trade_parties import brought_to
+from passby.protocol.trade_model import brought_to
 from passby.protocol.trade_turns import Step
 
 HANDOVER_WITHIN_S: Final = 7 * 24 * 3600
@@ -293,7 +293,9 @@ def check_shares(chains: Chains, trade: Trade, now_ms: int) -> None:
                 )
 
 
-def is_kept_from(chains: Chains, taker: bytes, lister: bytes, offer: Offer, now_ms: int) -> bool:
+def is_restricted_for(
+    chains: Chains, taker: bytes, lister: bytes, offer: Offer, now_ms: int
+) -> bool:
     """Return whether an offer is currently restricted to trusted people, excluding `taker`.
 
     Until the offer's `trusted_until_ms`, only people whom the seller vouches for may take it.
@@ -318,7 +320,7 @@ def _earlier_reservations(
         return _person_of(chains, taker) == person
 
     since_ms = leg.offer.at_ms if leg.offer else 0
-    for __, other_leg in kept_before(chains, {leg.lot}, since_ms, now_ms, is_theirs, trade.id):
+    for __, other_leg in reservations_of(chains, {leg.lot}, since_ms, now_ms, is_theirs, trade.id):
         yield other_leg.reserves[0].at_ms, other_leg.amount
 
 
@@ -327,7 +329,7 @@ def _person_of(chains: Chains, author: bytes) -> bytes:
     return author if certificate is None else certificate.root
 
 
-def kept_before(
+def reservations_of(
     chains: Chains,
     lots: AbstractSet[bytes],
     since_ms: int,

@@ -77,7 +77,7 @@ class Rescheduler:
         if not now_ms < until_ms <= latest_ms(now_ms):
             raise UsageError("The new time is to be within a year from now.", "Give another one.")
         for party in sorted(trade.parties() - {self._me}):
-            self._messenger.say(party, MessageKind.SAY, trade.id, MessageText(text, until_ms))
+            self._messenger.send(party, MessageKind.SAY, trade.id, MessageText(text, until_ms))
 
     def is_to_come(self, trade: Trade) -> bool:
         """Return whether a trade has a pending handover or loan return that can be rescheduled."""

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
 from passby.geo.book_lots import BookLot, Side
-from passby.geo.categories import takes_in
+from passby.geo.categories import includes_category
 from passby.geo.limits import DEFAULT_RADIUS_M
 from passby.node.market.find_lots import costs_nothing
 from passby.node.market.market import Market
@@ -47,7 +47,7 @@ def wanted_of(offer: Offer, given: Offer, amount: int) -> Swapped | None:
     """
     for wanted in offer.swap:
         if (
-            takes_in(wanted.category, given.category)
+            includes_category(wanted.category, given.category)
             and wanted.unit is given.unit
             and amount >= wanted.amount
         ):
@@ -144,10 +144,10 @@ def _swaps_for(
         # Only a match by category makes a swap free of charge, so a match by product name is
         # allowed only if both offers cost nothing anyway.
         may_match_by_name = is_free and costs_nothing(other.price)
-        if not may_match_by_name and not takes_in(wanted.category, other.category):
+        if not may_match_by_name and not includes_category(wanted.category, other.category):
             continue
         for their_wish in wanted_for(chains, other):
-            is_wanted = takes_in(their_wish.category, own_offer.category) or (
+            is_wanted = includes_category(their_wish.category, own_offer.category) or (
                 may_match_by_name
                 and market.meanings.asked(their_wish.category).takes(
                     own_offer.category, own_offer.kind

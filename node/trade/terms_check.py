@@ -1,9 +1,9 @@
 """Verify that the terms about to be signed are no worse than those that the user was shown.
 
-A client records the values that it displayed in a `Seen` and sends it along with the user's
-approval. The node compares these with the exact values that it is about to sign. If anything has
-changed for the worse, it signs nothing and raises a `ChangedError`, which describes the changes and
-includes the current values so that the user can approve them again.
+A client records the values that it displayed in a `DisplayedTerms` and sends it along with the
+user's approval. The node compares these with the exact values that it is about to sign. If anything
+has changed for the worse, it signs nothing and raises a `ChangedError`, which describes the changes
+and includes the current values so that the user can approve them again.
 
 Values that were not shown are not compared. "Guarding against changed terms" in
 docs/reference/api/trades.md gives the rule for each value.
@@ -22,7 +22,7 @@ from passby.geo.cells import cell_text, distance_m, parse_cell
 from passby.geo.places.reverse_geocode import place_near
 from passby.node.market.listing import AtMs, ListingWindow, WholeAmount
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.localised import show_amount, show_money
+from passby.node.parsing.display_formatting import show_amount, show_money
 from passby.node.parsing.times import local_zone, show_span, show_until, show_window
 from passby.node.trade.proposal import ProposalPart
 from passby.protocol.errors import ChangedError
@@ -38,7 +38,7 @@ TradeCheck: TypeAlias = Callable[[Trade], None]
 """Callback that runs just before a trade step and raises if the user did not approve the trade."""
 
 
-class Seen(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+class DisplayedTerms(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A snapshot of the terms of a listing or trade as they were displayed to the user.
 
     A field is `UNSET` if its value was not displayed.
@@ -73,11 +73,13 @@ class Seen(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     state: str | UnsetType = UNSET
 
 
-SeenLots: TypeAlias = Annotated[list[Seen], Meta(max_length=LOTS_PER_PROPOSE_MAX)]
+SeenLots: TypeAlias = Annotated[list[DisplayedTerms], Meta(max_length=LOTS_PER_PROPOSE_MAX)]
 """The displayed terms of each lot of a trade, in the order of the lots."""
 
 
-def check_seen(seen: Sequence[Seen], now: Sequence[Seen], *, given: int = 0) -> None:
+def check_seen(
+    seen: Sequence[DisplayedTerms], now: Sequence[DisplayedTerms], *, given: int = 0
+) -> None:
     """Raise `ChangedError` if the current terms are worse than those that the user was shown.
 
     Args:
@@ -103,24 +105,26 @@ def check_seen(seen: Sequence[Seen], now: Sequence[Seen], *, given: int = 0) -> 
         raise ChangedError(" ".join(changes), "Nothing was sent.", msgspec.to_builtins(now))
 
 
-def _is_total_only(seen: Sequence[Seen]) -> bool:
+def _is_total_only(seen: Sequence[DisplayedTerms]) -> bool:
     """Return whether the user was shown only a total price and no other terms."""
-    return len(seen) == 1 and seen[0] == Seen(
+    return len(seen) == 1 and seen[0] == DisplayedTerms(
         total_minor=seen[0].total_minor, currency=seen[0].currency
     )
 
 
-def _combine(paid: Sequence[Seen]) -> Seen | None:
+def _combine(paid: Sequence[DisplayedTerms]) -> DisplayedTerms | None:
     """Combine lots into one snapshot with their total price, or None if currencies differ."""
     currencies = {lot.currency for lot in paid if lot.total_minor}
     if len(currencies) > 1:
         return None
     total_minor = sum(lot.total_minor or 0 for lot in paid)
     name = ", ".join(lot.name or "?" for lot in paid)
-    return Seen(name=name, total_minor=total_minor, currency=next(iter(currencies), UNSET))
+    return DisplayedTerms(
+        name=name, total_minor=total_minor, currency=next(iter(currencies), UNSET)
+    )
 
 
-def as_seen(seen: Sequence[Seen] | None, *, given: int = 0) -> TermsCheck:
+def as_seen(seen: Sequence[DisplayedTerms] | None, *, given: int = 0) -> TermsCheck:
     """Return a callback that checks a proposal against the displayed terms using `check_seen`.
 
     If `seen` is None, the callback always raises `ChangedError`. The error carries the current
@@ -144,10 +148,10 @@ def as_seen(seen: Sequence[Seen] | None, *, given: int = 0) -> TermsCheck:
     return check
 
 
-def seen_of(lot: bytes, said: Offer | Request, amount: int, total_minor: int) -> Seen:
-    """Return the `Seen` snapshot for `amount` of the listing `said` at the price `total_minor`."""
+def seen_of(lot: bytes, said: Offer | Request, amount: int, total_minor: int) -> DisplayedTerms:
+    """Return the displayed terms for `amount` of the listing `said` at the price `total_minor`."""
     window = said.window
-    return Seen(
+    return DisplayedTerms(
         lot=(said.first or lot).hex(),
         name=said.name,
         text=said.text,
@@ -165,7 +169,9 @@ def seen_of(lot: bytes, said: Offer | Request, amount: int, total_minor: int) ->
 # --- the comparison rule for each value ------------------------------------------------------
 
 
-def _describe_changes(seen: Seen, current: Seen, *, is_given: bool) -> Iterator[str]:
+def _describe_changes(
+    seen: DisplayedTerms, current: DisplayedTerms, *, is_given: bool
+) -> Iterator[str]:
     """Yield a sentence for the user about each term that is worse than it was displayed.
 
     A value is compared only if it is set in both snapshots.
@@ -185,7 +191,7 @@ def _describe_changes(seen: Seen, current: Seen, *, is_given: bool) -> Iterator[
 
 
 def _amount_and_price_changes(
-    seen: Seen, current: Seen, name: str, *, is_given: bool
+    seen: DisplayedTerms, current: DisplayedTerms, name: str, *, is_given: bool
 ) -> Iterator[str]:
     """Yield a sentence if the amount differs, and another if the price is worse for the user.
 
@@ -218,7 +224,7 @@ def _amount_and_price_changes(
         )
 
 
-def _time_changes(seen: Seen, current: Seen, name: str) -> Iterator[str]:
+def _time_changes(seen: DisplayedTerms, current: DisplayedTerms, name: str) -> Iterator[str]:
     """Yield sentences about a reduced pickup window, a worse loan or a changed deadline."""
     if (
         seen.window is not UNSET
@@ -247,7 +253,7 @@ def _is_window_covered(seen: ListingWindow | None, current: ListingWindow) -> bo
     )
 
 
-def _place_changes(seen: Seen, current: Seen, name: str) -> Iterator[str]:
+def _place_changes(seen: DisplayedTerms, current: DisplayedTerms, name: str) -> Iterator[str]:
     """Yield sentences about a changed location or a changed destination of a ride."""
     if seen.cell and current.cell and seen.cell != current.cell:
         cell = parse_cell(current.cell)

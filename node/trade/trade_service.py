@@ -24,13 +24,13 @@ from passby.node.market.find_lots import is_swapped_only
 from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import fold_of, offer_of, parties_of, receipts_for
-from passby.node.trade.accept import Free, ProposalAcceptor
+from passby.node.trade.accept import AvailableStock, ProposalAcceptor
 from passby.node.trade.entry_drafts import commit_entry, confirm_entry, ending_entries
 from passby.node.trade.handover import HandoverCodes, Handovers, OfferAgain
 from passby.node.trade.limits import HANDOVER_GRACE_S, RESPOND_WITHIN_S
 from passby.node.trade.open_trades import OpenSteps, OpenTrades, is_gift, is_smaller_gift
 from passby.node.trade.proposal import Carriers, ProposedLots, ends_of, parts_of, proposal_entry
-from passby.node.trade.proposal_checks import binds_too_long, in_time, is_kept_from
+from passby.node.trade.proposal_checks import binds_too_long, in_time, is_restricted_for
 from passby.node.trade.swaps import even, wanted_of
 from passby.node.trade.terms_check import TermsCheck, TradeCheck
 from passby.protocol.entry import Record
@@ -39,8 +39,8 @@ from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Note, encode_payload
 from passby.protocol.trade import TAKER, Leg, Trade
-from passby.protocol.trade_parties import TradeState, call_off_tag, may_hold_goods
-from passby.protocol.trade_turns import Step, ways_back
+from passby.protocol.trade_model import TradeState, call_off_tag, may_hold_goods
+from passby.protocol.trade_turns import Step, call_off_steps
 
 REASON_CHANGED_MIND: Final = 1
 REASON_LAPSED: Final = 2
@@ -65,7 +65,7 @@ class TradeService:
         salt: returns the given number of random bytes.
         sealing: encrypts the notes that accompany trade steps.
         may_confirm: returns whether enough witnesses have cosigned a trade's reserves. It is
-            evaluated again after each call to `look`.
+            evaluated again after each call to `recheck_all`.
         is_vouched: returns whether an author is in the user's web of trust. Other buyers are
             limited to one reservation at a time.
     """
@@ -116,7 +116,7 @@ class TradeService:
         """
         self._rescheduled_until = put_off
 
-    def on_yes(self, prepare: Callable[[Trade], Awaitable[None]], free: Free) -> None:
+    def on_yes(self, prepare: Callable[[Trade], Awaitable[None]], free: AvailableStock) -> None:
         """Set a hook that runs just before a proposal is accepted, under the trade write lock.
 
         `free` must return how much of a lot can be reserved once `prepare` has run.
@@ -136,7 +136,7 @@ class TradeService:
 
         A proposal is accepted if any registered predicate returns True, provided that it passes the
         usual checks and none of our offers in it is restricted to other buyers (see
-        `is_kept_from`).
+        `is_restricted_for`).
         """
         self._auto_accept_checks.append(accepts)
 
@@ -322,7 +322,7 @@ class TradeService:
                 )
             ]
 
-        (record,) = await self._chains.say(draft)
+        (record,) = await self._chains.append(draft)
         return self.trade(record.entry.id)
 
     async def _run_step(
@@ -373,7 +373,7 @@ class TradeService:
         if any(leg.disputed and leg.lister == receipts.party for leg in trade.legs):
             await receipts.take_less(trade)
         else:
-            await self.yes.say(trade)
+            await self.yes.accept(trade)
 
     def _open_with(self, taker: bytes) -> list[Trade]:
         """Return the open trades proposed by `taker` in which this device has written an entry."""
@@ -468,7 +468,7 @@ class TradeService:
         for kind in (EntryType.CANCEL, EntryType.RELEASE):
             if steps := [step for step in own_steps if step.type == kind]:
                 return steps, None
-        return ways_back(trade, party, self._clock()), (call_off_tag(trade.id, party),)
+        return call_off_steps(trade, party, self._clock()), (call_off_tag(trade.id, party),)
 
     def _may_hold_goods(self, trade: Trade, steps: Sequence[Step]) -> bool:
         now_ms = self._clock()
@@ -502,7 +502,7 @@ class TradeService:
                 await self._advance(trade_id)
             await self._open.wait()
 
-    def look(self) -> None:
+    def recheck_all(self) -> None:
         self._open.look()
 
     async def _advance(self, trade_id: bytes) -> None:
@@ -521,7 +521,7 @@ class TradeService:
                 self._open.forget(trade_id)
                 return
         self._notify_trade(trade)
-        self._open.looked_at(trade, self._held_until_ms(trade))
+        self._open.schedule_next_check(trade, self._held_until_ms(trade))
 
     async def _take_automatic_step(self, trade: Trade) -> bool:
         """Take the first step that needs no user decision, and return whether there was one."""
@@ -537,7 +537,7 @@ class TradeService:
                 continue
             if step.type == EntryType.RESERVE and self._is_preapproved(trade):
                 try:
-                    await self.yes.say(trade)
+                    await self.yes.accept(trade)
                 except RefusedError as error:
                     log.info("trade %s waits: %s", trade.id.hex()[:12], error)
                     continue
@@ -558,13 +558,13 @@ class TradeService:
         longer available, the trade is cancelled so that the other party can release theirs.
         """
         if self.yes.refusal(trade) is not None and (
-            steps := self._handovers.mine(trade, EntryType.CANCEL)
+            steps := self._handovers.allowed_steps(trade, EntryType.CANCEL)
         ):
             await self._write_exit(trade, steps, REASON_LAPSED, None)
             return True
         if not all(leg.reserve for leg in trade.legs if leg.lister != self.me):
             return False
-        await self.yes.say(trade)
+        await self.yes.accept(trade)
         return True
 
     def _must_wait(self, trade: Trade, step: Step) -> bool:
@@ -598,7 +598,7 @@ class TradeService:
         """Return whether the user approved this proposal in advance, e.g. by a rule or quote."""
         for leg in trade.legs:
             record = leg.lister == self.me and self._chains.reader.record(leg.lot)
-            if record and is_kept_from(
+            if record and is_restricted_for(
                 self._chains, trade.taker, self.me, offer_of(record), self._clock()
             ):
                 return False
@@ -631,7 +631,7 @@ class TradeService:
             in_time(at_ms, trade.commit_by_ms or 0)
             return [entry_draft]
 
-        await self._chains.say(draft)
+        await self._chains.append(draft)
 
     async def _write_exit(
         self,
@@ -646,4 +646,7 @@ class TradeService:
             sealed = self._encryption.seal(text, trade.parties(), trade.id)
             payload = encode_payload(Note(sealed=sealed))
         drafts = ending_entries(trade, steps, reason, payload, causes)
-        await self._chains.say(lambda _at_ms: drafts)
+        await self._chains.append(lambda _at_ms: drafts)
+
+    # Deprecated alias.
+    look = recheck_all

@@ -12,9 +12,9 @@ from functools import lru_cache
 from typing import Final
 
 from passby.ledger.entry_drafts import Draft
-from passby.ledger.frame_ingest import Places
+from passby.ledger.frame_ingest import AffectedRecords
 from passby.ledger.limits import SAME_NAME_SHOWN
-from passby.ledger.lot_views import updates_of
+from passby.ledger.open_lots import updates_of
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_types import PREFIX_MIN
 from passby.ledger.verdicts import Head
@@ -106,7 +106,7 @@ class Names:
         draft = Draft(
             EntryType.NAME, (name_records[-1].entry.id,), payload=encode_payload(Named(name))
         )
-        await self._chains.say(lambda _at_ms: [draft])
+        await self._chains.append(lambda _at_ms: [draft])
 
     def shown(self, author: bytes) -> str:
         """Return an author's display name, or the first 12 hex digits of its key if it has none."""
@@ -173,7 +173,7 @@ class Names:
     def _read(self, author: bytes) -> str:
         return name_in(self._chains.reader, author)
 
-    async def _on_bulk(self, _places: Places) -> None:
+    async def _on_bulk(self, _places: AffectedRecords) -> None:
         """Clear the cache, because a bulk transfer does not report which names it changed."""
         self._clear_cache()
 

@@ -47,7 +47,7 @@ CheckpointPlace = tuple[bytes, int, bytes]
 log = logging.getLogger(__name__)
 
 
-class Cover(msgspec.Struct, frozen=True):
+class QuorumStatus(msgspec.Struct, frozen=True):
     """The extent to which a checkpoint's cosignatures satisfy the witness policy.
 
     Attributes:
@@ -68,7 +68,7 @@ class NoQuorumError(LocalError):
 
     exit_code = Exit.NO_QUORUM
 
-    def __init__(self, cover: Cover) -> None:
+    def __init__(self, cover: QuorumStatus) -> None:
         lacking = ", ".join(map(readable, cover.lacking))
         missing = f"; lacking: {lacking}" if lacking else ""
         why = f" ({cover.why})" if cover.why else ""
@@ -152,18 +152,20 @@ class Quorum:
                 self._request_collection(author, seq)
         return covered
 
-    def cover(self, trade: Trade) -> Cover | None:
+    def cover(self, trade: Trade) -> QuorumStatus | None:
         """Return how well all sellers' reserves are covered, or None if no quorum is required."""
         return self._cover_all([_reserve(leg) for leg in trade.legs], 0)
 
-    def _cover_all(self, promises: list[CheckpointPlace | None], since_s: int) -> Cover | None:
+    def _cover_all(
+        self, promises: list[CheckpointPlace | None], since_s: int
+    ) -> QuorumStatus | None:
         """Combine the coverage of all sellers. A witness counts only if it cosigned for each."""
         policy = self.policy
         if policy.quorum == NONE:
             return None
         places = [place for place in promises if place is not None]
         covers = [self._cover(*place, since_s) for place in places]
-        return Cover(
+        return QuorumStatus(
             reached=all(cover.reached for cover in covers) and len(places) == len(promises),
             cosigned=tuple(
                 name
@@ -176,7 +178,7 @@ class Quorum:
             why=next((cover.why for cover in covers if cover.why), ""),
         )
 
-    async def renew(self, trade: Trade, since_s: int) -> Cover | None:
+    async def renew(self, trade: Trade, since_s: int) -> QuorumStatus | None:
         """Ask the witnesses again about each seller's commit, or its reserve if it has no commit.
 
         Cosignatures dated before `since_s` (Unix seconds) do not count. Returns the resulting
@@ -194,7 +196,7 @@ class Quorum:
         record = self._chains.reader.record_at(author, seq)
         return record is not None and await self._gather(author, seq, record.entry.id)
 
-    def _cover(self, author: bytes, seq: int, entry_id: bytes, since_s: int = 0) -> Cover:
+    def _cover(self, author: bytes, seq: int, entry_id: bytes, since_s: int = 0) -> QuorumStatus:
         policy = self.policy
         if self._chains.is_frozen(author):
             return _not_covered(policy, "the lister was caught with two histories")
@@ -213,14 +215,14 @@ class Quorum:
 
     def _count(
         self, policy: Policy, checkpoint: SignedCheckpoint, author: bytes, since_s: int
-    ) -> Cover:
+    ) -> QuorumStatus:
         # A fork resolution may have chosen another branch since this checkpoint was collected.
         if not self._checkpoints.agrees(checkpoint, author):
             return _not_covered(policy, "the lister's checkpoint is not of the chain held here")
         now_s = self._chains.now_ms() // 1000
         quorum = satisfied(sifted(checkpoint, policy.witnesses.values()), policy, now_s, since_s)
         lacking = tuple(name for name in policy.witnesses if name not in quorum.counted)
-        return Cover(quorum.reached, quorum.counted, lacking)
+        return QuorumStatus(quorum.reached, quorum.counted, lacking)
 
     # --- collecting ------------------------------------------------------------------
 
@@ -414,8 +416,8 @@ class Quorum:
             self._notes[author] = merged(current, signed)
 
 
-def _not_covered(policy: Policy, why: str) -> Cover:
-    return Cover(reached=False, cosigned=(), lacking=tuple(policy.witnesses), why=why)
+def _not_covered(policy: Policy, why: str) -> QuorumStatus:
+    return QuorumStatus(reached=False, cosigned=(), lacking=tuple(policy.witnesses), why=why)
 
 
 def _reserve(leg: Leg) -> CheckpointPlace | None:

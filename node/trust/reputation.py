@@ -14,8 +14,8 @@ from typing import Final, NamedTuple
 import trio
 
 from passby.ledger.entry_drafts import Draft
-from passby.ledger.frame_ingest import Places
-from passby.ledger.lot_views import said_in
+from passby.ledger.frame_ingest import AffectedRecords
+from passby.ledger.open_lots import said_in
 from passby.ledger.reputation import (
     WHOLE,
     Dealings,
@@ -42,7 +42,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Note, Offer, decode_payload, encode_payload, plain_text
 from passby.protocol.trade import Trade, TradeState
 from passby.protocol.trade_marks import Mark, MarkKind
-from passby.protocol.trade_parties import CallOff
+from passby.protocol.trade_model import CallOff
 
 REPUTATION_AGAIN_MS: Final = 1000
 """Minimum milliseconds between recomputations of trust, however often it is queried."""
@@ -122,7 +122,7 @@ async def rate(chains: Chains, trade: Trade, stars: int, text: str | None) -> No
             "A trade can be rated once it is finished.",
             _("`passby trade show {id}` tells whose turn it is.", id=trade.id.hex()[:8]),
         )
-    await chains.say(lambda _at_ms: [draft])
+    await chains.append(lambda _at_ms: [draft])
 
 
 def rating_draft(chains: Chains, trade: Trade, stars: int, text: str | None) -> Draft:
@@ -358,7 +358,7 @@ class Reputations:
         if any(record.entry.body.type == EntryType.VOUCH for record in records):
             self._set_stale()
 
-    async def _on_bulk(self, places: Places) -> None:
+    async def _on_bulk(self, places: AffectedRecords) -> None:
         self._enqueue(places.trades)
         self._set_stale()
 

@@ -17,7 +17,7 @@ from typing import Final
 import trio
 
 from passby.ledger.entry_drafts import Draft
-from passby.ledger.frame_ingest import Places
+from passby.ledger.frame_ingest import AffectedRecords
 from passby.ledger.limits import UNVOUCHED_ENTRIES, VOUCHED_ENTRIES
 from passby.ledger.reputation import shares
 from passby.node.callbacks import Callbacks
@@ -148,7 +148,7 @@ class WebOfTrust:
             return
         payload = None if token is None else encode_payload(Vouched(token))
         draft = Draft(EntryType.VOUCH, facts=(author, int(stands)), payload=payload)
-        await self._chains.say(lambda _at_ms: [draft])
+        await self._chains.append(lambda _at_ms: [draft])
 
     def follow(self, authors: Iterable[bytes]) -> None:
         """Replace the set of authors that the user follows."""
@@ -195,7 +195,7 @@ class WebOfTrust:
         elif any(author in self._shares or author in self._followed for author in vouchers):
             self._wakeup.set()
 
-    async def _on_bulk(self, _places: Places) -> None:
+    async def _on_bulk(self, _places: AffectedRecords) -> None:
         self._wakeup.set()
 
     def _schedule_recompute(self, _author: bytes) -> None:

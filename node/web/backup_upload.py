@@ -11,7 +11,7 @@ import msgspec
 import trio
 from mnemonic import Mnemonic
 
-from passby.node.home.backup import MAGIC, Backup, parted
+from passby.node.home.backup import MAGIC, Backup, split_recovery_phrase
 from passby.node.home.pending_phrase import WORDS
 from passby.node.manifest import apply_restore_hooks
 from passby.node.messages.daily_backup import fetch_backup_from
@@ -70,7 +70,9 @@ def typed_words(text: str) -> str:
     return " ".join(words)
 
 
-async def opened(file: bytes, form: Mapping[str, str], kept: str = "") -> UploadedBackup:
+async def open_uploaded_backup(
+    file: bytes, form: Mapping[str, str], kept: str = ""
+) -> UploadedBackup:
     """Decrypt the backup uploaded with the form in `restore_fields.html`.
 
     If no file was uploaded, the backup is fetched from the neighbour whose link is in the form.
@@ -83,7 +85,7 @@ async def opened(file: bytes, form: Mapping[str, str], kept: str = "") -> Upload
     Raises:
         LocalError: the file or the phrase is invalid, or the neighbour cannot supply the backup.
     """
-    embedded_phrase, raw = parted(file)
+    embedded_phrase, raw = split_recovery_phrase(file)
     host_link = "" if file else Invite.link_in(form.get("keeper", ""))
     if not file and not Invite.is_link(host_link):
         raise UsageError(

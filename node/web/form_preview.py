@@ -16,7 +16,7 @@ from passby.node.market.limits import LISTED_FOR_S
 from passby.node.market.listing import UNSAID
 from passby.node.parsing.amounts import parse_amount
 from passby.node.web import formatting
-from passby.node.web.lot_view import ThingView, facts_of, thing_view
+from passby.node.web.lot_view import ListingCard, facts_of, thing_view
 from passby.node.web.request_context import RequestContext, shown_error
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -25,7 +25,7 @@ _PARSED_FIELDS: Final = ("amount", "price", "until", "window", "place", "measure
 """The form fields that are passed to the parsing API in addition to the free-text description."""
 
 
-class Understood(NamedTuple):
+class FormPreview(NamedTuple):
     """The result of parsing the listing form: a draft listing, its preview and any errors.
 
     Attributes:
@@ -41,7 +41,7 @@ class Understood(NamedTuple):
     """
 
     lot: dict[str, Any] | None = None
-    view: ThingView | None = None
+    view: ListingCard | None = None
     said: str = ""
     much: str = ""
     price: str = ""
@@ -53,23 +53,23 @@ class Understood(NamedTuple):
     faults: Mapping[str, dict[str, Any]] = {}
 
 
-async def understood(
+async def preview_form(
     visit: RequestContext, typed: Mapping[str, str], side: str, *, lend: bool | None = None
-) -> Understood:
+) -> FormPreview:
     """Parse the listing form's fields into a draft listing, a preview and validation errors."""
     body = {key: typed[key] for key in _PARSED_FIELDS if typed.get(key, "").strip()}
     default_until = formatting.until(visit.now_ms + LISTED_FOR_S * 1000, visit.now_ms, visit.zone)
     if not (description := typed.get("what", "").strip()):
-        return Understood(until=default_until)
+        return FormPreview(until=default_until)
     try:
-        parsed = await visit.ask(
+        parsed = await visit.call(
             visit.node.understood.lot, words=description, side=side, lend=lend, **body
         )
     except LocalError as error:
-        return Understood(until=default_until, faults={"what": shown_error(error)})
+        return FormPreview(until=default_until, faults={"what": shown_error(error)})
     lot, errors = parsed["lot"], parsed.get("faults", {})
     if lot is None:
-        return Understood(until=default_until, readings=tuple(parsed["readings"]))
+        return FormPreview(until=default_until, readings=tuple(parsed["readings"]))
     if text := typed.get("text", "").strip():
         lot["text"] = text
     if pictures := typed.get("pictures", "").split():
@@ -107,7 +107,7 @@ def _build_preview(
     parsed: dict[str, Any],
     errors: Mapping[str, dict[str, Any]],
     default_until: str,
-) -> Understood:
+) -> FormPreview:
     now_ms, zone = visit.now_ms, visit.zone
     preview_lot = seen_by_others(lot, now_ms) | {"category": parsed["category"]}
     if "price" not in lot and fields.get("way") == "sell":
@@ -129,7 +129,7 @@ def _build_preview(
     until = formatting.until(lot["until_ms"], now_ms, zone) if "until_ms" in lot else default_until
     facts = [fact.text for fact in facts_of(preview_lot, now_ms, zone)]
     window = lot.get("window")
-    return Understood(
+    return FormPreview(
         lot=lot,
         view=view,
         said=". ".join(

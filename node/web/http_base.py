@@ -81,7 +81,7 @@ def make_environment() -> Environment:
         lstrip_blocks=True,
     )
     environment.globals |= {
-        "_": said,
+        "_": gettext_html,
         "gettext_plural": _plural,
         "language": current_language,
         "direction": direction,
@@ -89,7 +89,7 @@ def make_environment() -> Environment:
     return environment
 
 
-def said(template: str, /, **values: Any) -> Markup:
+def gettext_html(template: str, /, **values: Any) -> Markup:
     """Translate `template` and format it with `values`, escaping everything but `Markup`.
 
     Templates call this function as `_()`.
@@ -239,7 +239,7 @@ STATIC: Final = _CachedStaticFiles(directory=FOLDER / "static")
 """The ASGI app for static files: style sheet, scripts, images, fonts and features' scripts."""
 
 
-class WithHeaders:
+class SecurityHeaders:
     """ASGI middleware that adds the security headers in `HEADERS` to every response."""
 
     def __init__(self, app: ASGIApp) -> None:

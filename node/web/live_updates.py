@@ -45,7 +45,7 @@ KINDS: Final = {
 _ALL_KINDS: Final = frozenset(KINDS.values())
 
 
-class Live:
+class LiveUpdates:
     """Notifies open pages of changes through server-sent events.
 
     Args:
@@ -83,9 +83,9 @@ class Live:
     def _tell(self, kind: str) -> None:
         self._number += 1
         self._last.append((self._number, kind))
-        self.look_again()
+        self.wake_streams()
 
-    def look_again(self) -> None:
+    def wake_streams(self) -> None:
         """Wake all event streams so that they check for new events and for revoked sessions."""
         self._wake_streams.set()
         self._wake_streams = trio.Event()
@@ -155,3 +155,6 @@ class Live:
             else KINDS.values()
         )
         return sorted(hears & set(kinds))
+
+    # Deprecated alias.
+    look_again = wake_streams

@@ -9,7 +9,7 @@ from decimal import Decimal
 from functools import cache
 from typing import Any, Final, NamedTuple
 
-from passby.node.idle_scheduling import in_pieces
+from passby.node.idle_scheduling import collect_when_idle
 from passby.node.market.name_classifier import listed_names
 from passby.node.parsing.sentence_to_lot import lent_until_ms
 from passby.node.parsing.table_loader import lines_of, tables
@@ -241,10 +241,12 @@ def trust_of(known: dict[str, Any], me: str) -> tuple[House, ...]:
     return (you, *path, target._replace(joined=link_label))
 
 
-async def with_stars(visit: RequestContext, lots: Sequence[dict[str, Any]]) -> list[ThingView]:
+async def with_stars(visit: RequestContext, lots: Sequence[dict[str, Any]]) -> list[ListingCard]:
     """Return list views of `lots`, each with its author's star rating."""
     authors = {lot["author"] for lot in lots}
-    summaries = await in_pieces(visit.node.people.stars(author_key) for author_key in authors)
+    summaries = await collect_when_idle(
+        visit.node.people.stars(author_key) for author_key in authors
+    )
     stars = {
         author: f"{summary['stars']:.1f}".removesuffix(".0") + f" ({summary['ratings']})"
         for author, summary in zip(authors, summaries, strict=True)
@@ -256,7 +258,7 @@ async def with_stars(visit: RequestContext, lots: Sequence[dict[str, Any]]) -> l
     ]
 
 
-def judged(known: dict[str, Any]) -> str:
+def reputation_summary(known: dict[str, Any]) -> str:
     """Summarise a person's reputation in one sentence, given a `/v1/reputation` result."""
     name = known["name"] or _("a neighbour")
     if known["frozen"]:
@@ -345,7 +347,7 @@ def _drawing(product_type: str) -> str:
     )
 
 
-class ThingView(NamedTuple):
+class ListingCard(NamedTuple):
     """The summary of a listing that is shown on a card or in a list.
 
     Attributes:
@@ -377,11 +379,11 @@ class ThingView(NamedTuple):
     stars: str = ""
 
 
-def thing_view(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> ThingView:
+def thing_view(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> ListingCard:
     """Build the card view of a listing from its API JSON."""
     is_wanted = lot["side"] == "request"
     tag = _("wanted") if is_wanted else formatting.price_tag(lot, now_ms)
-    return ThingView(
+    return ListingCard(
         id=lot["id"],
         name=lot["name"] or _("Something"),
         path=f"/thing/{lot['id']}",

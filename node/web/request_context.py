@@ -17,19 +17,19 @@ from markupsafe import Markup
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 
-from passby.node.api.routing import checked
+from passby.node.api.routing import validate_arguments
 from passby.node.api.service import Service
 from passby.node.home.browser_sessions import BrowserSession
-from passby.node.idle_scheduling import in_pieces
+from passby.node.idle_scheduling import collect_when_idle
 from passby.node.manifest import Slot, web_uis
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
 from passby.node.trust.invite_link import Invite
-from passby.node.web.forms import typed_again, without_forbidden
+from passby.node.web.form_postprocessing import refill_rejected_form, without_forbidden
 from passby.node.web.http_base import SentForm
 from passby.node.web.security import proof
 from passby.node.web.session_scopes import may, node_for
-from passby.node.web.status_bar import States
+from passby.node.web.status_bar import StatusCache
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -64,7 +64,7 @@ class RequestContext:
         sent: SentForm,
         holder: BrowserSession,
         seen: str,
-        states: States,
+        states: StatusCache,
         node: Service,
     ) -> None:
         self.request = request
@@ -217,14 +217,14 @@ class RequestContext:
             here=here or self.here,
             **values,
         )
-        text = "".join(await in_pieces(chunks))
+        text = "".join(await collect_when_idle(chunks))
         if self.refused is not None:
             status = status_of(self.refused)
             error_html = self.piece("refusal", error=shown_error(self.refused))
-            text = typed_again(text, self.sent_to, self.form, error_html)
+            text = refill_rejected_form(text, self.sent_to, self.form, error_html)
         return HTMLResponse(text if self.is_owner else without_forbidden(text, self.may), status)
 
-    async def ask(self, ability: Callable[..., Any], *ids: str, **said: Any) -> Json:
+    async def call(self, ability: Callable[..., Any], *ids: str, **said: Any) -> Json:
         """Validate form input and call one of the node's API methods with it. Return the result.
 
         Args:
@@ -236,21 +236,21 @@ class RequestContext:
             LocalError: the method rejected the request. The exit code `DONE` means instead that
                 another of the user's devices will perform the action once it is online.
         """
-        result = ability(**checked(ability, *ids, **said))
+        result = ability(**validate_arguments(ability, *ids, **said))
         response: Json = await result if isawaitable(result) else result
         return response
 
     async def do(self, ability: Callable[..., Any], *ids: str, **said: Any) -> Json:
-        """Call an API method like `ask`, but only once if the same form is submitted repeatedly."""
+        """Call an API method like `call`, but only once if a form is submitted twice."""
 
         async def call_once() -> Json | LocalError:
             try:
-                return await self.ask(ability, *ids, **said)
+                return await self.call(ability, *ids, **said)
             except LocalError as error:
                 return error
 
         if not self.key:
-            return await self.ask(ability, *ids, **said)
+            return await self.call(ability, *ids, **said)
         key_material = f"{ability.__qualname__} {ids} {self.key}".encode("utf-8", "replace")
         outcome = await self._whole_node.answers.once(sha256(key_material).hexdigest(), call_once)
         if isinstance(outcome, LocalError):
@@ -274,7 +274,7 @@ class RequestContext:
         """Save the form's `place` field as the user's pickup address, unless one is already set."""
         typed = self.form.get("place", "").strip()
         if typed and not self.own_place():
-            await self.ask(self.node.own_home.change, key="place", value=typed)
+            await self.call(self.node.own_home.change, key="place", value=typed)
 
     def piece(self, template: str, **values: Any) -> Markup:
         return Markup(self._templates.get_template(f"{template}.html").render(**values))  # noqa: S704
@@ -292,9 +292,13 @@ class RequestContext:
     beside = render_slot
     told = collect_slot
 
-    def go(self, path: str) -> Response:
+    def redirect(self, path: str) -> Response:
         """Return a 303 redirect to `path`, for use after a form has been handled."""
         return RedirectResponse(quote(path, safe="/?&=#%"), 303)
+
+    # Deprecated aliases.
+    go = redirect
+    ask = call
 
 
 Screen = Callable[[RequestContext], Awaitable[Response]]

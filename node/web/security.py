@@ -23,7 +23,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from passby.node.home.browser_sessions import BrowserSession
-from passby.node.home.tls_certificate import PageCertificate
+from passby.node.home.tls_certificate import WebCertificate
 
 HEADERS: Final = {
     "Content-Security-Policy": (
@@ -75,7 +75,7 @@ class PageNames(NamedTuple):
     """
 
     link: str = ""
-    certificate: PageCertificate | None = None
+    certificate: WebCertificate | None = None
 
     def as_sent(self, called: MutableMapping[str, Any]) -> None:
         """Undo a reverse proxy's rewriting of the `Host` header, modifying the ASGI scope in place.
@@ -126,7 +126,7 @@ def cookie_of(author: bytes) -> str:
     return f"passby-{author.hex()[:8]}"
 
 
-def only_looks(request: Request) -> Response | None:
+def sign_in_interstitial(request: Request) -> Response | None:
     """Return an interim response if a request should not redeem a sign-in link yet, else None.
 
     HEAD requests and the link previews of chat apps get an empty page. A navigation from another
@@ -144,7 +144,9 @@ def only_looks(request: Request) -> Response | None:
     return None
 
 
-def keep_pass(response: Response, author: bytes, value: str, *, is_secure: bool = False) -> None:
+def set_session_cookie(
+    response: Response, author: bytes, value: str, *, is_secure: bool = False
+) -> None:
     """Set a node's session cookie on a response. If `is_secure`, the cookie is HTTPS-only."""
     response.set_cookie(
         cookie_of(author),

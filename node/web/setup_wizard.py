@@ -26,7 +26,7 @@ from starlette.responses import HTMLResponse, PlainTextResponse, RedirectRespons
 from starlette.routing import Mount, Route
 from starlette.types import ASGIApp
 
-from passby.geo.places.geocode import country_name, search_places, told_apart
+from passby.geo.places.geocode import country_name, disambiguate, search_places
 from passby.geo.places.reverse_geocode import Place, Point
 from passby.node.api.routing import language_in
 from passby.node.clock import machine_clock
@@ -40,18 +40,24 @@ from passby.node.i18n.catalogue import catalogue
 from passby.node.parsing.times import local_zone, zone_name
 from passby.node.trust.invite_link import Invite
 from passby.node.web import avatars
-from passby.node.web.backup_upload import opened
+from passby.node.web.backup_upload import open_uploaded_backup
 from passby.node.web.http_base import (
     PLACES_SHOWN,
     RESTORE,
     STATIC,
+    SecurityHeaders,
     SentForm,
-    WithHeaders,
     make_environment,
     read_form,
 )
 from passby.node.web.request_context import shown_error, status_of
-from passby.node.web.security import hosts_of, is_foreign, keep_pass, only_looks, user_of
+from passby.node.web.security import (
+    hosts_of,
+    is_foreign,
+    set_session_cookie,
+    sign_in_interstitial,
+    user_of,
+)
 from passby.node.web.server import listen
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import current_language, use_catalogue
@@ -106,7 +112,7 @@ class SetupWizard:
         """The template values that describe the restored backup, or empty if none was restored."""
 
     def app(self) -> ASGIApp:
-        return WithHeaders(
+        return SecurityHeaders(
             Starlette(
                 routes=[
                     Mount("/static", STATIC),
@@ -147,7 +153,7 @@ class SetupWizard:
             return await self._submit_setup(request)
 
     def _sign_in(self, request: Request) -> Response:
-        if (early_response := only_looks(request)) is not None:
+        if (early_response := sign_in_interstitial(request)) is not None:
             return early_response
         key = request.path_params["key"]
         remove_opening_page(self._path, key)
@@ -179,7 +185,7 @@ class SetupWizard:
         form = SentForm({})
         try:
             form = await read_form(request)
-            uploaded = await opened(form.copy, form.fields)
+            uploaded = await open_uploaded_backup(form.copy, form.fields)
             if self.home is not None:
                 return self._starting_page(self.home, request)
             settings = {
@@ -210,7 +216,7 @@ class SetupWizard:
         if self._is_signed_in(request):
             if self._restored_summary and request.url.path == RESTORE:
                 response = self._page("restored", back=self._restored_summary)
-            keep_pass(response, home.ledger_key().public, self._first_token)
+            set_session_cookie(response, home.ledger_key().public, self._first_token)
         return response
 
     def _is_signed_in(self, request: Request) -> bool:
@@ -274,7 +280,7 @@ class SetupWizard:
 def _with_country(places: Sequence[Place]) -> list[str]:
     """Return labels that distinguish same-named places, each ending with its country."""
     labelled = zip(
-        told_apart(places), map(country_name, (place.country for place in places)), strict=True
+        disambiguate(places), map(country_name, (place.country for place in places)), strict=True
     )
     return [name if name.endswith(country) else f"{name}, {country}" for name, country in labelled]
 

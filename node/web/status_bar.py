@@ -34,7 +34,7 @@ class State(NamedTuple):
     mend: str
 
 
-class States:
+class StatusCache:
     """A short-lived cache of the node's status, so that not every page has to compute it."""
 
     def __init__(self, node: Service) -> None:

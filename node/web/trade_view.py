@@ -25,7 +25,7 @@ _IN_TRANSIT_STATES: Final = frozenset({"CONFIRMED", "IN_CUSTODY"})
 Way = Literal["", "done", "next", "ahead"]
 
 
-class Hand(NamedTuple):
+class CustodyParty(NamedTuple):
     """One party in the custody diagram of a trade with carriers.
 
     Attributes:
@@ -49,11 +49,11 @@ class Hand(NamedTuple):
     after: Way
 
 
-class Hands(NamedTuple):
+class CustodyDiagram(NamedTuple):
     """The custody diagram: a sentence that says who has the goods, and all parties in order."""
 
     says: str
-    row: tuple[Hand, ...]
+    row: tuple[CustodyParty, ...]
 
 
 class Party(NamedTuple):
@@ -105,7 +105,7 @@ def partner_in(trade: dict[str, Any]) -> Party:
     return parties[own_index + 1] if holder_index == own_index else parties[-1]
 
 
-def hands_of(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> Hands | None:
+def hands_of(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> CustodyDiagram | None:
     """Build the custody diagram of a trade, or return None if the trade has no carrier."""
     if not is_carried(trade):
         return None
@@ -152,7 +152,7 @@ def hands_of(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> Hands | None:
         return _("gets it") if index == last else _("brings it")
 
     row = tuple(
-        Hand(
+        CustodyParty(
             party.author,
             party.name,
             role_text(index),
@@ -173,7 +173,7 @@ def hands_of(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> Hands | None:
             who=holder_name,
             other=parties[holder_index + 1].name,
         )
-    return Hands(caption, row)
+    return CustodyDiagram(caption, row)
 
 
 _TABLES: Final = tables(__file__)
@@ -186,7 +186,7 @@ _HANDOVER_STAGE: Final = 2
 """The index of the handover in a trade's progress line."""
 
 
-class Station(NamedTuple):
+class ProgressStage(NamedTuple):
     """One stage in a trade's progress line: its label, its time, and "done", "now" or ""."""
 
     name: str
@@ -260,7 +260,7 @@ class TradeView(NamedTuple):
     is_giver: bool
     is_loan: bool
     is_open: bool
-    stations: tuple[Station, ...]
+    stations: tuple[ProgressStage, ...]
     turn: Turn | None
     waits: str
     over: str
@@ -423,7 +423,7 @@ def _terms_text(trade: dict[str, Any], leg: dict[str, Any], now_ms: int, zone: t
 
 def _progress_stages(
     trade: dict[str, Any], leg: dict[str, Any], now_ms: int, zone: tzinfo
-) -> tuple[Station, ...]:
+) -> tuple[ProgressStage, ...]:
     """Return the four stages of a trade's progress line: asked, agreed, handover and completion."""
     state = trade["state"]
     is_free = not any(trade_leg["total_minor"] for trade_leg in trade["legs"])
@@ -456,7 +456,7 @@ def _progress_stages(
     elif not leg["lent_s"]:
         times[3] = formatting.sum_of(debt for debt in trade["debts"] if not debt["refund"])
     return tuple(
-        Station(
+        ProgressStage(
             name,
             times.get(index, ""),
             "done"

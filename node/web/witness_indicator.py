@@ -51,7 +51,9 @@ class WitnessIndicator(NamedTuple):
     path: str
 
 
-async def lamp_for(visit: RequestContext, entry: str, author: str, name: str) -> WitnessIndicator:
+async def witness_indicator(
+    visit: RequestContext, entry: str, author: str, name: str
+) -> WitnessIndicator:
     """Return the witness indicator for the seller in an offer or a trade.
 
     This queries neighbours, and waits at most `LAMP_WITHIN_S` for their responses.

@@ -19,7 +19,7 @@ from tests.node.networks import eventually
 from tests.node.street import HOME
 
 from passby.geo.cells import cell_text, topic_cell
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.network.interface import PeerId
 from passby.protocol.errors import LocalError
@@ -41,7 +41,7 @@ EGGS: Final[dict[str, Any]] = {
 class Pair:
     """Ann, whom everybody attacks, and Ben, who trades with her meanwhile."""
 
-    def __init__(self, ann: Household, ben: Household) -> None:
+    def __init__(self, ann: LocalNode, ben: LocalNode) -> None:
         self.ann = ann
         self.ben = ben
         self.peak = 0
@@ -116,14 +116,14 @@ def forget_peak(pid: int) -> None:
     Path(f"/proc/{pid}/clear_refs").write_text("5", encoding="ascii")
 
 
-def _state(node: Household, path: str) -> str:
+def _state(node: LocalNode, path: str) -> str:
     try:
         return str(node.get(path)["state"])
     except LocalError:
         return ""
 
 
-def _proposed(node: Household, lot: str) -> str | None:
+def _proposed(node: LocalNode, lot: str) -> str | None:
     try:
         return str(node.post("/v1/trades", {"lot": lot, "amount": 6})["id"])
     except LocalError:
@@ -135,7 +135,7 @@ def pair(folder: Path) -> Iterator[Pair]:
     """Start both, joined by an invite; at the end each must leave as it was asked to."""
     now_ms = time.time_ns() // 1_000_000
     ann, ben = (
-        Household(folder / name, name, cell_text(HOME), port, now_ms)
+        LocalNode(folder / name, name, cell_text(HOME), port, now_ms)
         for name, port in zip(("ann", "ben"), free_ports(2), strict=True)
     )
     for each in (ann, ben):

@@ -70,7 +70,7 @@ async def test_books_put_away_before_a_block_show_nothing_of_who_is_blocked(
     lot = await bea.list()
     await eventually(lambda: ann.has_lot(lot))
     home, market = Home(tmp_path), ann.participant.market
-    await book_snapshot.put_away(home.books_path, (market.offers, market.requests))
+    await book_snapshot.save_snapshot(home.books_path, (market.offers, market.requests))
     block(ann, bea)
     _take_books(home, ann.participant)
     assert not ann.has_lot(lot)

@@ -15,7 +15,7 @@ from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
 from passby.protocol.payloads import Propose, encode_payload, terms_hash, terms_of
 from passby.protocol.trade import TradeState
-from passby.protocol.trade_parties import custody_of
+from passby.protocol.trade_model import custody_of
 
 
 @pytest.fixture

@@ -22,7 +22,12 @@ from passby.ledger.fraud_proof import (
     survives,
     verify_proof,
 )
-from passby.node.features.audit.proof_bundle import About, Bundle, check_bundle, encode_bundle
+from passby.node.features.audit.proof_bundle import (
+    Bundle,
+    BundleSubject,
+    check_bundle,
+    encode_bundle,
+)
 from passby.protocol.entry import Body, Entry, Record, parse_entry, sign
 from passby.protocol.errors import RemoteError
 from passby.protocol.keys import SIGNATURE_BYTES, SigningKey
@@ -305,7 +310,7 @@ def test_a_bundle_of_an_entry_that_its_author_never_signed_is_refused() -> None:
     made_up = claimed(entries[3], NO_SIGNATURE, facts=(1,))
     for run in ((entries[0],), (made_up,)), ((entries[0],), (made_up, entries[4])):
         records = tuple(tuple(Record(entry) for entry in part) for part in run)
-        data = encode_bundle(Bundle(About.ENTRY, made_up.id, records))
+        data = encode_bundle(Bundle(BundleSubject.ENTRY, made_up.id, records))
         with pytest.raises(RemoteError):
             check_bundle(data, 0)
 
@@ -315,9 +320,9 @@ def test_a_bundle_with_another_payload_or_a_forged_proof_is_refused() -> None:
     entry = author.records[3].entry
     other = Record(entry, SALT, b"\x81\xa1a\x01")
     with pytest.raises(RemoteError):
-        check_bundle(encode_bundle(Bundle(About.ENTRY, entry.id, ((other,),))), 0)
+        check_bundle(encode_bundle(Bundle(BundleSubject.ENTRY, entry.id, ((other,),))), 0)
     forged = fork((entry,), (claimed(entry, facts=(1,)),))
     fine = (Record(entry),)
-    check_bundle(encode_bundle(Bundle(About.ENTRY, entry.id, (fine,))), 0)
+    check_bundle(encode_bundle(Bundle(BundleSubject.ENTRY, entry.id, (fine,))), 0)
     with pytest.raises(RemoteError):
-        check_bundle(encode_bundle(Bundle(About.ENTRY, entry.id, (fine,), (forged,))), 0)
+        check_bundle(encode_bundle(Bundle(BundleSubject.ENTRY, entry.id, (fine,), (forged,))), 0)

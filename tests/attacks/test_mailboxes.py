@@ -27,7 +27,7 @@ from passby.node.features.mailbox.store import (
     MailboxStore,
 )
 from passby.node.home.atomic_files import write_private
-from passby.node.messages.messenger import MailboxErrand
+from passby.node.messages.messenger import MailboxOperation
 from passby.node.messages.retention_limits import (
     MAIL_AUTHOR_MAX,
     MAIL_BOX_MAX,
@@ -219,7 +219,7 @@ async def test_a_holder_cannot_say_that_mail_was_read(lane: Street) -> None:
     await ann.stop()
     eve.network.handle(MAIL_PROTOCOL, pretend)
     assert (
-        await ben.participant.mailbox_client.post(message, MailboxErrand.LEAVE)
+        await ben.participant.mailbox_client.post(message, MailboxOperation.LEAVE)
         is MailStatus.NOT_NOW
     )
 
@@ -276,10 +276,10 @@ async def test_a_mailbox_that_is_none_is_dialled_seldom_and_only_where_it_was_na
     using = ben.participant.mailbox_client
     await name("/ip4/192.0.2.7/tcp/22/p2p/somebody-else")
     assert using.named_by(ann.author) is None
-    assert await using.post(message, MailboxErrand.LEAVE) is MailStatus.NOT_SERVED
+    assert await using.post(message, MailboxOperation.LEAVE) is MailStatus.NOT_SERVED
     await name(victim)
     for _ in range(20):
-        assert await using.post(message, MailboxErrand.LEAVE) is MailStatus.NOT_NOW
+        assert await using.post(message, MailboxOperation.LEAVE) is MailStatus.NOT_NOW
     assert dialled == [victim]
 
 

@@ -13,7 +13,7 @@ from tests.node.street import Household, Street, street
 from passby.ledger.entry_drafts import Draft
 from passby.node.messages.messenger import TALK_PROTOCOL
 from passby.node.network.interface import Stream
-from passby.node.participant import Private
+from passby.node.participant import PrivateData
 from passby.protocol.direct_messages import MessageKind, MessageText, Status, encode_status
 from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import TradeState
@@ -49,7 +49,7 @@ def told(who: Household) -> set[bytes]:
 
 async def with_places(*households: Household) -> None:
     for who in households:
-        who.private = Private(place=PLACES[who.name])
+        who.private = PrivateData(place=PLACES[who.name])
         await who.restart(*(other for other in households if other is not who))
 
 

@@ -11,7 +11,7 @@ from tests.node.features.audit.test_html_report import Outline, hold
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import Finding, Report, Severity
 from passby.ledger.store_sqlite import MemoryStore
-from passby.node.features.audit.diagram_selection import Traced, trace_store
+from passby.node.features.audit.diagram_selection import DiagramSelection, trace_store
 from passby.node.features.audit.html_report import page
 from passby.protocol.entry_types import EntryType
 from passby.protocol.keys import Certificate, SigningKey, certificate_commitment
@@ -81,7 +81,9 @@ def test_no_text_becomes_markup(text: str) -> None:
     for name in (text, "harmless"):
         findings = (Finding(Severity.PROVEN, name),)
         report = Report(findings=list(findings))
-        outlines.append(Outline(page(report, Traced((), 0, findings), about=name, now_ms=NOW_MS)))
+        outlines.append(
+            Outline(page(report, DiagramSelection((), 0, findings), about=name, now_ms=NOW_MS))
+        )
     assert outlines[0].tags == outlines[1].tags
 
 

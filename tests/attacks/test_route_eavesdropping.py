@@ -13,7 +13,7 @@ from passby.node.features.rides.ride import SPEED_KM_H, Ride, Vehicle
 from passby.node.features.rides.ride_planner import Rides
 from passby.node.lab.simulate.memory_network import MemoryNetwork, MemoryWorld
 from passby.node.lab.simulate.memory_stream import MemoryStream
-from passby.node.lab.simulate.node_cluster import EPOCH_MS, HOME, Village, simulate
+from passby.node.lab.simulate.node_cluster import EPOCH_MS, HOME, SimulatedCluster, simulate
 
 HOUR_MS = 3_600_000
 LATITUDE, LONGITUDE = centre_of(HOME)
@@ -29,7 +29,7 @@ def overheard(
     send_all, publish = MemoryStream.send_all, MemoryNetwork.publish
 
     async def story(dice: random.Random) -> int:
-        village = Village(MemoryWorld(3), dice, 3)
+        village = SimulatedCluster(MemoryWorld(3), dice, 3)
         passer, *others = village.villagers
 
         async def listening(stream: MemoryStream, data: bytes) -> None:

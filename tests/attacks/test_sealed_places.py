@@ -11,7 +11,7 @@ from passby.node.features.rides.ride import Ride
 from passby.node.features.rides.ride_planner import Rides
 from passby.node.lab.simulate.memory_network import MemoryNetwork
 from passby.node.lab.simulate.memory_stream import MemoryStream
-from passby.node.trade.quotes import MeetingPlace
+from passby.node.trade.price_negotiation import MeetingPlace
 from passby.protocol.codec import encode, read_uvarint
 from passby.protocol.direct_messages import MICRODEGREES, MessageKind, Status, compose, open_message
 from passby.protocol.entry import Record

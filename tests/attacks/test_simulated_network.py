@@ -29,7 +29,12 @@ from passby.geo.cells import topic_cell
 from passby.ledger.fraud_proof import FORK_RULE, Proof, ProofKind, verify_proof
 from passby.ledger.ingest import SignatureCheck
 from passby.node.clock import machine_clock
-from passby.node.features.audit.proof_bundle import About, Bundle, check_bundle, encode_bundle
+from passby.node.features.audit.proof_bundle import (
+    Bundle,
+    BundleSubject,
+    check_bundle,
+    encode_bundle,
+)
 from passby.protocol.entry import Record, parse_entry
 from passby.protocol.errors import RemoteError
 from passby.protocol.gossip_topics import topic_for
@@ -163,7 +168,7 @@ async def test_attack_04_torsion_in_r_has_one_verdict_everywhere(town: Town) -> 
     assert raw[64:] == good.entry.raw[64:]
     assert not verify(FORGER.public, raw)
     bad = Record(parse_entry(raw), good.salt, good.payload)
-    bundle = Bundle(About.ENTRY, bad.entry.id, ((first,), (bad,)), ())
+    bundle = Bundle(BundleSubject.ENTRY, bad.entry.id, ((first,), (bad,)), ())
     with pytest.raises(RemoteError):
         check_bundle(encode_bundle(bundle), machine_clock())
     proof = Proof(ProofKind.FORK, FORK_RULE, ((bad.entry,), (bad.entry,)))

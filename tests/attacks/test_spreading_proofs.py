@@ -17,7 +17,12 @@ from passby.ledger.ingest import SignatureCheck
 from passby.ledger.verdicts import Evidence
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
-from passby.node.lab.simulate.node_cluster import EPOCH_MS, Village, Villager, simulate
+from passby.node.lab.simulate.node_cluster import (
+    EPOCH_MS,
+    SimulatedCluster,
+    SimulatedNode,
+    simulate,
+)
 from passby.protocol.entry import Record
 from passby.protocol.errors import RefusedError
 from passby.protocol.keys import SigningKey
@@ -25,14 +30,14 @@ from passby.protocol.stock_accounting import StockRule
 
 MALLORY = SigningKey(b"mallory" + bytes(25))
 SIZE = 9
-Story = Callable[[Village, trio.Nursery], Awaitable[None]]
+Story = Callable[[SimulatedCluster, trio.Nursery], Awaitable[None]]
 
 
 def in_a_row(story: Story, seed: int = 1, weather: NetworkFaults | None = None) -> None:
     """Run a story in a village where each knows only the neighbours on either side."""
 
     async def run(dice: random.Random) -> None:
-        village = Village(MemoryWorld(seed, weather or NetworkFaults()), dice, SIZE)
+        village = SimulatedCluster(MemoryWorld(seed, weather or NetworkFaults()), dice, SIZE)
         async with trio.open_nursery() as nursery:
             for villager in village.villagers:
                 await villager.start(nursery)
@@ -52,23 +57,23 @@ async def until(there: Callable[[], bool], within_s: float = 60) -> None:
             await trio.sleep(0.25)
 
 
-async def show(villager: Villager, records: Sequence[Record]) -> None:
+async def show(villager: SimulatedNode, records: Sequence[Record]) -> None:
     """Bring records to one villager, as a peer would; everybody wants to hear of their author."""
     for other in villager.village.villagers:
         other.following.add(records[0].entry.author, EPOCH_MS)
     await villager.participant.chains.admit(records, SignatureCheck.EACH)
 
 
-def holds(villagers: Sequence[Villager], author: bytes, seq: int) -> bool:
+def holds(villagers: Sequence[SimulatedNode], author: bytes, seq: int) -> bool:
     heads = [villager.participant.chains.head_seq(author) for villager in villagers]
     return min(heads) >= seq
 
 
-def frozen(villagers: Sequence[Villager], author: bytes) -> bool:
+def frozen(villagers: Sequence[SimulatedNode], author: bytes) -> bool:
     return all(villager.participant.chains.is_frozen(author) for villager in villagers)
 
 
-def evidence(villager: Villager, author: bytes) -> Evidence:
+def evidence(villager: SimulatedNode, author: bytes) -> Evidence:
     """Return what a villager can prove, from its bytes."""
     (found,) = villager.store.evidence(author)
     assert prove_evidence(found) is not None
@@ -80,7 +85,7 @@ def test_a_fork_shown_to_two_buyers_is_proven_in_the_whole_street() -> None:
     begun = genesis(MALLORY, EPOCH_MS)
     one, other = (offer(MALLORY, begun, EPOCH_MS, name) for name in ("a bike", "the bike"))
 
-    async def story(village: Village, _: trio.Nursery) -> None:
+    async def story(village: SimulatedCluster, _: trio.Nursery) -> None:
         first, *_, last = village.villagers
         first.village.world.partition(
             [
@@ -143,7 +148,7 @@ def test_a_broken_stock_rule_shown_to_one_is_proven_to_all(
     mallory, rule = lie()
     honest = len(mallory.records) - 1
 
-    async def story(village: Village, _: trio.Nursery) -> None:
+    async def story(village: SimulatedCluster, _: trio.Nursery) -> None:
         middle = village.villagers[SIZE // 2]
         await show(middle, mallory.records[:honest])
         await until(lambda: holds(village.villagers, mallory.public, honest))
@@ -165,7 +170,7 @@ def test_whoever_was_away_is_told_when_it_is_back_and_strangers_are_not_bothered
     other = mallory.fork(2)
     other.say(201)
 
-    async def story(village: Village, nursery: trio.Nursery) -> None:
+    async def story(village: SimulatedCluster, nursery: trio.Nursery) -> None:
         first, *_, last = village.villagers
         await show(first, mallory.records)
         await until(lambda: holds(village.villagers, mallory.public, 2))
@@ -180,7 +185,7 @@ def test_whoever_was_away_is_told_when_it_is_back_and_strangers_are_not_bothered
         await lost.join(village.villagers[-3])
         await last.start(nursery)
         await last.join(lost)
-        newcomer = Villager(village, "newcomer")
+        newcomer = SimulatedNode(village, "newcomer")
         newcomer.following.add(mallory.public, EPOCH_MS)
         await newcomer.start(nursery)
         await newcomer.join(first)
@@ -202,7 +207,7 @@ def test_an_earlier_lie_takes_the_place_of_a_later_one_everywhere() -> None:
     late.say(201)
     early.say(201)
 
-    async def story(village: Village, _: trio.Nursery) -> None:
+    async def story(village: SimulatedCluster, _: trio.Nursery) -> None:
         first, *_, last = village.villagers
         await show(first, mallory.records)
         await until(lambda: holds(village.villagers, mallory.public, 7))
@@ -226,7 +231,7 @@ def test_every_pair_of_a_fork_in_honest_hands_becomes_a_proof_wherever_there_is_
         weather = NetworkFaults(
             delay_s=(0.005, 0.2), loss=0.1, duplication=0.05, stream_break=0.002
         )
-        village = Village(MemoryWorld(seed, weather), dice, 12)
+        village = SimulatedCluster(MemoryWorld(seed, weather), dice, 12)
         async with trio.open_nursery() as nursery:
             await village.settle(nursery, degree=2)
             await village.until_converged(120)

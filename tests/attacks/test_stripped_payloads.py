@@ -12,7 +12,7 @@ from passby.ledger.verdicts import Duplicate
 from passby.node.network.interface import GossipVerdict
 from passby.protocol.entry import Record, encode_record
 from passby.protocol.gossip_topics import topic_for
-from passby.protocol.sync_messages import Copy
+from passby.protocol.sync_messages import EntryCopy
 
 TOPIC = topic_for(topic_cell(HOME))
 
@@ -124,7 +124,9 @@ async def test_a_payload_that_the_entry_does_not_commit_to_costs_its_sender() ->
         lot = await ann.list()
         await hold(cleo, record_of(ann, 1), Record(record_of(ann, 2).entry))
         refill = mallory.participant.replication._refill
-        refill.copies = lambda ids: [Copy(each, bytes(64), b"s" * 16 + b"\x80") for each in ids]  # type: ignore[method-assign]  # a liar
+        refill.copies = lambda ids: [
+            EntryCopy(each, bytes(64), b"s" * 16 + b"\x80") for each in ids
+        ]  # type: ignore[method-assign]  # a liar
         await cleo.join(mallory)
         await eventually(
             lambda: (

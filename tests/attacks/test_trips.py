@@ -12,7 +12,7 @@ from tests.node.networks import Libp2pMaker, Maker, MemoryMaker, eventually
 from tests.node.street import Household, street
 
 from passby.node.api.messages import MessagesApi
-from passby.node.participant import Private
+from passby.node.participant import PrivateData
 from passby.protocol.trade import TradeState
 
 MAKERS: list[type[MemoryMaker] | type[Libp2pMaker]] = [MemoryMaker, Libp2pMaker]
@@ -57,7 +57,7 @@ async def test_what_a_trip_device_says_holds_nothing_of_whose_it_is(maker: type[
         eve = await here.open("eve")
         await eve.join(ben)
         road = await here.open("traveller", of=ann, trip=True)
-        road.private = Private(place="the bench at the ferry")
+        road.private = PrivateData(place="the bench at the ferry")
         # Only eve speaks with her: what she says of her own accord, she says here.
         await road.restart(eve)
         await eventually(lambda: road.has_lot(hers))

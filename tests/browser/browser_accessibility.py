@@ -14,7 +14,7 @@ from playwright.sync_api import Browser
 from tests.browser.full_home import full_home
 from tests.browser.street import browsing
 
-from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 WIDTHS = (390, 820, 1440)
 FULL: Final = 6
@@ -33,7 +33,7 @@ CUT_OFF = """() => [...document.querySelectorAll(".paper > *, .strips li")]
 
 
 @pytest.fixture(scope="module", autouse=True)
-def things(street: list[Household]) -> None:
+def things(street: list[LocalNode]) -> None:
     """Have Anna keep things, some of which have lived, and see one that Bo offers."""
     anna, bo = street
     for home, name, unit, amount in (
@@ -60,7 +60,7 @@ def things(street: list[Household]) -> None:
 
 @pytest.fixture(scope="module", autouse=True)
 def measured(
-    street: list[Household], things: None, tmp_path_factory: pytest.TempPathFactory
+    street: list[LocalNode], things: None, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     """Have a sensor measure a thing of Anna's, others be found, and a rule propose something."""
     anna, now_s = street[0], time.time()
@@ -83,7 +83,7 @@ def measured(
     wait_for("what a rule proposes", lambda: anna.get("/v1/drafts")["drafts"])
 
 
-def screens(home: Household, most: int = 2) -> list[str]:
+def screens(home: LocalNode, most: int = 2) -> list[str]:
     """Return the paths of all screens that need no further word, of those of a kind `most`."""
     kept = home.get("/v1/things")["things"]
     near = home.get("/v1/book", own=0, newest=1)["lots"]
@@ -120,7 +120,7 @@ def screens(home: Household, most: int = 2) -> list[str]:
 
 @pytest.mark.parametrize(("theme", "width"), [("light", WIDTHS[0]), ("dark", WIDTHS[-1])])
 def test_axe_finds_nothing_on_any_screen(
-    browser: Browser, street: list[Household], theme: str, width: int
+    browser: Browser, street: list[LocalNode], theme: str, width: int
 ) -> None:
     """Axe takes a second a screen, so it sees each theme in one width; the full home in a third."""
     faults: list[Any] = []
@@ -158,7 +158,7 @@ def test_a_full_home_with_odd_names_breaks_no_screen(browser: Browser, tmp_path:
 
 
 def test_longer_words_from_right_to_left_break_no_screen(
-    browser: Browser, street: list[Household]
+    browser: Browser, street: list[LocalNode]
 ) -> None:
     faults: list[Any] = []
     with browsing(browser, street[0], locale="qps") as page:
@@ -173,7 +173,7 @@ def test_longer_words_from_right_to_left_break_no_screen(
 
 
 def test_the_sheet_for_the_stairwell_fills_one_page_whatever_is_on_offer(
-    browser: Browser, street: list[Household]
+    browser: Browser, street: list[LocalNode]
 ) -> None:
     price = {"minor": 350, "per_amount": 1, "currency": "EUR"}
     lot = {"side": "offer", "unit": "H87", "amount": 1, "price": price}

@@ -12,18 +12,18 @@ from tests.browser.street import browsing
 from tests.node.web.every_state import fill, neighbours
 from tests.node.web.read_page import route
 
-from passby.node.lab.demo.local_cluster import Household
+from passby.node.lab.demo.local_cluster import LocalNode
 
 
 @pytest.fixture(scope="module")
-def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Household]:
+def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalNode]:
     folder = tmp_path_factory.mktemp("c")
     with neighbours(folder, "Anna", "Bo", "Cleo") as homes:
         fill(homes, folder)
         yield homes[0]
 
 
-def test_no_script_fails_on_any_kind_of_page(browser: Browser, anna: Household) -> None:
+def test_no_script_fails_on_any_kind_of_page(browser: Browser, anna: LocalNode) -> None:
     opened: set[str] = set()
     with browsing(browser, anna, locale="de-DE") as page:
         waiting = deque([page.url])
@@ -44,7 +44,7 @@ def test_no_script_fails_on_any_kind_of_page(browser: Browser, anna: Household) 
 
 @pytest.mark.parametrize("has_scripts", [True, False])
 def test_a_refusal_is_seen_beside_what_was_typed(
-    browser: Browser, anna: Household, *, has_scripts: bool
+    browser: Browser, anna: LocalNode, *, has_scripts: bool
 ) -> None:
     (oil,) = [
         one["id"]

@@ -5,13 +5,13 @@ from __future__ import annotations
 from playwright.sync_api import Browser, expect
 from tests.browser.street import browsing
 
-from passby.node.lab.demo.local_cluster import Household
+from passby.node.lab.demo.local_cluster import LocalNode
 
 MARKUP = "<img src=x onerror=\"document.title='mine'\"></title><script>alert(1)</script>{{ 7*7 }}"
 
 
 def test_markup_in_an_offer_is_text_on_every_page(
-    browser: Browser, street: list[Household]
+    browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street
     lot = {

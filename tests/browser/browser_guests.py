@@ -21,7 +21,7 @@ from tests.node.features.guest_hosting.conftest import Operator
 from tests.node.web.browsers import CELL
 
 from passby.node.clock import machine_clock
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
 PHONE: Final[dict[str, Any]] = {
     "viewport": {"width": 390, "height": 844},
@@ -77,9 +77,9 @@ def hosts(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Operator, 
 @pytest.fixture(scope="module")
 def bo(
     hosts: tuple[Operator, Operator], tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[Household]:
+) -> Iterator[LocalNode]:
     """Give a neighbour with a machine of his own, elsewhere."""
-    found = Household(
+    found = LocalNode(
         tmp_path_factory.mktemp("b") / "bo", "Bo", CELL, *free_ports(1), machine_clock()
     )
     found.start()
@@ -186,7 +186,7 @@ def test_the_vectors_of_the_protocol_come_out_in_the_browser(
 
 
 def test_a_guest_trades_by_clicks_with_a_neighbour_elsewhere(
-    browser: Browser, hosts: tuple[Operator, Operator], bo: Household
+    browser: Browser, hosts: tuple[Operator, Operator], bo: LocalNode
 ) -> None:
     ada, _ = hosts
     with phone(browser) as (page, sent), browsing(browser, bo) as bos:
@@ -251,7 +251,7 @@ def test_a_guests_browser_keeps_words_sealed_and_texts_that_did_not_reach_the_ho
         expect(page.get_by_label("What is it?")).to_have_value("")
 
 
-def agreed(page: Page, bos: Page, bo: Household, thing: str) -> None:
+def agreed(page: Page, bos: Page, bo: LocalNode, thing: str) -> None:
     """Have a guest offer something, and Bo ask for it and get a yes."""
     offer(page, thing)
     trade = ask_for(bos, thing)
@@ -260,7 +260,7 @@ def agreed(page: Page, bos: Page, bo: Household, thing: str) -> None:
 
 
 def test_every_guest_goes_on_elsewhere_with_an_open_trade_when_the_host_is_gone(
-    browser: Browser, hosts: tuple[Operator, Operator], bo: Household, tmp_path: Path
+    browser: Browser, hosts: tuple[Operator, Operator], bo: LocalNode, tmp_path: Path
 ) -> None:
     """Wim has his words alone, Cem a copy alone, Ola a second phone, and Lea put the words off."""
     eva = hosts[1]
@@ -328,12 +328,12 @@ def test_every_guest_goes_on_elsewhere_with_an_open_trade_when_the_host_is_gone(
         assert_unsent(words["Lea"].split(), sent)
 
 
-def is_held(home: Household, device: str, entry: str) -> bool:
+def is_held(home: LocalNode, device: str, entry: str) -> bool:
     """Tell whether a node keeps a chain up to an entry."""
     return entry in str(home.get("/v1/ledger/log", author=device, limit=1))
 
 
-def has_agreed(home: Household, device: str) -> bool:
+def has_agreed(home: LocalNode, device: str) -> bool:
     """Tell whether a trade with a device is agreed and not over."""
     trades = home.get("/v1/trades")["trades"]
     return any(one["state"] == "CONFIRMED" and device in json.dumps(one) for one in trades)
@@ -359,13 +359,13 @@ def say_yes(page: Page, place: str = "") -> None:
     yes.click()
 
 
-def is_sealed(home: Household, device: str) -> bool:
+def is_sealed(home: LocalNode, device: str) -> bool:
     """Tell whether a node obeys the seal of a device."""
     return home.get("/v1/ledger/log", author=device, limit=1)["sealed_at"] is not None
 
 
 def test_a_seal_that_the_host_holds_back_is_obeyed_once_a_neighbour_is_shown_it(
-    browser: Browser, hosts: tuple[Operator, Operator], bo: Household
+    browser: Browser, hosts: tuple[Operator, Operator], bo: LocalNode
 ) -> None:
     ada, eva = hosts
     with phone(browser) as (page, sent), browsing(browser, bo) as bos:

@@ -7,12 +7,12 @@ from playwright.sync_api import Browser, expect
 from tests.browser.browser_trade import Hand
 from tests.browser.street import browsing
 
-from passby.node.lab.demo.local_cluster import Household
+from passby.node.lab.demo.local_cluster import LocalNode
 
 
 @pytest.mark.parametrize("way", ["clicks", "keys", "no script"])
 def test_half_a_bottle_stands_in_the_others_things_with_its_history(
-    browser: Browser, street: list[Household], way: str
+    browser: Browser, street: list[LocalNode], way: str
 ) -> None:
     anna_home, bo_home = street
     thing = {"clicks": "Brake fluid", "keys": "Chain oil", "no script": "Floor wax"}[way]

@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import Browser, Page, Route, expect
 from tests.browser.street import browsing, neighbours
 
-from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 TYPED = "Could I come a little later, when"
 ASKED = "It is Anna’s turn."
@@ -19,12 +19,12 @@ def lot(name: str) -> dict[str, object]:
     return {"side": "offer", "name": name, "unit": "H87", "amount": 1, "price": price}
 
 
-def offer(home: Household, name: str) -> str:
+def offer(home: LocalNode, name: str) -> str:
     (found,) = home.post("/v1/lots", {"lots": [lot(name)]})["results"]
     return str(found["id"])
 
 
-def ask(home: Household, other: Household, name: str) -> str:
+def ask(home: LocalNode, other: LocalNode, name: str) -> str:
     """Have `home` ask for a new thing of `other`; return the trade."""
     thing = offer(other, name)
     home.wait_for_offer(thing)
@@ -34,7 +34,7 @@ def ask(home: Household, other: Household, name: str) -> str:
 
 
 def test_an_offer_shows_by_itself_on_the_page_of_a_neighbour(
-    browser: Browser, street: list[Household]
+    browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street
     with browsing(browser, bo) as page:
@@ -45,7 +45,7 @@ def test_an_offer_shows_by_itself_on_the_page_of_a_neighbour(
 
 
 @pytest.mark.parametrize("where", ["the only tab", "a tab that waits", "a page that still loads"])
-def test_a_yes_shows_by_itself(browser: Browser, street: list[Household], where: str) -> None:
+def test_a_yes_shows_by_itself(browser: Browser, street: list[LocalNode], where: str) -> None:
     anna, bo = street
     trade = ask(bo, anna, f"Wheelbarrow for {where}")
     with browsing(browser, bo) as first:
@@ -77,7 +77,7 @@ def test_who_joins_a_neighbour_sees_the_street_fill(browser: Browser, tmp_path: 
 
 
 def test_a_page_is_fetched_once_for_all_its_regions(
-    browser: Browser, street: list[Household]
+    browser: Browser, street: list[LocalNode]
 ) -> None:
     with browsing(browser, street[1]) as page:
         page.goto(f"{page.url}near")
@@ -91,7 +91,7 @@ def test_a_page_is_fetched_once_for_all_its_regions(
 
 
 @pytest.mark.parametrize("what", ["a neighbour's word", "a lost connection", "a restart"])
-def test_what_is_typed_survives(browser: Browser, street: list[Household], what: str) -> None:
+def test_what_is_typed_survives(browser: Browser, street: list[LocalNode], what: str) -> None:
     anna, bo = street
     trade = ask(bo, anna, f"Lantern, {what}")
     with browsing(browser, bo) as page:
@@ -119,7 +119,7 @@ def test_what_is_typed_survives(browser: Browser, street: list[Household], what:
 
 
 def test_a_thing_that_ends_while_somebody_looks_stays_readable(
-    browser: Browser, street: list[Household]
+    browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street
     thing = offer(anna, "Sandbox")
@@ -134,7 +134,7 @@ def test_a_thing_that_ends_while_somebody_looks_stays_readable(
 
 
 def test_of_eight_tabs_each_is_right_once_it_is_looked_at(
-    browser: Browser, street: list[Household]
+    browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street
     with browsing(browser, bo) as first:

@@ -14,14 +14,14 @@ from tests.node.features.photo_recognition.test_photo_recognition import RED, pu
 
 from passby.node.features.photo_recognition.limits import LOOK_WITHIN_S
 from passby.node.lab import demo
-from passby.node.lab.demo.local_cluster import Household
+from passby.node.lab.demo.local_cluster import LocalNode
 
 PHOTOS = Path(demo.__file__).parent / "photos"
 NAMED_WITHIN_MS = (LOOK_WITHIN_S + 30) * 1000
 """Longer than the node itself waits for a look."""
 
 
-def wait_for_model(home: Household) -> None:
+def wait_for_model(home: LocalNode) -> None:
     """Wait for as long as the model is coming; the node gives up on a hub that is silent."""
     while (model := home.get("/v1/photo-model"))["state"] == "coming":
         time.sleep(0.5)

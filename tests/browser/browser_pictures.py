@@ -23,7 +23,7 @@ from tests.browser.street import PATIENCE_MS, browsing, neighbours
 from tests.node.web.test_setup_wizard import passby
 from tests.shell import run_passby
 
-from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 from passby.node.lab.demo.trade_scenes import leave_half_done, offer_with_photos
 
 RENDERED: Final = """document.fonts.status == "loaded"
@@ -38,7 +38,7 @@ def images(tmp_path: Path) -> Path:
     return Path(os.environ.get("PICTURES", tmp_path))
 
 
-def offer(home: Household, lot: dict[str, Any]) -> str:
+def offer(home: LocalNode, lot: dict[str, Any]) -> str:
     (listed,) = home.post("/v1/lots", {"lots": [lot]})["results"]
     return str(listed["id"])
 

@@ -12,7 +12,7 @@ from playwright.sync_api import Browser, expect
 from tests.browser.street import browsing
 from tests.node.features.push.push_service import PushedBrowser, push_service
 
-from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 SUBSCRIBE = """(address) => {
   let held = null;
@@ -30,7 +30,7 @@ SHOWN = """async () => {
 }"""
 
 
-def test_a_browser_is_told_that_something_waits(browser: Browser, street: list[Household]) -> None:
+def test_a_browser_is_told_that_something_waits(browser: Browser, street: list[LocalNode]) -> None:
     anna = street[0]
     with push_service() as service, browsing(browser, anna, permissions=["notifications"]) as page:
         anna.post("/v1/settings", {"key": "push_services", "value": service.origin})
@@ -75,7 +75,7 @@ def test_a_browser_is_told_that_something_waits(browser: Browser, street: list[H
         assert anna.get("/v1/phones")["told"] == []
 
 
-def test_safari_is_told_what_it_lacks(browser: Browser, street: list[Household]) -> None:
+def test_safari_is_told_what_it_lacks(browser: Browser, street: list[LocalNode]) -> None:
     with push_service() as service, browsing(browser, street[0]) as page:
         keys = PushedBrowser(service, "mac").address.keys
         address = {

@@ -24,7 +24,7 @@ from tests.node.web.test_setup_wizard import passby
 from tests.shell import run_passby
 
 from passby.node.clock import machine_clock
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
 CLICKS_MAX: Final = 8
 OVER: Final = "document.documentElement.scrollWidth - document.documentElement.clientWidth"
@@ -37,8 +37,8 @@ def ada(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
 
 
 @pytest.fixture(scope="module")
-def bo(ada: Operator, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Household]:
-    found = Household(
+def bo(ada: Operator, tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalNode]:
+    found = LocalNode(
         tmp_path_factory.mktemp("f") / "bo", "Bo", CELL, *free_ports(1), machine_clock()
     )
     found.start()
@@ -93,7 +93,7 @@ def test_the_first_start_ends_among_the_things_of_whoever_invited(
             run_passby("--home", str(home), "down")
 
 
-def test_a_bike_is_offered_by_its_photo(browser: Browser, ada: Operator, bo: Household) -> None:
+def test_a_bike_is_offered_by_its_photo(browser: Browser, ada: Operator, bo: LocalNode) -> None:
     photo = BytesIO()
     Image.new("RGB", (800, 600), "#2060c0").save(photo, "JPEG")
     with browsing(browser, ada, **PHONE) as page:
@@ -118,7 +118,7 @@ def test_a_bike_is_offered_by_its_photo(browser: Browser, ada: Operator, bo: Hou
 
 
 def test_bikes_are_found_as_fahrrad_and_chips_filter_at_once(
-    browser: Browser, ada: Operator, bo: Household
+    browser: Browser, ada: Operator, bo: LocalNode
 ) -> None:
     things = {"Old bike": 0, "Red bike": 4000, "Mountain bike": 9000, "Bike lock": 0}
     for name, minor in (things | {"Honig": 500, "Hammer": 0, "Curtains": 0}).items():
@@ -171,7 +171,7 @@ def test_a_third_neighbour_asks_a_question_within_eight_clicks_of_the_invitation
 
 
 def test_a_drill_is_offered_with_its_history(
-    browser: Browser, ada: Operator, bo: Household
+    browser: Browser, ada: Operator, bo: LocalNode
 ) -> None:
     with browsing(browser, ada, **PHONE) as page:
         press(page, "Things")
@@ -191,7 +191,7 @@ def test_a_drill_is_offered_with_its_history(
         )
 
 
-def test_a_wish_that_nobody_hears_of_is_met(browser: Browser, ada: Operator, bo: Household) -> None:
+def test_a_wish_that_nobody_hears_of_is_met(browser: Browser, ada: Operator, bo: LocalNode) -> None:
     with browsing(browser, bo, **PHONE) as page:
         find(page, "sewing machine")
         press(page, "only tell me")
@@ -204,7 +204,7 @@ def test_a_wish_that_nobody_hears_of_is_met(browser: Browser, ada: Operator, bo:
         expect(page.get_by_text("what you look for: Alte Nähmaschine")).to_be_visible()
 
 
-def test_the_map_says_where_one_is_and_takes_own_places(browser: Browser, bo: Household) -> None:
+def test_the_map_says_where_one_is_and_takes_own_places(browser: Browser, bo: LocalNode) -> None:
     with browsing(browser, bo, **PHONE) as page:
         press(page, "Near you")
         press(page, "Map")

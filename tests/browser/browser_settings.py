@@ -18,7 +18,7 @@ from tests.node.web.test_setup_wizard import passby
 from tests.node.web.with_words import Person, living
 from tests.shell import run_passby
 
-from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 PHONE: Final[dict[str, Any]] = {"viewport": {"width": 390, "height": 844}}
 LIGHT, DARK = "rgb(251, 250, 247)", "rgb(22, 24, 27)"
@@ -26,7 +26,7 @@ HERE: Final = ("--page", "127.0.0.1:0", "--listen", "/ip4/127.0.0.1/tcp/0", "--n
 
 
 @contextmanager
-def two(folder: Path, *module: str) -> Iterator[tuple[Person, Household]]:
+def two(folder: Path, *module: str) -> Iterator[tuple[Person, LocalNode]]:
     """Have Anna, who has only ever been called, and Bo; `module` runs her node."""
     with ExitStack() as ends:
         anna = ends.enter_context(living(folder, "Anna", *module))
@@ -37,13 +37,13 @@ def two(folder: Path, *module: str) -> Iterator[tuple[Person, Household]]:
 
 
 @pytest.fixture(scope="module")
-def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Person, Household]]:
+def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Person, LocalNode]]:
     with two(tmp_path_factory.mktemp("s"), "tests.browser.phones_on_loopback") as both:
         yield both
 
 
 @contextmanager
-def settings(browser: Browser, home: Household, **options: Any) -> Iterator[Page]:
+def settings(browser: Browser, home: LocalNode, **options: Any) -> Iterator[Page]:
     """Open "This node"; whatever is done there, the node does not begin anew."""
     with browsing(browser, home, **PHONE, **options) as page:
         page.get_by_role("link", name="You and this node").click()
@@ -61,7 +61,7 @@ def is_sound(page: Page, name: str) -> None:
 
 
 def test_one_tap_has_pages_commands_and_notices_speak_german(
-    browser: Browser, pair: tuple[Person, Household]
+    browser: Browser, pair: tuple[Person, LocalNode]
 ) -> None:
     (anna, _), bo = pair
     with settings(browser, anna) as page:
@@ -81,7 +81,7 @@ def test_one_tap_has_pages_commands_and_notices_speak_german(
 
 
 def test_an_iban_reaches_who_owes_money_already(
-    browser: Browser, pair: tuple[Person, Household]
+    browser: Browser, pair: tuple[Person, LocalNode]
 ) -> None:
     (anna, _), bo = pair
     (vase,) = listed(anna, lot("Vase"))
@@ -107,7 +107,7 @@ def test_an_iban_reaches_who_owes_money_already(
 
 @pytest.mark.parametrize(("device", "chosen"), [("light", "Dark"), ("dark", "Light")])
 def test_the_pages_are_light_or_dark_whatever_the_device_says(
-    browser: Browser, pair: tuple[Person, Household], device: str, chosen: str
+    browser: Browser, pair: tuple[Person, LocalNode], device: str, chosen: str
 ) -> None:
     paper = {"light": LIGHT, "dark": DARK}
     with settings(browser, pair[0].node, color_scheme=device) as page:
@@ -119,7 +119,7 @@ def test_the_pages_are_light_or_dark_whatever_the_device_says(
 
 
 def test_a_phone_is_let_in_and_shut_out_again(
-    browser: Browser, pair: tuple[Person, Household]
+    browser: Browser, pair: tuple[Person, LocalNode]
 ) -> None:
     with settings(browser, pair[0].node) as page, browser.new_context(**PHONE) as other:
         page.get_by_role("link", name="Let a phone in").click()
@@ -169,7 +169,7 @@ def go_on(page: Page, *names: str) -> None:
     is_sound(page, "taken-over")
 
 
-def offers_at(home: Household) -> dict[str, str]:
+def offers_at(home: LocalNode) -> dict[str, str]:
     return {one["name"]: one["author"] for one in home.get("/v1/book", own=0)["lots"]}
 
 

@@ -10,11 +10,11 @@ from playwright.sync_api import Browser, expect
 from tests.browser.street import browsing, neighbours
 
 from passby.node.home.browser_sessions import write_opening_page
-from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 
 def test_the_private_page_leads_a_browser_in_which_keeps_its_pass(
-    browser: Browser, street: list[Household]
+    browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, context = street[0], browser.new_context()
     page, before = context.new_page(), len(anna.get("/v1/passes")["passes"])

@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import Browser, Page, expect
 from tests.browser.street import browsing
 
-from passby.node.lab.demo.local_cluster import Household
+from passby.node.lab.demo.local_cluster import LocalNode
 
 
 class Hand:
@@ -40,7 +40,7 @@ class Hand:
 
 @pytest.mark.parametrize("way", ["clicks", "keys", "no script"])
 def test_a_thing_is_offered_asked_for_handed_over_paid_and_rated(
-    browser: Browser, street: list[Household], way: str
+    browser: Browser, street: list[LocalNode], way: str
 ) -> None:
     anna_home, bo_home = street
     thing = {"clicks": "Garden bench", "keys": "Bread knife", "no script": "Road atlas"}[way]
@@ -103,7 +103,7 @@ def test_a_thing_is_offered_asked_for_handed_over_paid_and_rated(
         assert 5 in [one["stars"] for one in bo_home.get(f"/v1/trades/{trade}")["ratings"]]
 
 
-def _words_of_the_door(page: Page, way: str, neighbour: Household) -> list[str]:
+def _words_of_the_door(page: Page, way: str, neighbour: LocalNode) -> list[str]:
     """Return the four words, which a page shows only while the button is held."""
     page.reload()
     button, slip = page.locator("#hold"), page.locator("#slip")

@@ -17,7 +17,7 @@ from playwright.sync_api import Browser, Page, expect
 from tests.browser.street import browsing, neighbours
 
 from passby.node.home.config import with_value
-from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 from passby.protocol.errors import LocalError
 
 PHONE: Final = {"width": 390, "height": 844}
@@ -29,7 +29,7 @@ OVER: Final = "document.documentElement.scrollWidth - document.documentElement.c
 class Phone(NamedTuple):
     """Somebody's node, and the phone in their hand."""
 
-    home: Household
+    home: LocalNode
     page: Page
 
     def tap(self, *names: str) -> None:
@@ -88,7 +88,7 @@ def nothing_waits(both: list[Phone]) -> Iterator[None]:
     wait_for("the end", lambda: not sum(_end_trades(one.home) for one in both))
 
 
-def _end_trades(home: Household) -> int:
+def _end_trades(home: LocalNode) -> int:
     """Take the step that ends each open trade; return how many there were."""
     trades = home.get("/v1/trades", state="open")["trades"]
     for one in trades:
@@ -98,7 +98,7 @@ def _end_trades(home: Household) -> int:
     return len(trades)
 
 
-def _meet(anna: Household, bo: Household) -> None:
+def _meet(anna: LocalNode, bo: LocalNode) -> None:
     bo.post("/v1/join", {"address": anna.get("/v1/invite")["link"]})
 
 

@@ -14,7 +14,7 @@ import pytest
 if TYPE_CHECKING:
     from playwright.sync_api import Browser
 
-    from passby.node.lab.demo.local_cluster import Household
+    from passby.node.lab.demo.local_cluster import LocalNode
 
 
 @pytest.fixture(scope="session")
@@ -29,7 +29,7 @@ def browser() -> Iterator[Browser]:
 
 
 @pytest.fixture(scope="module")
-def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Household]]:
+def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[LocalNode]]:
     """Anna and Bo, who know each other; anew for each file, so that their order changes nothing."""
     from tests.browser.street import neighbours
 

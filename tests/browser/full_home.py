@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from passby.geo.cells import cell_at, cell_text
-from passby.node.lab.bench.restart import CENTRE, listed_records, put_in
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.bench.restart import CENTRE, bulk_ingest, listed_records
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.node.lab.demo.trade_scenes import leave_half_done, offer_with_photos
 
 LISTERS: Final = 300
@@ -42,7 +42,7 @@ NOBODYS_PHOTO: Final = "5a" * 32 + "c98f4be3b9789a6b3f6f8e57"
 """Names a photo that no node has, and four colours."""
 
 
-def offer(home: Household, lot: dict[str, Any]) -> str:
+def offer(home: LocalNode, lot: dict[str, Any]) -> str:
     """List a thing of a household; return its id."""
     price = {"minor": 0, "per_amount": 1, "currency": "EUR"}
     whole = {"side": "offer", "unit": "H87", "amount": 1, "price": price, **lot}
@@ -51,17 +51,19 @@ def offer(home: Household, lot: dict[str, Any]) -> str:
 
 
 @contextmanager
-def full_home(folder: Path) -> Iterator[Household]:
+def full_home(folder: Path) -> Iterator[LocalNode]:
     """Have such a home, and the two neighbours who are there, until the end."""
     place, now_ms = cell_text(cell_at(*CENTRE)), time.time_ns() // 1_000_000
     people = ("Anna", "Bo", "Maximiliane-Sophie von Hohenlohe-Waldenburg")
     with ExitStack() as ends:
         anna, bo, max_ = (
-            Household(folder / name[:4].lower(), name, place, port, now_ms)
+            LocalNode(folder / name[:4].lower(), name, place, port, now_ms)
             for name, port in zip(people, free_ports(len(people)), strict=True)
         )
         named = [(None, name) for name in NAMES]
-        put_in(anna.home.database_path, listed_records(LISTERS * LISTED, now_ms, named, LISTED))
+        bulk_ingest(
+            anna.home.database_path, listed_records(LISTERS * LISTED, now_ms, named, LISTED)
+        )
         for each in (anna, bo, max_):
             each.start()
             ends.callback(each.stop)
@@ -74,7 +76,7 @@ def full_home(folder: Path) -> Iterator[Household]:
         yield anna
 
 
-def _fill(anna: Household, bo: Household, max_: Household) -> None:
+def _fill(anna: LocalNode, bo: LocalNode, max_: LocalNode) -> None:
     """Leave trades in all their stages, with much to read, and offers that end soon."""
     now_ms = time.time_ns() // 1_000_000
     offer_with_photos([bo, max_], offer)
@@ -98,7 +100,7 @@ def _fill(anna: Household, bo: Household, max_: Household) -> None:
     wait_for("all messages", lambda: anna.get("/v1/threads")["unread"] >= 4)
 
 
-def _agreed(giver: Household, taker: Household, lot: str, amount: int = 1) -> str:
+def _agreed(giver: LocalNode, taker: LocalNode, lot: str, amount: int = 1) -> str:
     taker.wait_for_offer(lot)
     trade = str(taker.post("/v1/trades", {"lot": lot, "amount": amount})["id"])
     giver.wait_for_trade(trade)
@@ -109,7 +111,7 @@ def _agreed(giver: Household, taker: Household, lot: str, amount: int = 1) -> st
 
 
 def _handed_over(
-    giver: Household, taker: Household, lot: str, amount: int = 1, received: int = 1
+    giver: LocalNode, taker: LocalNode, lot: str, amount: int = 1, received: int = 1
 ) -> str:
     trade = _agreed(giver, taker, lot, amount)
     code = taker.get(f"/v1/trades/{trade}")["code"]

@@ -18,7 +18,7 @@ from tests.node.features.guest_hosting.conftest import Operator
 from tests.node.web.own_certificate import write_certificate
 
 from passby.node.home.config import with_value
-from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 PHONE: Final[dict[str, Any]] = {"viewport": {"width": 390, "height": 844}, "has_touch": True}
 QUESTION: Final = "Does it reach the gutter?"
@@ -41,7 +41,7 @@ def host(folder: Path) -> Iterator[Operator]:
         ada.stop()
 
 
-def offer(home: Household, name: str, minor: int = 0, **more: Any) -> str:
+def offer(home: LocalNode, name: str, minor: int = 0, **more: Any) -> str:
     """Have a thing listed; return its id."""
     price = {"minor": minor, "per_amount": 1, "currency": "EUR"}
     lot = {"side": "offer", "name": name, "unit": "H87", "amount": 1, "price": price, **more}
@@ -66,7 +66,7 @@ def new_phone(browser: Browser) -> Iterator[tuple[Page, list[str]]]:
         context.close()
 
 
-def ask_first_question(page: Page, link: str, ada: Household, thing: str) -> None:
+def ask_first_question(page: Page, link: str, ada: LocalNode, thing: str) -> None:
     """Open an invitation and ask about a thing; return once Ada has the question."""
     page.goto(link)
     page.get_by_role("button", name=thing).click()

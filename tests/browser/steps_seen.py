@@ -22,7 +22,7 @@ from typing import Final, NamedTuple
 from playwright.sync_api import Browser, Page, Route, sync_playwright
 from tests.browser.street import browsing, chromium, neighbours
 
-from passby.node.lab.demo.local_cluster import Household
+from passby.node.lab.demo.local_cluster import LocalNode
 
 WITHIN_S: Final = 3.0
 WAYS: Final = ("one tab", "a second tab", "a page that still loads")
@@ -43,7 +43,7 @@ class Try(NamedTuple):
 class Side:
     """One of the two, with a page of a trade in each tab."""
 
-    def __init__(self, home: Household, page: Page, way: str) -> None:
+    def __init__(self, home: LocalNode, page: Page, way: str) -> None:
         self.home = home
         self._origin = page.url.rstrip("/")
         self._loads = way == WAYS[2]
@@ -98,7 +98,7 @@ def trade_steps(anna: Side, bo: Side, lot: str) -> Iterator[Try]:
     yield anna.sees("rate", lambda: bo.home.post(f"{path}/rate", {"stars": 5}), RATED)
 
 
-def measure(browser: Browser, homes: list[Household], way: str, tries: int) -> int:
+def measure(browser: Browser, homes: list[LocalNode], way: str, tries: int) -> int:
     """Try `tries` steps, each seen in one way; print and return what `report` does."""
     anna_home, bo_home = homes
     price = {"minor": 100, "per_amount": 1, "currency": "EUR"}

@@ -13,7 +13,7 @@ from playwright.sync_api import Browser, BrowserContext, ConsoleMessage, Page, P
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.home.config import with_value
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
 PATIENCE_MS: Final = 60_000
 """Nothing here is timed; a busy machine is waited for."""
@@ -31,14 +31,14 @@ def chromium(playwright: Playwright) -> Browser:
 
 
 @contextmanager
-def neighbours(folder: Path, *names: str) -> Iterator[list[Household]]:
+def neighbours(folder: Path, *names: str) -> Iterator[list[LocalNode]]:
     """Have neighbours who know each other, until the end."""
     now_ms = time.time_ns() // 1_000_000
     with ExitStack() as ends:
         made = []
         for name, port in zip(names, free_ports(len(names)), strict=True):
             cell = cell_text(cell_at(*PLACES[name]))
-            each = Household(folder / name.lower(), name, cell, port, now_ms)
+            each = LocalNode(folder / name.lower(), name, cell, port, now_ms)
             # The same port after a restart, for the pages that are open then.
             (pages,) = free_ports(1)
             config = each.home.config_path
@@ -55,7 +55,7 @@ def neighbours(folder: Path, *names: str) -> Iterator[list[Household]]:
 
 
 @contextmanager
-def browsing(browser: Browser, home: Household, **options: Any) -> Iterator[Page]:
+def browsing(browser: Browser, home: LocalNode, **options: Any) -> Iterator[Page]:
     """Open the pages of a home, as `passby open` does; nothing may leave the machine."""
     context: BrowserContext = browser.new_context(**{"locale": "en-GB", **options})
     context.set_default_timeout(PATIENCE_MS)

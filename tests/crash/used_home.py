@@ -29,7 +29,7 @@ from passby.node.home.data_directory import Home
 from passby.node.lab.demo.local_cluster import wait_for
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
-from passby.node.lab.simulate.node_cluster import at_once, simulate
+from passby.node.lab.simulate.node_cluster import deterministic_patches, simulate
 from passby.node.lab.simulate.random_trading import VirtualHome
 from passby.protocol.keys import root_words
 
@@ -128,7 +128,7 @@ def _noted(home: Path, asked: set[str]) -> Iterator[None]:
 
 
 async def _live(folder: Path, since_ms: int, dice: random.Random) -> None:
-    with at_once(dice):
+    with deterministic_patches(dice):
         async with trio.open_nursery() as nursery:
             world = MemoryWorld(1, NetworkFaults((0.005, 0.05)))
             ann, ben, cem = homes = [

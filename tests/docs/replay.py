@@ -44,7 +44,7 @@ from tests.shell import run_passby
 
 from passby.node.api.client import Client
 from passby.node.cli import COMMANDS, run
-from passby.node.cli.fast_path import offered_at_once
+from passby.node.cli.offer_fast_path import offered_at_once
 from passby.node.home.data_directory import Home
 from passby.protocol.errors import LocalError
 

@@ -25,13 +25,13 @@ def test_the_example_feature_adds_a_route_a_command_and_a_page(tmp_path, monkeyp
     from tests.node.web.conftest import CELL
 
     from passby.node.home.config import with_value
-    from passby.node.lab.demo.local_cluster import Household, free_ports
+    from passby.node.lab.demo.local_cluster import LocalNode, free_ports
 
     for name, source in FILE.findall(GUIDE.read_text(encoding="utf-8")):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(source, encoding="utf-8")
     monkeypatch.setenv("EXAMPLE_FEATURES", str(tmp_path))
-    node = Household(tmp_path / "anna", "Anna", CELL, *free_ports(1), time.time_ns() // 1_000_000)
+    node = LocalNode(tmp_path / "anna", "Anna", CELL, *free_ports(1), time.time_ns() // 1_000_000)
     config = node.home.config_path.read_text(encoding="utf-8")
     node.home.write_config(with_value(config, "page_home", "127.0.0.1:0"))
     node.start(RUNNER)

@@ -14,7 +14,7 @@ from tests.fuzz.target import Target
 
 from passby.node.features.rides.tracks import read_trips
 from passby.node.home.config import parse, with_value
-from passby.node.trade.auto_accept import parse_rules
+from passby.node.trade.automation_rules import parse_rules
 from passby.protocol.errors import ConfigError, LocalError, UsageError
 
 ROOT = Path(__file__).resolve().parents[2]

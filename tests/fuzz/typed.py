@@ -25,7 +25,7 @@ from passby.geo.cells import cell_at, cell_text, parse_cell, parse_place
 from passby.geo.lexicon.classify import shipped_names
 from passby.geo.lexicon.name_index import read_lines
 from passby.node.features.discovery.mdns import read_advertisement
-from passby.node.features.imports.readers import Reading, read_file
+from passby.node.features.imports.readers import ReadOptions, read_file
 from passby.node.features.imports.readers.column_headers import read_title
 from passby.node.features.imports.readers.merchant_feed import read_merchant_feed
 from passby.node.features.imports.readers.schemaorg import read_schemaorg
@@ -47,7 +47,7 @@ from passby.node.parsing.offer_sentence import read_sentence
 from passby.node.parsing.periods import parse_period
 from passby.node.parsing.prices import parse_price, parse_terms
 from passby.node.parsing.times import parse_moment, parse_until, parse_window
-from passby.node.trade.auto_accept import parse_rules
+from passby.node.trade.automation_rules import parse_rules
 from passby.node.trust.invite_link import Invite
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.handover_secret import stretch
@@ -56,7 +56,7 @@ from passby.protocol.price import Price
 
 NOW_MS: Final = 1_767_225_600_000
 HOME: Final = cell_at(52.375, 4.884)
-READING = Reading(NOW_MS, currency="EUR")
+READING = ReadOptions(NOW_MS, currency="EUR")
 EURO = {"minor": 400, "per_amount": 946, "currency": "EUR"}
 LOT: dict[str, Any] = {
     "side": "offer",
@@ -351,7 +351,7 @@ TARGETS = [
         lambda data: parse_rules(_utf8(data), "rules.toml"),
         None,
         (_RULES.encode(), b""),
-        ("node.trade.auto_accept.parse_rules",),
+        ("node.trade.automation_rules.parse_rules",),
         LocalError,
         text=True,
     ),

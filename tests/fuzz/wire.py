@@ -73,8 +73,8 @@ from passby.protocol.entry import (
 from passby.protocol.entry_types import SHAPES, EntryType, check_shape
 from passby.protocol.errors import Code, LocalError, RemoteError
 from passby.protocol.gossip_topics import topic_cell, topic_for
-from passby.protocol.gossip_validation import Reject, judge
-from passby.protocol.item_events import live, read_steps
+from passby.protocol.gossip_validation import Reject, validate_gossip
+from passby.protocol.item_events import read_steps, replay_item_events
 from passby.protocol.keys import Certificate, SigningKey, certificate_commitment
 from passby.protocol.mailbox_requests import (
     MailStatus,
@@ -104,7 +104,7 @@ from passby.protocol.payloads import (
     encode_payload,
 )
 from passby.protocol.picture import (
-    PictureAsked,
+    PictureRequest,
     PictureSize,
     check_jpeg,
     encode_picture_asked,
@@ -122,10 +122,10 @@ from passby.protocol.root_statements import ForkResolution, Opening, Revocation,
 from passby.protocol.sealed_box import BoxKey, seal, unseal
 from passby.protocol.sync_messages import (
     Ask,
-    Copy,
     Credit,
     Done,
     End,
+    EntryCopy,
     Frame,
     FrameKind,
     FrameReader,
@@ -263,7 +263,7 @@ def bundles() -> list[bytes]:
 
 def judged(data: bytes) -> object:
     """Judge a gossip message; a judge says what it finds and raises nothing."""
-    match judge(data, topic_for(CELL), 1_700_000_000_000):
+    match validate_gossip(data, topic_for(CELL), 1_700_000_000_000):
         case Reject(error=error):
             raise error
         case verdict:
@@ -306,7 +306,7 @@ MESSAGES: tuple[Frame, ...] = (
     Statements((b"said",)),
     Ask((ID, ID)),
     ProofPart(b"\x01\x01whatever"),
-    Payloads((Copy(ID, ID * 2, SALT + b"\x80"), Copy(ID))),
+    Payloads((EntryCopy(ID, ID * 2, SALT + b"\x80"), EntryCopy(ID))),
     Done(),
 )
 FRAMES = (
@@ -745,7 +745,7 @@ TARGETS = [
         "picture_asked",
         parse_picture_asked,
         encode_picture_asked,
-        tuple(encode_picture_asked(PictureAsked(ID, size, 2)) for size in PictureSize),
+        tuple(encode_picture_asked(PictureRequest(ID, size, 2)) for size in PictureSize),
         ("protocol.picture.parse_picture_asked",),
     ),
     Target(
@@ -758,7 +758,7 @@ TARGETS = [
     ),
     Target(
         "life",
-        lambda data: live(read_steps(data)),
+        lambda data: replay_item_events(read_steps(data)),
         None,
         (bytes.fromhex(THINGS["steps"]),),
         ("protocol.item_events.read_steps",),

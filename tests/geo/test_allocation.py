@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tests.geo.lots_made import NOW_MS, hash_of, offer, request
 
-from passby.geo.allocation import Bidder, around, common_points, floors, share, suggest, takes
+from passby.geo.allocation import AuctionBid, around, common_points, floors, share, suggest, takes
 from passby.geo.book_lots import Side
 from passby.geo.match import Match, fit
 from passby.geo.order_book import Book
@@ -17,7 +17,7 @@ from passby.protocol.price import Price
 
 needs = st.tuples(st.integers(0, 4), st.integers(0, 3)).filter(any)
 bids = st.lists(st.tuples(needs, st.integers(-3, 30)), max_size=7).map(
-    lambda many: [Bidder(hash_of(f"{at}"), *each) for at, each in enumerate(many)]
+    lambda many: [AuctionBid(hash_of(f"{at}"), *each) for at, each in enumerate(many)]
 )
 
 
@@ -25,7 +25,7 @@ def fits(chosen: Any, capacity: tuple[int, int]) -> bool:
     return all(sum(bid.needs[place] for bid in chosen) <= capacity[place] for place in (0, 1))
 
 
-def best_by_trying(capacity: tuple[int, int], offered: list[Bidder]) -> int:
+def best_by_trying(capacity: tuple[int, int], offered: list[AuctionBid]) -> int:
     tried = (
         chosen
         for count in range(len(offered) + 1)
@@ -37,7 +37,7 @@ def best_by_trying(capacity: tuple[int, int], offered: list[Bidder]) -> int:
 
 @given(st.tuples(st.integers(0, 6), st.integers(0, 4)), bids)
 def test_a_cars_seats_and_boot_go_to_those_who_together_are_worth_most(
-    capacity: tuple[int, int], offered: list[Bidder]
+    capacity: tuple[int, int], offered: list[AuctionBid]
 ) -> None:
     won = share(capacity, offered)
     assert fits(won, capacity)
@@ -47,7 +47,7 @@ def test_a_cars_seats_and_boot_go_to_those_who_together_are_worth_most(
 
 @given(st.tuples(st.integers(0, 6), st.integers(0, 4)), bids, st.randoms())
 def test_a_share_does_not_depend_on_the_order_of_the_bids(
-    capacity: tuple[int, int], offered: list[Bidder], dice: Any
+    capacity: tuple[int, int], offered: list[AuctionBid], dice: Any
 ) -> None:
     shuffled = list(offered)
     dice.shuffle(shuffled)
@@ -56,13 +56,13 @@ def test_a_share_does_not_depend_on_the_order_of_the_bids(
 
 @given(st.tuples(st.integers(1, 6), st.integers(1, 4)), bids, needs)
 def test_who_bids_more_than_the_floor_gets_in_and_who_bids_less_does_not(
-    capacity: tuple[int, int], offered: list[Bidder], asked: tuple[int, int]
+    capacity: tuple[int, int], offered: list[AuctionBid], asked: tuple[int, int]
 ) -> None:
     (floor,) = floors(capacity, offered, [asked])
     if floor is None:
-        assert not fits([Bidder(b"", asked, 1)], capacity)
+        assert not fits([AuctionBid(b"", asked, 1)], capacity)
         return
-    over, under = (Bidder(hash_of("99"), asked, floor + more) for more in (1, -1))
+    over, under = (AuctionBid(hash_of("99"), asked, floor + more) for more in (1, -1))
     assert over in share(capacity, [*offered, over])
     assert under not in share(capacity, [*offered, under])
 

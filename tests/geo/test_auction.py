@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tests.geo.lots_made import hash_of
 
-from passby.geo.auction import STEP, FirstCome, Moves, Queue, Seeker
+from passby.geo.auction import STEP, BiddingStrategy, FirstCome, Moves, Queue
 
 ANNA, BEN, CARA = hash_of("1"), hash_of("2"), hash_of("3")
 NEAR, FAR = hash_of("11"), hash_of("12")
@@ -53,7 +53,7 @@ def test_first_come_keeps_its_place_whatever_others_bid() -> None:
 
 
 def test_a_beaten_taker_goes_to_the_next_best_and_back_when_that_is_dearer() -> None:
-    seeker = Seeker(1)
+    seeker = BiddingStrategy(1)
     seeker.knows(NEAR, {1: 100})
     seeker.knows(FAR, {1: 70})
     assert set(seeker.moves(ANNA).bids) == {NEAR}
@@ -68,7 +68,7 @@ def test_a_beaten_taker_goes_to_the_next_best_and_back_when_that_is_dearer() -> 
 
 
 def test_a_place_is_given_up_for_something_plainly_better_but_not_once_agreed() -> None:
-    seeker = Seeker(1)
+    seeker = BiddingStrategy(1)
     seeker.knows(FAR, {1: 60})
     seeker.moves(ANNA)
     seeker.knows(NEAR, {1: 400})
@@ -81,7 +81,7 @@ def test_a_place_is_given_up_for_something_plainly_better_but_not_once_agreed() 
 
 
 def test_a_wish_for_three_takes_places_in_two_queues() -> None:
-    seeker = Seeker(3)
+    seeker = BiddingStrategy(3)
     seeker.knows(NEAR, {1: 50, 2: 120})
     seeker.knows(FAR, {1: 60})
     assert {lot: bid.needs for lot, bid in seeker.moves(ANNA).bids.items()} == {

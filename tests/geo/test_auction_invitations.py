@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tests.geo.lots_made import hash_of
 
-from passby.geo.auction import Invited, Lapsed, QueueKeeper, Told, amounts_of
+from passby.geo.auction import Auctioneer, BidStatus, Invited, Lapsed, amounts_of
 
 ANNA, BEN, CARA = hash_of("1"), hash_of("2"), hash_of("3")
 ENDS_MS = 1_000_000
@@ -22,16 +22,16 @@ steps = st.lists(
 )
 
 
-def counter(amount: int = 2, takers_max: int = 8) -> QueueKeeper:
-    return QueueKeeper(
+def counter(amount: int = 2, takers_max: int = 8) -> Auctioneer:
+    return Auctioneer(
         amount, 100, ENDS_MS, reopens_ms=10, answer_ms=20, places_max=4, takers_max=takers_max
     )
 
 
 def test_places_are_given_when_it_closes_and_not_before() -> None:
     lot = counter()
-    assert lot.bid(ANNA, 2, 50, 0) == [Told(ANNA, held=True, floors={1: 50, 2: 50})]
-    assert lot.bid(BEN, 2, 70, 1)[1:] == [Told(ANNA, held=False, floors={1: 70, 2: 70})]
+    assert lot.bid(ANNA, 2, 50, 0) == [BidStatus(ANNA, held=True, floors={1: 50, 2: 50})]
+    assert lot.bid(BEN, 2, 70, 1)[1:] == [BidStatus(ANNA, held=False, floors={1: 70, 2: 70})]
     assert lot.work(99) == []
     (invited,) = lot.work(100)
     assert isinstance(invited, Invited)
@@ -48,8 +48,8 @@ def test_who_does_not_propose_makes_way_and_the_beaten_hear_of_it() -> None:
     lot.work(100)
     assert lot.work(120) == [
         Lapsed(BEN),
-        Told(ANNA, held=False, floors={1: 0, 2: 0}),
-        Told(BEN, held=False, floors={1: 0, 2: 0}),
+        BidStatus(ANNA, held=False, floors={1: 0, 2: 0}),
+        BidStatus(BEN, held=False, floors={1: 0, 2: 0}),
     ]
     assert lot.closes_ms == 130
     lot.bid(ANNA, 2, 20, 121)

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tests.geo.lots_made import HOME, NOW_MS, lots, offer, request
 
-from passby.geo.book_index import EVERYTHING, marked, marked_rows, suiting
+from passby.geo.book_index import EVERYTHING, filter_by_unit_and_price, marked, marked_rows
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.match import Match, fit
 from passby.geo.order_book import Book
@@ -17,7 +17,9 @@ from passby.protocol.units import Unit
 
 
 def kept(there: BookLot, asker: BookLot) -> bool:
-    return len(suiting(np.array([marked(0, there)], np.uint64), asker, NOW_MS)) == 1
+    return (
+        len(filter_by_unit_and_price(np.array([marked(0, there)], np.uint64), asker, NOW_MS)) == 1
+    )
 
 
 @given(lots(Side.OFFER, st.just(0), st.just(HOME)), lots(Side.REQUEST, st.just(1), st.just(HOME)))

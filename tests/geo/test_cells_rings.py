@@ -15,8 +15,8 @@ from passby.geo.cells import (
     distance_m,
     reach_of_cell_m,
     resolution_of,
+    revealed_topic,
     ring,
-    told_topic,
     topics_around,
 )
 
@@ -55,7 +55,9 @@ def test_a_home_at_a_pentagon_has_five_neighbouring_topics() -> None:
 def test_who_listens_widely_hears_what_any_home_of_the_wide_cell_would(home: int) -> None:
     wide = topics_around(home, wide=True)
     assert set(topics_around(home)) <= set(wide)
-    assert len(wide) == 19 or any(map(h3.is_pentagon, h3.grid_disk(told_topic(home, wide=True), 2)))
+    assert len(wide) == 19 or any(
+        map(h3.is_pentagon, h3.grid_disk(revealed_topic(home, wide=True), 2))
+    )
     for topic in h3.cell_to_children(h3.cell_to_parent(home, WIDE_RESOLUTION), 5):
         assert topics_around(topic, wide=True) == wide
         assert set(topics_around(topic)) <= set(wide)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from passby.geo.book_lots import Side, in_book
+from passby.geo.book_lots import Side, to_book_lot
 from passby.geo.cells import cell_at, parent_at
-from passby.geo.map_cells import counted, map_cell, slots_in
+from passby.geo.map_cells import count_by_cell, map_cell, slots_in
 from passby.geo.order_book import Book
 from passby.protocol.payloads import Offer
 from passby.protocol.price import Price
@@ -22,7 +22,7 @@ def book_of(*lots: tuple[int, bytes, int, int]) -> Book:
         said = Offer(
             name="Eggs", category="food/eggs", unit=Unit.PIECE, price=Price(0, 1, "EUR"), cell=cell
         )
-        book.insert(in_book(number.to_bytes(32), author, 0, until_ms, left, said, "egg"))
+        book.insert(to_book_lot(number.to_bytes(32), author, 0, until_ms, left, said, "egg"))
     return book
 
 
@@ -38,12 +38,12 @@ def test_a_map_counts_what_others_have_now() -> None:
         (roughly, NEIGHBOUR, 1, 2_000),
         (FAR, NEIGHBOUR, 1, 2_000),
     )
-    found = {each.cell: each for each in counted(book, HOME, 8, NOW_MS, [ME])}
+    found = {each.cell: each for each in count_by_cell(book, HOME, 8, NOW_MS, [ME])}
     middle = map_cell(roughly, 8)
     assert sum(each.lots for each in found.values()) == 4
     assert found[HOME][1:] == (1, 0)
     assert found[SCHOOL].lots == 2 + (middle == SCHOOL)
     assert found[middle].rough == 1
     for resolution in (7, 6):
-        assert sum(each.lots for each in counted(book, HOME, resolution, NOW_MS, [ME])) == 4
+        assert sum(each.lots for each in count_by_cell(book, HOME, resolution, NOW_MS, [ME])) == 4
     assert len(slots_in(book, SCHOOL, NOW_MS)) == found[SCHOOL].lots

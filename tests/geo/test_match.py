@@ -11,8 +11,14 @@ from hypothesis import strategies as st
 from tests.geo.lots_made import DAY_MS, GTINS, HOME, HOUR_MS, NOW_MS, hash_of, lots, offer, request
 from tests.geo.lots_made import places as near_home
 
-from passby.geo.book_lots import Side, in_book
-from passby.geo.categories import ancestors, is_category, parse_category, peer_category, takes_in
+from passby.geo.book_lots import Side, to_book_lot
+from passby.geo.categories import (
+    ancestors,
+    includes_category,
+    is_category,
+    parse_category,
+    peer_category,
+)
 from passby.geo.cells import cell_at, parent_at
 from passby.geo.match import (
     Fit,
@@ -293,8 +299,8 @@ REQUEST = Request(
 
 
 def test_payloads_become_lots_that_match_by_the_same_product() -> None:
-    given_ = in_book(hash_of("a"), hash_of("giver"), NOW_MS, at(1), 473, OFFER)
-    asked = in_book(hash_of("b"), hash_of("asker"), NOW_MS, at(1), 500, REQUEST)
+    given_ = to_book_lot(hash_of("a"), hash_of("giver"), NOW_MS, at(1), 473, OFFER)
+    asked = to_book_lot(hash_of("b"), hash_of("asker"), NOW_MS, at(1), 500, REQUEST)
     match = fit(given_, asked, NOW_MS)
     assert isinstance(match, Match)
     assert (match.by, match.amount) == (Fit.PRODUCT, 473)
@@ -305,22 +311,22 @@ def test_payloads_become_lots_that_match_by_the_same_product() -> None:
 )
 def test_a_peers_bad_payload_is_a_remote_error(bad: dict[str, Any]) -> None:
     with pytest.raises(RemoteError):
-        in_book(hash_of("a"), hash_of("b"), 0, 1, 5, msgspec.structs.replace(OFFER, **bad))
+        to_book_lot(hash_of("a"), hash_of("b"), 0, 1, 5, msgspec.structs.replace(OFFER, **bad))
     with pytest.raises(RemoteError):
-        in_book(hash_of("a"), hash_of("b"), 0, 1, 5, msgspec.structs.replace(REQUEST, **bad))
+        to_book_lot(hash_of("a"), hash_of("b"), 0, 1, 5, msgspec.structs.replace(REQUEST, **bad))
 
 
 @pytest.mark.parametrize("facts", [(-1, 1, 1), (0, 2**64 - 1, 1), (0, 1, 2**60), (0, 1, -1)])
 def test_facts_beyond_what_columns_hold_are_a_remote_error(facts: tuple[int, int, int]) -> None:
     with pytest.raises(RemoteError):
-        in_book(hash_of("a"), hash_of("b"), *facts, OFFER)
+        to_book_lot(hash_of("a"), hash_of("b"), *facts, OFFER)
 
 
 @given(st.text(max_size=70))
 def test_a_category_is_accepted_or_refused_and_nothing_else(text: str) -> None:
     if is_category(text):
         assert peer_category(text) == parse_category(text) == text
-        assert all(takes_in(above, text) for above in ancestors(text))
+        assert all(includes_category(above, text) for above in ancestors(text))
     else:
         with pytest.raises(RemoteError):
             peer_category(text)
@@ -334,6 +340,6 @@ def test_people_may_write_categories_as_they_like() -> None:
 
 
 def test_a_category_takes_in_whole_segments_only() -> None:
-    assert takes_in("fluids", "fluids/brake-fluid")
-    assert not takes_in("fluids", "fluidscales")
-    assert not takes_in("fluids/brake-fluid", "fluids")
+    assert includes_category("fluids", "fluids/brake-fluid")
+    assert not includes_category("fluids", "fluidscales")
+    assert not includes_category("fluids/brake-fluid", "fluids")

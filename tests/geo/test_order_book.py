@@ -27,10 +27,10 @@ from tests.geo.lots_made import (
 )
 
 from passby.geo import order_book as book_module
-from passby.geo.book_columns import Numbers, SlotById, SlotsByKey
+from passby.geo.book_columns import InternTable, SlotById, SlotsByKey
 from passby.geo.book_index import EVERYTHING, gtin_label, subtree_label
 from passby.geo.book_lots import BookLot, Side
-from passby.geo.categories import takes_in
+from passby.geo.categories import includes_category
 from passby.geo.cells import distance_m, parent_at, resolution_of, spread_m
 from passby.geo.limits import DEFAULT_RADIUS_M
 from passby.geo.match import Match, fit, matches_for_offer, matches_for_request
@@ -160,7 +160,7 @@ def test_nothing_in_reach_is_missing(around: str, data: st.DataObject) -> None:
     found = book.ids_at(slots)
     assert len(found) == len(set(found))
     for lot in put_in:
-        labelled = takes_in(category, lot.category) or lot.gtin == GTINS[0]
+        labelled = includes_category(category, lot.category) or lot.gtin == GTINS[0]
         reach_m = max(DEFAULT_RADIUS_M if lot.radius_m is None else lot.radius_m, radius_m)
         reach_m += spread_m(cell) + spread_m(lot.cell)
         if labelled and distance_m(cell, lot.cell) <= reach_m:
@@ -308,7 +308,7 @@ def test_buckets_hold_what_was_put_in_and_not_taken_out(steps: list[tuple[int, i
 
 
 def test_a_word_keeps_its_number_while_it_is_held() -> None:
-    words: Numbers[str] = Numbers()
+    words: InternTable[str] = InternTable()
     number = words.hold("eur")
     assert words.hold("eur") == words.find("eur") == number
     words.let_go(number)

@@ -15,7 +15,7 @@ from passby.geo.kind_filter import in_category
 from passby.geo.lexicon.classify import shipped_names
 from passby.geo.match import Match, Mismatch, fit, matches_for_offer, matches_for_request
 from passby.geo.order_book import Book
-from passby.geo.product_kinds import AskedCategory, kind_of
+from passby.geo.product_kinds import CategoryFilter, kind_of
 from passby.protocol.price import Price
 from passby.protocol.units import Unit
 
@@ -133,12 +133,12 @@ def test_a_book_finds_what_fits_one_by_one(asking: Side, data: st.DataObject) ->
 @pytest.mark.parametrize(
     "asked",
     [
-        AskedCategory("tools", "tools/"),
-        AskedCategory("tools/ladders", "tools/ladder"),
-        AskedCategory("our-club", "our-club/"),
+        CategoryFilter("tools", "tools/"),
+        CategoryFilter("tools/ladders", "tools/ladder"),
+        CategoryFilter("our-club", "our-club/"),
     ],
 )
-def test_a_category_takes_the_same_lots_one_by_one_and_at_once(asked: AskedCategory) -> None:
+def test_a_category_takes_the_same_lots_one_by_one_and_at_once(asked: CategoryFilter) -> None:
     offers = [
         named(Side.OFFER, name, category, id=hash_of(name + category))
         for name in ("Ladder", "Eggs", "Zorgle")

@@ -10,7 +10,7 @@ from passby.ledger.checkpoint import SignedCheckpoint, author_of
 from passby.ledger.device_status import (
     ChainStanding,
     Device,
-    Roots,
+    RootStatementIndex,
     devices_of,
     finishes_among,
     stands_among,
@@ -145,7 +145,7 @@ class MemoryEntries:
             r.entry.seq for r in self._chain(author).held() if r.entry.id in self._erased
         )
 
-    def lacking(self, after: int, most: int) -> list[IncompleteEntry]:
+    def incomplete_entries(self, after: int, most: int) -> list[IncompleteEntry]:
         found: list[IncompleteEntry] = []
         for place, (entry_id, (author, seq)) in enumerate(self._by_id.items(), 1):
             record = self.record_at(author, seq)
@@ -187,7 +187,7 @@ class ModelStore(MemoryEntries):
         self._known_ms: dict[bytes, int] = {}
         self._spoken = SpokenCells(self._entry)
         self._notes = MemoryNotes()
-        self._roots = Roots(
+        self._roots = RootStatementIndex(
             (), lambda author: self.record_at(author, 1), self._evidence.get, self._entries_from
         )
 
@@ -359,7 +359,7 @@ class ModelStore(MemoryEntries):
         for record in chain.held():
             self._spoken.take(record.entry)
 
-    def set_aside(self, most: int) -> list[Record]:
+    def restorable_records(self, most: int) -> list[Record]:
         """As `Store.set_aside`; nothing is, since memory is not damaged."""
         del most
         return []

@@ -9,7 +9,13 @@ from tests.protocol.chains import Deal, Party, digest
 from passby.ledger.item_provenance import ThingHistory, check, encode_history, read_history
 from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType
-from passby.protocol.item_events import Happened, Life, LifeStep, live, next_step
+from passby.protocol.item_events import (
+    ItemEventKind,
+    ItemState,
+    LifeStep,
+    next_step,
+    replay_item_events,
+)
 from passby.protocol.product_description import Detail, Product
 from passby.protocol.trade import TAKER
 from passby.protocol.units import Unit
@@ -25,8 +31,8 @@ class Held:
     shown: list[Entry] = field(default_factory=list)
 
     @property
-    def life(self) -> Life:
-        return live(self.steps)
+    def life(self) -> ItemState:
+        return replay_item_events(self.steps)
 
 
 class Owner:
@@ -42,22 +48,22 @@ class Owner:
         return digest("salt", self.party.name, self._drawn)[:16]
 
     def register(self, amount: int) -> Held:
-        step = next_step(None, 1, Happened.REGISTERED, FLUID, self.salt(), amount=amount)
+        step = next_step(None, 1, ItemEventKind.REGISTERED, FLUID, self.salt(), amount=amount)
         self.things.append(Held([step]))
         return self.things[-1]
 
     def happened(
-        self, held: Held, kind: Happened, amount: int = 0, refs: tuple[bytes, ...] = ()
+        self, held: Held, kind: ItemEventKind, amount: int = 0, refs: tuple[bytes, ...] = ()
     ) -> None:
         steps = held.steps
         step = next_step(steps[-1].id, 2, kind, Detail(), self.salt(), amount=amount, refs=refs)
-        live([*steps, step])
+        replay_item_events([*steps, step])
         steps.append(step)
 
     def merge(self, held: Held, more: Held) -> None:
         gone = more.life
-        self.happened(held, Happened.MERGED, gone.amount, (gone.thing, gone.head))
-        self.happened(more, Happened.MERGED_INTO, gone.amount, (held.life.thing,))
+        self.happened(held, ItemEventKind.MERGED, gone.amount, (gone.thing, gone.head))
+        self.happened(more, ItemEventKind.MERGED_INTO, gone.amount, (held.life.thing,))
 
     def publish(self, held: Held) -> Entry:
         life = held.life
@@ -85,8 +91,8 @@ def give(giver: Owner, taker: Owner, held: Held, amount: int) -> Held:
     history = read_history(giver.shows(held, thing))
     checked = check(history)
     shown, handover = hand_over(giver, taker, thing, amount)
-    giver.happened(held, Happened.HANDED_ON, amount, (handover.id,))
+    giver.happened(held, ItemEventKind.HANDED_ON, amount, (handover.id,))
     got = Held([*history.steps], [thing, *history.entries, *shown])
-    taker.happened(got, Happened.RECEIVED, min(amount, checked.life.amount), (handover.id,))
+    taker.happened(got, ItemEventKind.RECEIVED, min(amount, checked.life.amount), (handover.id,))
     taker.things.append(got)
     return got

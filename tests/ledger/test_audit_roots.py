@@ -10,7 +10,14 @@ from tests.ledger.people import Person, state
 from tests.protocol.chains import Deal, Party
 
 from passby.ledger.audit import audit
-from passby.ledger.audit_chain import FINDINGS_MAX, NOTES_MAX, AuditExit, Report, RootWord, Severity
+from passby.ledger.audit_chain import (
+    FINDINGS_MAX,
+    NOTES_MAX,
+    AuditExit,
+    DeviceStatusSummary,
+    Report,
+    Severity,
+)
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
 from passby.protocol.entry import Entry, Record
@@ -52,7 +59,7 @@ def test_a_seal_is_shown_with_what_is_held_above_it(store: Stores) -> None:
     report = audit(store, NOW_MS)
     assert report.exit_code is AuditExit.CLEAN
     assert (report.statements, report.seals, report.heals) == (1, 1, 0)
-    assert report.root_words == [RootWord(phone.public, sealed_at=2, above=1)]
+    assert report.root_words == [DeviceStatusSummary(phone.public, sealed_at=2, above=1)]
 
 
 def test_what_another_person_relies_on_above_a_seal_is_an_obligation(store: Stores) -> None:
@@ -76,7 +83,7 @@ def test_a_healed_fork_is_worth_knowing_and_held_against_nobody(store: Stores) -
     assert report.exit_code is AuditExit.CLEAN
     assert texts(report, Severity.NOTED) == ["healed: two entries at one seq"]
     kept_id = kept.records[2].entry.id
-    assert report.root_words == [RootWord(kept.public, healed_at=3, kept=kept_id)]
+    assert report.root_words == [DeviceStatusSummary(kept.public, healed_at=3, kept=kept_id)]
 
 
 def test_heals_that_void_each_other_are_found_and_the_fork_stays_proven(store: Stores) -> None:

@@ -18,7 +18,6 @@ from passby.ledger.checkpoint import (
     VerifierKey,
     WitnessKey,
     author_of,
-    check_chain,
     check_signed,
     cosigned_at,
     origin_of,
@@ -28,6 +27,7 @@ from passby.ledger.checkpoint import (
     parse_vkey,
     sign_checkpoint,
     sign_note,
+    verify_checkpoint,
 )
 from passby.protocol.errors import RemoteError
 from passby.protocol.keys import SigningKey
@@ -93,7 +93,7 @@ def test_the_published_example_of_a_cosignature_has_its_published_time() -> None
 
 def test_a_public_log_is_no_chain() -> None:
     with pytest.raises(RemoteError):
-        check_chain(parse_checkpoint(public.SUMDB_NOTES[0].encode()))
+        verify_checkpoint(parse_checkpoint(public.SUMDB_NOTES[0].encode()))
 
 
 # --- own checkpoints ------------------------------------------------------------------------
@@ -104,13 +104,13 @@ def test_a_checkpoint_names_the_chain_its_size_and_its_root() -> None:
         f"passby/1/chain/{AUTHOR.public.hex()}\n7\n{b64encode(ROOT).decode()}\n"
     )
     assert parse_checkpoint(SIGNED.encode()) == SIGNED
-    assert check_chain(SIGNED) == AUTHOR.public == author_of(origin_of(AUTHOR.public))
+    assert verify_checkpoint(SIGNED) == AUTHOR.public == author_of(origin_of(AUTHOR.public))
 
 
 def test_cosignatures_travel_with_the_checkpoint_and_say_when() -> None:
     read = parse_checkpoint(COSIGNED.encode())
     assert read == COSIGNED
-    assert check_chain(read) == AUTHOR.public
+    assert verify_checkpoint(read) == AUTHOR.public
     for at, key in enumerate(WITNESSES):
         assert cosigned_at(read.note, key.verifier) == AT_S + at
     assert cosigned_at(SIGNED.note, WITNESSES[0].verifier) is None
@@ -140,7 +140,7 @@ def test_every_flipped_bit_of_a_cosigned_checkpoint_is_refused_or_costs_its_line
         bad[bit // 8] ^= 1 << bit % 8
         try:
             read = parse_checkpoint(bytes(bad))
-            assert check_chain(read) == AUTHOR.public
+            assert verify_checkpoint(read) == AUTHOR.public
             seen = [cosigned_at(read.note, key.verifier) for key in WITNESSES]
         except RemoteError:
             continue
@@ -163,7 +163,7 @@ def test_a_checkpoint_of_another_author_or_of_nobody_is_refused() -> None:
         ),
     ):
         with pytest.raises(RemoteError):
-            check_chain(SignedCheckpoint(SIGNED.head, note))
+            verify_checkpoint(SignedCheckpoint(SIGNED.head, note))
 
 
 @pytest.mark.parametrize(
@@ -185,7 +185,7 @@ def test_what_no_chain_has_is_read_and_refused(head: Checkpoint) -> None:
     signed = parse_checkpoint(note.encode())
     assert signed.head == head
     with pytest.raises(RemoteError):
-        check_chain(signed)
+        verify_checkpoint(signed)
 
 
 def test_a_witness_cannot_sign_for_the_author_nor_the_author_for_a_witness() -> None:
@@ -196,7 +196,7 @@ def test_a_witness_cannot_sign_for_the_author_nor_the_author_for_a_witness() -> 
     assert line.key_id != SIGNED.note.signatures[0].key_id
     forged = type(line)(line.name, SIGNED.note.signatures[0].key_id, line.signature[8:])
     with pytest.raises(RemoteError):
-        check_chain(SignedCheckpoint(SIGNED.head, SignedNote(text, (forged,))))
+        verify_checkpoint(SignedCheckpoint(SIGNED.head, SignedNote(text, (forged,))))
 
 
 def test_a_cosignature_moved_to_another_time_is_false() -> None:

@@ -11,12 +11,12 @@ from tests.vectors.make import FOLDER
 
 from passby.ledger.checkpoint import (
     WitnessKey,
-    check_chain,
     cosigned_at,
     origin_of,
     parse_checkpoint,
     parse_vkey,
     sign_checkpoint,
+    verify_checkpoint,
 )
 from passby.ledger.fraud_proof import decode_proof, encode_proof, verify_proof
 from passby.ledger.merkle import is_consistent, is_included, root_at, rows_of
@@ -73,12 +73,12 @@ def test_trees_have_these_roots_and_proofs() -> None:
 def test_checkpoints_and_cosignatures_are_these() -> None:
     author = SigningKey(bytes.fromhex(NOTES["author_seed"]))
     signed = parse_checkpoint(NOTES["checkpoint"].encode())
-    assert check_chain(signed) == author.public
+    assert verify_checkpoint(signed) == author.public
     assert sign_checkpoint(author, NOTES["size"], bytes.fromhex(NOTES["root"])) == signed
     assert signed.head.origin == NOTES["origin"] == origin_of(author.public)
     assert parse_vkey(NOTES["author_vkey"]).public == author.public
     cosigned = parse_checkpoint(NOTES["cosigned"].encode())
-    assert check_chain(cosigned) == author.public
+    assert verify_checkpoint(cosigned) == author.public
     assert [cosigned_at(cosigned.note, parse_vkey(key)) for key in NOTES["witness_vkeys"]] == NOTES[
         "cosigned_at_s"
     ]
@@ -87,7 +87,7 @@ def test_checkpoints_and_cosignatures_are_these() -> None:
 @pytest.mark.parametrize("name", NOTES["refused"])
 def test_these_notes_are_no_checkpoints_of_the_chain(name: str) -> None:
     with pytest.raises(RemoteError):
-        check_chain(parse_checkpoint(NOTES["refused"][name].encode()))
+        verify_checkpoint(parse_checkpoint(NOTES["refused"][name].encode()))
 
 
 def test_a_witness_answers_so() -> None:

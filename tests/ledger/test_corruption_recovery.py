@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import pytest
 from tests.ledger.authors import SALT, Author
 
-from passby.ledger.corruption_recovery import Rechecked, completed, recheck
+from passby.ledger.corruption_recovery import Rechecked, recheck, repairs_from_copy
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import SqliteStore
 from passby.protocol.entry import Record, parse_entry
@@ -35,7 +35,7 @@ def bare(record: Record, signature: bytes | None = None) -> Record:
 
 
 def lacking(store: SqliteStore, after: int = 0, most: int = 99) -> list[bytes]:
-    return [each.id for each in store.lacking(after, most)]
+    return [each.id for each in store.incomplete_entries(after, most)]
 
 
 def test_payloads_that_never_came_are_lacking_until_they_do(store: SqliteStore) -> None:
@@ -43,7 +43,7 @@ def test_payloads_that_never_came_are_lacking_until_they_do(store: SqliteStore) 
     take(store, [*map(bare, ada.records[:5]), *ada.records[5:]])
     # The genesis has none.
     assert lacking(store) == [record.entry.id for record in ada.records[1:5]]
-    first, second = store.lacking(0, 2)
+    first, second = store.incomplete_entries(0, 2)
     assert lacking(store, second.place) == [record.entry.id for record in ada.records[3:5]]
     take(store, ada.records[1:3], SignatureCheck.EACH)
     assert lacking(store) == [record.entry.id for record in ada.records[3:5]]
@@ -108,10 +108,10 @@ def test_a_copy_adds_only_what_verifies_and_is_committed_to() -> None:
     good = held.entry.raw[:SIGNATURE_BYTES]
     garbled = bare(held, bytes(64))
     payload = b"\x80"
-    assert completed(garbled, good, b"") == (held.entry, None)
-    assert completed(garbled, b"\x01" * 64, b"") == (None, None)
-    assert completed(bare(held), good, SALT + payload) == (None, held)
+    assert repairs_from_copy(garbled, good, b"") == (held.entry, None)
+    assert repairs_from_copy(garbled, b"\x01" * 64, b"") == (None, None)
+    assert repairs_from_copy(bare(held), good, SALT + payload) == (None, held)
     with pytest.raises(RemoteError):
-        completed(bare(held), good, SALT + b"\x81")
+        repairs_from_copy(bare(held), good, SALT + b"\x81")
     with pytest.raises(RemoteError):
-        completed(bare(held), good, b"t" * 16 + payload)
+        repairs_from_copy(bare(held), good, b"t" * 16 + payload)

@@ -13,8 +13,8 @@ from passby.ledger.fulltext_sqlite import (
     TEXT_QUERY_MAX,
     LotText,
     TextIndex,
+    contains_words,
     full_text_query,
-    speaks_of,
 )
 from passby.protocol.errors import LocalError
 
@@ -213,4 +213,4 @@ def test_damage_is_our_own_error_and_goes_when_cleared(tmp_path: Path, part: flo
 def test_a_lot_is_what_is_wanted_when_it_has_all_its_words(
     text: str, wanted: str, speaks: bool
 ) -> None:
-    assert speaks_of(text, wanted) is speaks
+    assert contains_words(text, wanted) is speaks

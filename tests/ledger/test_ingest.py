@@ -25,7 +25,7 @@ from passby.ledger.verdicts import (
     Rejected,
 )
 from passby.ledger.write_batch import Batch
-from passby.node.storage.writer_tasks import side_by_side
+from passby.node.storage.writer_tasks import parallel_map
 from passby.protocol.entry import Entry, Record
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.keys import verify
@@ -260,7 +260,7 @@ def test_signatures_checked_side_by_side_lead_to_the_same_verdicts(check: Signat
 
     def counted(work: Callable[[Entry], bool], entries: Sequence[Entry]) -> list[bool]:
         spread.extend(entries)
-        return side_by_side(work, entries)
+        return parallel_map(work, entries)
 
     in_turn = admit(held.view(records), records, check)
     # An error is equal to itself alone, and so is what holds one.
@@ -273,7 +273,7 @@ def test_a_bad_signature_among_many_refuses_the_frame_side_by_side(store: Memory
     records = [Author(f"author {number}").genesis() for number in range(2 * SIGNATURES_SPREAD_MIN)]
     records[-1] = unsigned(records[-1])
     with pytest.raises(RemoteError) as caught:
-        admit(store.view(records), records, SignatureCheck.RUNS, side_by_side)
+        admit(store.view(records), records, SignatureCheck.RUNS, parallel_map)
     assert caught.value.code is Code.BAD_SIGNATURE
 
 

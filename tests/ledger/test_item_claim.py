@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from passby.ledger.item_claim import Claim, are_rivals, left_its_maker, stands_against
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.product_description import Product
 
 JAR = Product(name="Honey", batch="7", serial="1", maker=b"maker")
@@ -78,12 +78,16 @@ def test_nothing_that_is_made_up_marks_who_shows_the_way(honest: Claim, made_up:
 
 
 def test_a_jar_that_gets_the_number_of_another_has_not_come_from_its_maker() -> None:
-    def step(kind: Happened, said: Product | None = None) -> Any:
+    def step(kind: ItemEventKind, said: Product | None = None) -> Any:
         return SimpleNamespace(event=SimpleNamespace(kind=kind), said=said)
 
-    bought = [step(Happened.MADE, JAR), step(Happened.RECEIVED)]
-    renamed = step(Happened.DESCRIBED, Product(name="Mine", batch="7", serial="1", maker=b"maker"))
-    other = step(Happened.DESCRIBED, Product(name="Honey", batch="7", serial="2", maker=b"maker"))
+    bought = [step(ItemEventKind.MADE, JAR), step(ItemEventKind.RECEIVED)]
+    renamed = step(
+        ItemEventKind.DESCRIBED, Product(name="Mine", batch="7", serial="1", maker=b"maker")
+    )
+    other = step(
+        ItemEventKind.DESCRIBED, Product(name="Honey", batch="7", serial="2", maker=b"maker")
+    )
     assert left_its_maker([*bought, renamed], b"maker")
     assert not left_its_maker([*bought, other], b"maker")
     assert not left_its_maker(bought, b"ben")

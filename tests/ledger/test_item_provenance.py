@@ -28,7 +28,7 @@ from passby.ledger.store_sqlite import MemoryStore
 from passby.protocol.entry import Entry, Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RemoteError
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.product_description import Minted, Product
 from passby.protocol.trade import TAKER
 
@@ -62,10 +62,12 @@ def test_random_lives_keep_every_amount_and_never_have_two_owners(
         held = here[which % len(here)]
         some = 1 + amount % held.life.amount
         if what in ("use", "waste"):
-            owner.happened(held, Happened.USED if what == "use" else Happened.WASTED, some)
+            owner.happened(
+                held, ItemEventKind.USED if what == "use" else ItemEventKind.WASTED, some
+            )
             gone += some
         elif what == "open":
-            owner.happened(held, Happened.OPENED)
+            owner.happened(held, ItemEventKind.OPENED)
         elif what == "merge":
             if (more := here[other % len(here)]) is not held:
                 owner.merge(held, more)
@@ -141,7 +143,7 @@ def test_things_that_a_carrier_brings_together_keep_their_own_histories(
     brought = [deal.handover(number) for number in (1, 2, 3)][-1]
     for bottle in bottles:
         got = Held([*bottle.steps], everything(people))
-        cem.happened(got, Happened.RECEIVED, 473, (brought.id,))
+        cem.happened(got, ItemEventKind.RECEIVED, 473, (brought.id,))
         assert check(read_history(cem.shows(got, cem.publish(got)))).life == got.life
     assert title_lies(everything(people)) == []
 
@@ -154,7 +156,7 @@ def test_a_promise_that_is_none_gives_no_title(people: list[Owner]) -> None:
     refs, stock = (offer.id, bottle.life.thing, nothing.id), (offer.seq, offer.seq, 0, 946, 0, 0)
     handover = ann.party.write(EntryType.HANDOVER, refs, stock, (bytes(16), 946))
     got = Held([*bottle.steps], everything(people))
-    ben.happened(got, Happened.RECEIVED, 946, (handover.id,))
+    ben.happened(got, ItemEventKind.RECEIVED, 946, (handover.id,))
     history = read_history(ben.shows(got, ben.publish(got)))
     with pytest.raises(RemoteError):
         check(history)
@@ -196,7 +198,7 @@ def test_a_history_that_was_changed_is_refused(people: list[Owner]) -> None:
     without = Held(got.steps, got.shown[1:])
     shorter = Held(got.steps[:-1], got.shown)
     longer = Held([*got.steps], got.shown)
-    ben.happened(longer, Happened.USED, 46)
+    ben.happened(longer, ItemEventKind.USED, 46)
     for changed in (without, shorter, longer):
         with pytest.raises(RemoteError):
             check(read_history(ben.shows(changed, thing)))

@@ -28,7 +28,7 @@ from passby.ledger.store_sqlite import MemoryStore, SqliteStore
 from passby.ledger.store_types import Freed
 from passby.ledger.verdicts import Append
 from passby.ledger.witness_policy import NO_POLICY, Policy, k_of
-from passby.node.features.audit.proof_bundle import About, gather
+from passby.node.features.audit.proof_bundle import BundleSubject, gather
 from passby.protocol.entry import Record, parse_entry
 from passby.protocol.errors import DamagedError, RefusedError
 from passby.protocol.keys import SIGNATURE_BYTES, SigningKey, verify
@@ -388,8 +388,8 @@ def test_no_bundle_is_made_of_a_lot_some_of_which_was_pruned(store: SqliteStore)
     store.keep_checkpoint(cosigned(ada, 4 * BLOCK))
     prune(store, ada)
     with pytest.raises(RefusedError, match="deleted here"):
-        gather(store, About.LOT, lot.entry.id)
-    gather(store, About.ENTRY, lot.entry.id)
+        gather(store, BundleSubject.LOT, lot.entry.id)
+    gather(store, BundleSubject.ENTRY, lot.entry.id)
     assert look(store).exit_code is AuditExit.CLEAN
 
 
@@ -515,7 +515,7 @@ def agree(held: SqliteStore, whole: SqliteStore, market: Market) -> None:
         assert held.view([]).lot_at(ada, seq) == whole.view([]).lot_at(ada, seq)
     for lot in found:
         # What is open can be shown from its offer on.
-        gather(held, About.LOT, lot.record.entry.id)
+        gather(held, BundleSubject.LOT, lot.record.entry.id)
     report = look(held)
     assert report.missing == report.unverified == report.on_word == 0
     bob = held.head(market.bob.public)

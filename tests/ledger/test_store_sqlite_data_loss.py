@@ -85,23 +85,23 @@ def test_what_was_set_aside_links_on_once_the_gap_is_closed(tmp_path: Path) -> N
     for seq in (4, 7):
         store._db.execute("UPDATE entries SET raw = zeroblob(90) WHERE place & 255 = ?", (seq,))
     store.cut(ada.public, 3, "damaged")
-    assert store.set_aside(9) == []
+    assert store.restorable_records(9) == []
     take(store, ada.records[3:4])
-    assert [record.entry.seq for record in store.set_aside(1)] == [5]
-    found = store.set_aside(9)
+    assert [record.entry.seq for record in store.restorable_records(1)] == [5]
+    found = store.restorable_records(9)
     assert [record.entry.id for record in found] == [one.entry.id for one in ada.records[4:6]]
     assert found[1].payload is None
     take(store, found)
-    assert store.set_aside(9) == []
+    assert store.restorable_records(9) == []
     take(store, ada.records[6:7])
-    take(store, store.set_aside(9))
+    take(store, store.restorable_records(9))
     assert store.derived(ada.public) == whole
     assert store.erased(ada.public) == {6}
     # A chain that is let go of does not come back by itself.
     store.cut(ada.public, 0, "damaged")
-    assert store.set_aside(9) != []
+    assert store.restorable_records(9) != []
     store.forget([ada.public])
-    assert store.set_aside(9) == []
+    assert store.restorable_records(9) == []
     store.close()
 
 
@@ -109,14 +109,14 @@ def test_what_a_heal_gave_up_and_another_branch_stay_aside(tmp_path: Path) -> No
     ada, store = busy(), SqliteStore(tmp_path / "l.db")
     take(store, ada.records)
     store.cut(ada.public, 3, ABANDONED)
-    assert store.set_aside(9) == []
+    assert store.restorable_records(9) == []
     take(store, ada.records[3:])
     store.cut(ada.public, 4, "damaged")
-    assert store.set_aside(9) != []
+    assert store.restorable_records(9) != []
     store.cut(ada.public, 2, "damaged")
     other = ada.fork(3)
     take(store, [other.note() for _ in range(2)])
-    assert store.set_aside(9) == []
+    assert store.restorable_records(9) == []
     store.close()
 
 

@@ -20,8 +20,8 @@ from passby.ledger.sync_events import (
     Ended,
     Finished,
     HeadConflict,
+    HelloReceived,
     ListRead,
-    Met,
     Received,
     SyncEvent,
 )
@@ -109,7 +109,7 @@ class Node:
                     own = self.store.record_at(event.author, event.record.entry.seq)
                     assert own is not None
                     self.forks.append((own.entry.id, event.record.entry.id))
-                case Met() | ListRead() | Finished():
+                case HelloReceived() | ListRead() | Finished():
                     pass
 
     def fetch(self, event: CanFetch) -> None:

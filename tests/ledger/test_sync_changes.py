@@ -13,9 +13,9 @@ from passby.ledger.sync_events import (
     CanFetch,
     HeadChanges,
     HeadConflict,
-    Heard,
     NamedHeads,
     Received,
+    ResumeState,
     SyncEvent,
 )
 from passby.ledger.sync_fetch import LACKING_MAX
@@ -46,7 +46,7 @@ class Side:
         self.heads: dict[bytes, LocalHead] = {}
         self.records: dict[bytes, list[bytes]] = {}
         self.changes = HeadChanges(instance)
-        self.heard: Heard | None = None
+        self.heard: ResumeState | None = None
         self.seen: list[SyncEvent] = []
         self.named = 0
         self.session = self._session()
@@ -253,7 +253,7 @@ def test_a_session_cut_before_hello_keeps_what_was_heard() -> None:
 
 def test_a_number_that_was_never_told_brings_everything() -> None:
     left, right = met()
-    right.heard = Heard(b"l" * 16, left.changes.number + 1, {})
+    right.heard = ResumeState(b"l" * 16, left.changes.number + 1, {})
     left.connect()
     right.connect()
     talk(left, right)

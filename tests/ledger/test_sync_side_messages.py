@@ -5,10 +5,17 @@ from __future__ import annotations
 import pytest
 
 from passby.ledger.sync import SyncSession
-from passby.ledger.sync_events import Copied, Met, StatementsTold, SyncEvent
+from passby.ledger.sync_events import Copied, HelloReceived, StatementsTold, SyncEvent
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import PAYLOADS_PER_FRAME_MAX, SEQ_MAX, UNKNOWN_FRAMES_MAX
-from passby.protocol.sync_messages import Ask, Copy, Feature, Payloads, Statements, encode_message
+from passby.protocol.sync_messages import (
+    Ask,
+    EntryCopy,
+    Feature,
+    Payloads,
+    Statements,
+    encode_message,
+)
 
 NETWORK = b"n" * 32
 IDS = [bytes([number]) * 32 for number in range(100)]
@@ -75,9 +82,11 @@ def test_payloads_are_answered_in_order_a_frame_at_a_time() -> None:
     came: list[Copied] = []
     while ids := right.next_owed():
         assert len(ids) <= PAYLOADS_PER_FRAME_MAX
-        right.send_copies([Copy(each, each * 2, SALT + each[:1]) for each in ids])
+        right.send_copies([EntryCopy(each, each * 2, SALT + each[:1]) for each in ids])
         came += [event for event in carry(right, left) if isinstance(event, Copied)]
-    assert [event.copy for event in came] == [Copy(one, one * 2, SALT + one[:1]) for one in IDS]
+    assert [event.copy for event in came] == [
+        EntryCopy(one, one * 2, SALT + one[:1]) for one in IDS
+    ]
     assert [event.last for event in came] == [False] * 99 + [True]
     assert left.can_ask_copies
 
@@ -85,9 +94,9 @@ def test_payloads_are_answered_in_order_a_frame_at_a_time() -> None:
 @pytest.mark.parametrize(
     "answer",
     [
-        Payloads((Copy(IDS[1]),)),
-        Payloads((Copy(IDS[0]), Copy(IDS[1]))),
-        Payloads((Copy(IDS[0]), Copy(IDS[0]))),
+        Payloads((EntryCopy(IDS[1]),)),
+        Payloads((EntryCopy(IDS[0]), EntryCopy(IDS[1]))),
+        Payloads((EntryCopy(IDS[0]), EntryCopy(IDS[0]))),
     ],
 )
 def test_payloads_that_nobody_asked_for_are_refused(answer: Payloads) -> None:
@@ -101,7 +110,7 @@ def test_payloads_that_nobody_asked_for_are_refused(answer: Payloads) -> None:
 def test_a_second_list_before_the_first_is_answered_is_refused() -> None:
     _, right = pair()
     hear(right, encode_message(Ask(tuple(IDS[:40]))))
-    right.send_copies([Copy(each) for each in right.next_owed()])
+    right.send_copies([EntryCopy(each) for each in right.next_owed()])
     with pytest.raises(RemoteError) as caught:
         hear(right, encode_message(Ask(tuple(IDS[:1]))))
     assert caught.value.code is Code.OUT_OF_ORDER
@@ -110,22 +119,22 @@ def test_a_second_list_before_the_first_is_answered_is_refused() -> None:
 def test_no_more_is_answered_than_is_owed() -> None:
     _, right = pair()
     with pytest.raises(ValueError, match="asks for next"):
-        right.send_copies([Copy(IDS[0])])
+        right.send_copies([EntryCopy(IDS[0])])
     hear(right, encode_message(Ask(tuple(IDS[:1]))))
     with pytest.raises(ValueError, match="asks for next"):
-        right.send_copies([Copy(IDS[0]), Copy(IDS[1])])
+        right.send_copies([EntryCopy(IDS[0]), EntryCopy(IDS[1])])
 
 
 def test_an_answer_under_way_when_we_finish_is_still_received() -> None:
     left, right = pair()
     left.ask_copies(IDS[:1])
     carry(left, right)
-    right.send_copies([Copy(IDS[0])])
+    right.send_copies([EntryCopy(IDS[0])])
     left.finish()
-    assert Copied(Copy(IDS[0]), last=True) in carry(right, left)
+    assert Copied(EntryCopy(IDS[0]), last=True) in carry(right, left)
 
 
 def test_the_features_met_are_those_of_both() -> None:
     left = SyncSession(NETWORK, {}, lambda _: SEQ_MAX, 6)
     right = SyncSession(NETWORK, {}, lambda _: SEQ_MAX, 3)
-    assert carry(left, right) == [Met(2)]
+    assert carry(left, right) == [HelloReceived(2)]

@@ -21,7 +21,7 @@ from tests.mixed_versions.former_node import AWAITED, CALLED_OFF
 
 from passby.ledger.audit import audit
 from passby.node.lab.simulate.memory_network import MemoryWorld
-from passby.node.lab.simulate.node_cluster import Village, simulate
+from passby.node.lab.simulate.node_cluster import SimulatedCluster, simulate
 from passby.node.trade import handover
 
 pytestmark = pytest.mark.slow
@@ -114,7 +114,7 @@ def test_an_hour_with_all_that_is_new_costs_nobody_any_score(sources: Path, tmp_
 
 async def an_hour(dice: random.Random) -> None:
     world = MemoryWorld(1)
-    today = Village(world, dice, 2)
+    today = SimulatedCluster(world, dice, 2)
     # The network between them is today's, and asks a gate to tell when somebody is let in again.
     gate = type("Gate", (former("node.gate").Gate,), {"on_opened": lambda _self, _tell: None})
     before = SimpleNamespace(

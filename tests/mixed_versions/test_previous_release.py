@@ -16,9 +16,9 @@ from tests.node.street import HOME, Household, Street, street
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.messages.delivery import TALK_PROTOCOL
-from passby.node.participant import NETWORK_ID, Private
+from passby.node.participant import NETWORK_ID, PrivateData
 from passby.node.trust.invite_redemption import InviteAnswer
-from passby.protocol.direct_messages import MessageKind, MessageText, Order, OrderResult
+from passby.protocol.direct_messages import DeviceRequest, DeviceResponse, MessageKind, MessageText
 from passby.protocol.limits import ORDER_MAX
 from passby.protocol.trade import Trade, TradeState
 
@@ -128,7 +128,7 @@ async def test_a_node_of_before_takes_nothing_new_for_an_offence(
     async with bo.running(), street(Libp2pMaker(), tmp_path) as here:
         ann, cleo = (Household(here, name, HOME, NETWORK_ID) for name in ("ann", "cleo"))
         for one in (ann, cleo):
-            one.private = Private(offers_path=tmp_path / f"{one.name}.offers")
+            one.private = PrivateData(offers_path=tmp_path / f"{one.name}.offers")
             await one.start()
         await cleo.join(ann)
         lane = Lane(here, ann, cleo, bo)
@@ -255,8 +255,8 @@ async def devices_of_one_person_talk(lane: Lane, trade: bytes) -> None:
     talk, genesis = lane.ann.participant.messenger, lane.bo_genesis()
     largest = bytes(ORDER_MAX)
     messages = (
-        MessageText("An order", order=Order("/v1/lots", largest)),
-        MessageText("What came of it", outcome=OrderResult(genesis, 200, largest)),
+        MessageText("An order", order=DeviceRequest("/v1/lots", largest)),
+        MessageText("What came of it", outcome=DeviceResponse(genesis, 200, largest)),
         MessageText("The codes", codes=bytes(32)),
     )
     for said in messages:

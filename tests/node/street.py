@@ -16,13 +16,13 @@ from passby.geo.cells import cell_at
 from passby.ledger.store_sqlite import MemoryStore
 from passby.ledger.witness_policy import NO_POLICY
 from passby.node.clock import machine_clock
-from passby.node.features.items.inventory import OwnThings
-from passby.node.features.items.ownership_transfer import ChangingHands
+from passby.node.features.items.inventory import Inventory
+from passby.node.features.items.ownership_transfer import OwnershipTransfers
 from passby.node.features.makers.owner_contact import MakerContact
 from passby.node.home.rollback_guard import begin
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.network.interface import Network
-from passby.node.participant import NETWORK_ID, Participant, Private
+from passby.node.participant import NETWORK_ID, Participant, PrivateData
 from passby.node.storage.writer_thread import InlineStorage, open_storage
 from passby.node.trust.device_identity import Identity
 from passby.protocol.errors import RefusedError
@@ -56,8 +56,8 @@ class Household:
     """One participant, and what outlives it: its key, its store, its name on the network."""
 
     participant: Participant
-    things: OwnThings
-    changing_hands: ChangingHands
+    things: Inventory
+    changing_hands: OwnershipTransfers
     makers: MakerContact
     network: Network
     scope: trio.CancelScope
@@ -75,7 +75,7 @@ class Household:
         self.clock = street.clock
         self.address = ""
         self.policy = NO_POLICY
-        self.private = Private()
+        self.private = PrivateData()
         self.trip = False
         self.wide = False
 
@@ -127,8 +127,8 @@ class Household:
                 wide=self.wide,
                 words_path=None if folder is None else folder / f"{self.name}.words.db",
             )
-            self.things = OwnThings(None, self.participant.chains)
-            self.changing_hands = ChangingHands(self.things, self.participant)
+            self.things = Inventory(None, self.participant.chains)
+            self.changing_hands = OwnershipTransfers(self.things, self.participant)
             self.makers = MakerContact(self.participant, self.things)
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(self.changing_hands.run)

@@ -11,7 +11,7 @@ from tests.node.street import Street, street
 
 from passby.node import idle_scheduling
 from passby.node.api.lots import LotsApi, LotsJson
-from passby.node.idle_scheduling import in_pieces
+from passby.node.idle_scheduling import collect_when_idle
 
 STEPS = 30
 LOTS = 20
@@ -48,7 +48,7 @@ async def test_a_short_answer_of_many_steps_waits_for_no_second_piece_of_long_wo
 
     async with trio.open_nursery() as nursery:
         for _ in range(3):
-            nursery.start_soon(in_pieces, work())
+            nursery.start_soon(collect_when_idle, work())
         await answer()
     assert waited[0] <= 1
     assert len(done) == 3 * LOTS
@@ -63,7 +63,7 @@ async def test_long_work_goes_on_beside_what_never_rests(monkeypatch: pytest.Mon
 
     async with trio.open_nursery() as nursery:
         nursery.start_soon(spin)
-        assert await in_pieces(range(LOTS)) == [*range(LOTS)]
+        assert await collect_when_idle(range(LOTS)) == [*range(LOTS)]
         nursery.cancel_scope.cancel()
 
 

@@ -19,7 +19,7 @@ from passby.geo.lexicon.stemming import stem, words
 from passby.geo.places.geocode import find_place
 from passby.geo.places.reverse_geocode import fold
 from passby.geo.product_kinds import kind_of
-from passby.ledger.fulltext_sqlite import LotText, TextIndex, speaks_of
+from passby.ledger.fulltext_sqlite import LotText, TextIndex, contains_words
 from passby.node.api.resolve_matching import plain_words
 from passby.node.features.saved_searches.garage import words_of
 from passby.node.parsing.table_loader import folded_words
@@ -55,7 +55,7 @@ def test_two_ways_to_write_a_name_are_one_everywhere(one: str, other: str) -> No
         assert compared(one) == compared(other)
     assert list(map(stem, words(one))) == list(map(stem, words(other)))
     assert len({kind_of(Side.OFFER, name, "other", shipped_names()) for name in (one, other)}) == 1
-    assert speaks_of(one, other)
+    assert contains_words(one, other)
     with closing(TextIndex(None)) as index:
         index.put([lot(one)])
         assert index.find(0, other, 5).numbers

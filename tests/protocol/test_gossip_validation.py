@@ -10,7 +10,7 @@ from passby.protocol.entry import Body, Record, encode_record, payload_hash, sig
 from passby.protocol.entry_types import EntryType, check_record, check_signature
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.gossip_topics import topic_for
-from passby.protocol.gossip_validation import Accept, Ignore, Reject, judge
+from passby.protocol.gossip_validation import Accept, Ignore, Reject, validate_gossip
 from passby.protocol.keys import SigningKey
 from passby.protocol.limits import FUTURE_MAX_S, GOSSIP_BUNDLE_MAX, PAST_MAX_S
 
@@ -21,7 +21,7 @@ OFFER = Record(PARTY.offer(5))
 
 
 def verdict(*records: Record, topic: str = TOPIC, now_ms: int = T0) -> object:
-    return judge(b"".join(encode_record(record) for record in records), topic, now_ms)
+    return validate_gossip(b"".join(encode_record(record) for record in records), topic, now_ms)
 
 
 def rejected(judgement: object) -> Code:
@@ -39,13 +39,13 @@ def test_a_topic_of_somebody_else_is_ignored() -> None:
 
 
 def test_too_many_bytes_or_records_are_rejected() -> None:
-    assert rejected(judge(bytes(GOSSIP_BUNDLE_MAX + 1), TOPIC, T0)) is Code.TOO_LARGE
+    assert rejected(validate_gossip(bytes(GOSSIP_BUNDLE_MAX + 1), TOPIC, T0)) is Code.TOO_LARGE
     assert rejected(verdict(*[OFFER] * 17)) is Code.TOO_LARGE
 
 
 def test_nothing_and_garbage_are_rejected() -> None:
-    assert rejected(judge(b"", TOPIC, T0)) is Code.MALFORMED
-    assert isinstance(judge(b"\x00" * 9, TOPIC, T0), Reject)
+    assert rejected(validate_gossip(b"", TOPIC, T0)) is Code.MALFORMED
+    assert isinstance(validate_gossip(b"\x00" * 9, TOPIC, T0), Reject)
 
 
 def test_one_bad_record_rejects_the_bundle() -> None:

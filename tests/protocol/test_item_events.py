@@ -10,13 +10,13 @@ from hypothesis import strategies as st
 
 from passby.protocol.errors import RemoteError
 from passby.protocol.item_events import (
-    Happened,
+    ItemEventKind,
     LifeStep,
     encode_steps,
     is_signed,
-    live,
     next_step,
     read_steps,
+    replay_item_events,
     signed_work,
 )
 from passby.protocol.keys import SigningKey
@@ -27,15 +27,19 @@ FLUID = Product(name="Brake fluid DOT 4", unit=Unit.MILLILITRE, opened_for_s=100
 SALT = bytes(16)
 
 
-def life_of(*happened: tuple[Happened, int]) -> list[LifeStep]:
-    steps = [next_step(None, 1, Happened.MADE, FLUID, SALT, amount=946)]
+def life_of(*happened: tuple[ItemEventKind, int]) -> list[LifeStep]:
+    steps = [next_step(None, 1, ItemEventKind.MADE, FLUID, SALT, amount=946)]
     for at_ms, (kind, amount) in enumerate(happened, 2):
         steps.append(next_step(steps[-1].id, at_ms, kind, Detail(), SALT, amount=amount))
     return steps
 
 
 def test_what_is_used_and_given_away_is_no_longer_there() -> None:
-    life = live(life_of((Happened.OPENED, 0), (Happened.USED, 246), (Happened.HANDED_ON, 500)))
+    life = replay_item_events(
+        life_of(
+            (ItemEventKind.OPENED, 0), (ItemEventKind.USED, 246), (ItemEventKind.HANDED_ON, 500)
+        )
+    )
     assert (life.amount, life.whole, life.opened_ms, life.best_before_ms) == (
         200,
         946,
@@ -45,42 +49,42 @@ def test_what_is_used_and_given_away_is_no_longer_there() -> None:
 
 
 def test_part_of_an_amount_is_a_thing_of_its_own() -> None:
-    steps = life_of((Happened.RECEIVED, 473))
-    life = live(steps)
+    steps = life_of((ItemEventKind.RECEIVED, 473))
+    life = replay_item_events(steps)
     assert (life.thing, life.amount, life.owners) == (steps[-1].id, 473, 2)
 
 
 def test_all_of_it_stays_the_same_thing() -> None:
-    steps = life_of((Happened.RECEIVED, 946))
-    assert live(steps).thing == steps[0].id
+    steps = life_of((ItemEventKind.RECEIVED, 946))
+    assert replay_item_events(steps).thing == steps[0].id
 
 
 @pytest.mark.parametrize(
     "happened",
     [
-        [(Happened.USED, 947)],
-        [(Happened.WASTED, 946), (Happened.OPENED, 0)],
-        [(Happened.LOST, 3)],
-        [(Happened.MADE, 946)],
-        [(Happened.RECYCLED, 0)],
+        [(ItemEventKind.USED, 947)],
+        [(ItemEventKind.WASTED, 946), (ItemEventKind.OPENED, 0)],
+        [(ItemEventKind.LOST, 3)],
+        [(ItemEventKind.MADE, 946)],
+        [(ItemEventKind.RECYCLED, 0)],
     ],
 )
-def test_what_cannot_have_happened_is_refused(happened: list[tuple[Happened, int]]) -> None:
+def test_what_cannot_have_happened_is_refused(happened: list[tuple[ItemEventKind, int]]) -> None:
     with pytest.raises(RemoteError):
-        live(life_of(*happened))
+        replay_item_events(life_of(*happened))
 
 
 def test_a_life_without_its_words_is_still_whole() -> None:
-    steps = life_of((Happened.OPENED, 0), (Happened.USED, 46))
+    steps = life_of((ItemEventKind.OPENED, 0), (ItemEventKind.USED, 46))
     read = read_steps(encode_steps(step.withheld() for step in steps))
-    life = live(read)
+    life = replay_item_events(read)
     assert life.product is None
     assert (life.head, life.amount) == (steps[-1].id, 900)
 
 
 def test_words_are_those_that_the_event_names() -> None:
     (step,) = life_of()
-    other = next_step(None, 1, Happened.MADE, Product(name="Water"), SALT, amount=946)
+    other = next_step(None, 1, ItemEventKind.MADE, Product(name="Water"), SALT, amount=946)
     swapped = LifeStep(step.event, step.id, other.salt, other.payload)
     with pytest.raises(RemoteError):
         read_steps(encode_steps([swapped]))

@@ -14,13 +14,13 @@ from passby.ledger.item_provenance import check, read_history, title_lies
 from passby.protocol.codec import decode, encode, read_uvarint
 from passby.protocol.direct_messages import open_message, parse
 from passby.protocol.discovery_messages import (
-    AddressNews,
+    AddressUpdate,
+    DhtRequest,
+    DhtResponse,
     PeerRecord,
-    PeersAsked,
+    PeersRequest,
     ReachStatus,
-    TableAsked,
     TableKind,
-    TableTold,
     cell_key,
     parse_address_news,
     parse_peers_asked,
@@ -36,7 +36,7 @@ from passby.protocol.discovery_messages import (
 from passby.protocol.entry import encode_record, entry_id, parse_entry, payload_hash, read_record
 from passby.protocol.entry_types import check_record, check_signature
 from passby.protocol.errors import RemoteError
-from passby.protocol.gossip_validation import Accept, Ignore, Reject, judge
+from passby.protocol.gossip_validation import Accept, Ignore, Reject, validate_gossip
 from passby.protocol.handover_secret import code_from, secret_hash, stretch
 from passby.protocol.item_events import encode_steps
 from passby.protocol.keys import (
@@ -61,7 +61,12 @@ from passby.protocol.mailbox_requests import (
 from passby.protocol.payloads import Note, Offer, Posted, decode_payload
 from passby.protocol.picture import PictureSize, check_jpeg, jpeg_in, parse_picture_asked
 from passby.protocol.price import Price
-from passby.protocol.root_statements import Revocation, counted_heal, counted_seal, parse_statement
+from passby.protocol.root_statements import (
+    Revocation,
+    effective_fork_resolution,
+    effective_revocation,
+    parse_statement,
+)
 from passby.protocol.sealed_box import BoxKey, unseal
 from passby.protocol.trade import fold
 from passby.protocol.units import to_base
@@ -152,13 +157,13 @@ def test_what_neighbours_tell_of_where_others_are_is_read_and_nothing_else() -> 
     def data(name: str) -> bytes:
         return bytes.fromhex(case[name])
 
-    assert parse_peers_asked(data("peers_asked")) == PeersAsked(case["cell"], (ann,))
+    assert parse_peers_asked(data("peers_asked")) == PeersRequest(case["cell"], (ann,))
     assert parse_peers_told(data("peers_told")) == (ann, ben)
     assert cell_key(data("network"), case["cell"], case["at_ms"]) == data("key")
     assert table_distance(case["peer"], data("key")) == int(case["distance"], 16)
-    asked = TableAsked(TableKind.PROVIDE, data("key"), (ann,))
+    asked = DhtRequest(TableKind.PROVIDE, data("key"), (ann,))
     assert parse_table_asked(data("table_asked")) == asked
-    assert parse_table_told(data("table_told")) == TableTold((ann,), (ben,))
+    assert parse_table_told(data("table_told")) == DhtResponse((ann,), (ben,))
     author, ann, ben = data("author"), case["peer"], case["asker"]
     assert parse_who(data("who"), ann, ben, data("nonce")) == author
     for said in ((ben, ben, data("nonce")), (ann, ann, data("nonce")), (ann, ben, bytes(32))):
@@ -171,7 +176,7 @@ def test_what_neighbours_tell_of_where_others_are_is_read_and_nothing_else() -> 
     cat = SigningKey(data("transport_seed"))
     record = PeerRecord.issue(cat, case["transport_address"], case["at_ms"])
     assert PeerRecord.parse(data("record")) == record
-    assert parse_address_news(data("address_news")) == AddressNews(
+    assert parse_address_news(data("address_news")) == AddressUpdate(
         "192.0.2.7", (record.address,), (record,), (ann,)
     )
     readers: dict[str, Callable[[bytes], object]] = {
@@ -266,7 +271,10 @@ def test_of_each_set_of_statements_these_count_in_any_order() -> None:
     for made in case["sets"]:
         held = [parse_statement(bytes.fromhex(raw)) for raw in made["statements"]]
         for order in (held, held[::-1], held * 2):
-            seal, heal = counted_seal(order, root, device), counted_heal(order, root, device)
+            seal, heal = (
+                effective_revocation(order, root, device),
+                effective_fork_resolution(order, root, device),
+            )
             assert (seal.raw.hex() if seal else None) == made["seal"]
             assert (heal.raw.hex() if heal else None) == made["heal"]
 
@@ -324,7 +332,7 @@ def test_invalid_records_are_rejected(case: dict[str, Any]) -> None:
 
 @pytest.mark.parametrize("case", read("gossip"), ids=lambda case: case["name"])
 def test_gossip_is_judged_so(case: dict[str, Any]) -> None:
-    verdict = judge(bytes.fromhex(case["data"]), case["topic"], case["now_ms"])
+    verdict = validate_gossip(bytes.fromhex(case["data"]), case["topic"], case["now_ms"])
     match verdict:
         case Accept():
             assert case["verdict"] == "accept"

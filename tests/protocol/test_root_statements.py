@@ -16,8 +16,8 @@ from passby.protocol.root_statements import (
     Opening,
     Revocation,
     Statement,
-    counted_heal,
-    counted_seal,
+    effective_fork_resolution,
+    effective_revocation,
     may_be_abandoned,
     parse_statement,
 )
@@ -96,7 +96,7 @@ def test_the_lowest_seal_counts_in_any_order() -> None:
     later = Revocation.issue(ROOT, DEVICE.public, 9, B, 1)
     rival = Revocation.issue(ROOT, DEVICE.public, 3, B, 0)
     for order in itertools.permutations([later, SEAL, rival, CERTIFICATE, SEAL]):
-        assert counted_seal(order, ROOT.public, DEVICE.public) == SEAL
+        assert effective_revocation(order, ROOT.public, DEVICE.public) == SEAL
 
 
 def test_another_root_has_no_say() -> None:
@@ -105,18 +105,18 @@ def test_another_root_has_no_say() -> None:
         ForkResolution.issue(OTHER, DEVICE.public, 1, A, 0),
         Revocation.issue(ROOT, OTHER.public, 1, A, 0),
     ]
-    assert counted_seal(strange, ROOT.public, DEVICE.public) is None
-    assert counted_heal(strange, ROOT.public, DEVICE.public) is None
+    assert effective_revocation(strange, ROOT.public, DEVICE.public) is None
+    assert effective_fork_resolution(strange, ROOT.public, DEVICE.public) is None
 
 
 def test_a_heal_said_twice_is_one_and_two_that_differ_are_none() -> None:
     again = ForkResolution.issue(ROOT, DEVICE.public, 3, A, 99)
-    assert counted_heal([again, HEAL, HEAL], ROOT.public, DEVICE.public) == HEAL
+    assert effective_fork_resolution([again, HEAL, HEAL], ROOT.public, DEVICE.public) == HEAL
     for other in (
         ForkResolution.issue(ROOT, DEVICE.public, 3, B, 5),
         ForkResolution.issue(ROOT, DEVICE.public, 8, A, 5),
     ):
-        assert counted_heal([other, HEAL], ROOT.public, DEVICE.public) is None
+        assert effective_fork_resolution([other, HEAL], ROOT.public, DEVICE.public) is None
 
 
 def test_only_a_branch_that_binds_nobody_may_be_abandoned() -> None:

@@ -25,11 +25,11 @@ from passby.protocol.sync_messages import (
     ENTRIES_MAX,
     Ask,
     Changes,
-    Copy,
     Credit,
     Done,
     End,
     Entries,
+    EntryCopy,
     Follow,
     Follows,
     Frame,
@@ -77,7 +77,7 @@ GOLDEN: list[tuple[Frame, str]] = [
     (Statements((b"one", b"two!")), "0a13" + "036f6e65" + "0474776f21"),
     (Ask((A, B)), "410a" + "aa" * 32 + "bb" * 32),
     (
-        Payloads((Copy(A, B * 2, SALT + b"\x80"), Copy(B))),
+        Payloads((EntryCopy(A, B * 2, SALT + b"\x80"), EntryCopy(B))),
         "d40110" + "aa" * 32 + "bb" * 64 + "11" + "73" * 16 + "80" + "bb" * 32 + "00" * 65,
     ),
     (Done(), "0108"),
@@ -296,5 +296,5 @@ def test_lists_beside_chains_that_are_empty_cut_off_or_too_long_are_refused(
 
 
 def test_the_largest_answer_fits_in_a_frame() -> None:
-    most = Payloads((Copy(A, B * 2, SALT + bytes(4096)),) * 32)
+    most = Payloads((EntryCopy(A, B * 2, SALT + bytes(4096)),) * 32)
     assert taken(encode_message(most)) == [most]

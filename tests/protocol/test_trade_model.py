@@ -16,8 +16,8 @@ from passby.protocol.entry_types import EntryType, Receipted
 from passby.protocol.errors import RemoteError
 from passby.protocol.handover_secret import secret_hash
 from passby.protocol.trade import TAKER, Trade, TradeState, fold
-from passby.protocol.trade_parties import call_off_tag
-from passby.protocol.trade_turns import Step, cancel_names, release_causes, turns, ways_back
+from passby.protocol.trade_model import call_off_tag
+from passby.protocol.trade_turns import Step, call_off_steps, cancel_names, release_causes, turns
 
 # Where each lot's goods go: one giver, two givers, a carrier, two givers with one carrier,
 # two carriers in a row.
@@ -69,7 +69,7 @@ class Node:
             if dice.random() < likely * eagerness and self.write(trade, step):
                 return True
         if dice.random() < CALLS_OFF:
-            for step in ways_back(trade, self.party.public, self.date()):
+            for step in call_off_steps(trade, self.party.public, self.date()):
                 tag = call_off_tag(trade.id, self.party.public)
                 if self.write(trade, step, (tag,)):
                     self.called_off = True

@@ -13,8 +13,13 @@ from ipaddress import ip_address
 
 import trio
 
-from passby.node.features.discovery.port_mapping import give_back, open_by_nat_pmp, open_port
-from passby.node.network.port_mapping_state import AskedBy, NotOpened, OpenedPort, WantedPort
+from passby.node.features.discovery.port_mapping import close_port, open_by_nat_pmp, open_port
+from passby.node.network.port_mapping_state import (
+    MappingProtocol,
+    NotOpened,
+    OpenedPort,
+    WantedPort,
+)
 from passby.node.network.routing_table import router_v4, router_v6
 from passby.node.network.subnets import Address
 
@@ -32,15 +37,15 @@ async def main() -> None:
 
     own, other = ip_address("192.168.1.2"), ip_address("192.168.1.3")
     said = {}
-    for way in AskedBy:
-        if way is AskedBy.NAT_PMP:
+    for way in MappingProtocol:
+        if way is MappingProtocol.NAT_PMP:
             one, two = [await open_by_nat_pmp(wanted(ip), 4411) for ip in (own, other)]
         else:
             one, two = [await open_port(wanted(ip), NONCE, 4411, way) for ip in (own, other)]
         said[way] = [_shown(one), _shown(two)]
         for opened in (one, two):
             assert isinstance(opened, OpenedPort)
-            await give_back(opened, NONCE)
+            await close_port(opened, NONCE)
     print(json.dumps(said))
 
 

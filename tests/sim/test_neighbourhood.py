@@ -11,7 +11,7 @@ import trio
 
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
-from passby.node.lab.simulate.node_cluster import Village, simulate
+from passby.node.lab.simulate.node_cluster import SimulatedCluster, simulate
 from passby.protocol.errors import RefusedError
 
 SIZE = 20
@@ -30,10 +30,12 @@ class Diary:
         self.lines += 1
 
 
-async def storm(seed: int, dice: random.Random, diary: Diary) -> tuple[Village, set[bytes]]:
+async def storm(
+    seed: int, dice: random.Random, diary: Diary
+) -> tuple[SimulatedCluster, set[bytes]]:
     """Offers in bad weather, a partition, a crash; return when all have calmed down."""
     world = MemoryWorld(seed, STORM, diary)
-    village = Village(world, dice, SIZE)
+    village = SimulatedCluster(world, dice, SIZE)
     acknowledged: set[bytes] = set()
 
     async def chatter(rounds: int) -> None:
@@ -65,10 +67,10 @@ async def storm(seed: int, dice: random.Random, diary: Diary) -> tuple[Village, 
 
 
 @cache  # both tests look at one run
-def play(seed: int) -> tuple[Village, set[bytes], Diary]:
+def play(seed: int) -> tuple[SimulatedCluster, set[bytes], Diary]:
     diary = Diary()
 
-    async def story(dice: random.Random) -> tuple[Village, set[bytes]]:
+    async def story(dice: random.Random) -> tuple[SimulatedCluster, set[bytes]]:
         return await storm(seed, dice, diary)
 
     village, acknowledged = simulate(seed, story)
@@ -101,7 +103,7 @@ def test_the_same_seed_gives_the_same_trace() -> None:
 
 def test_a_node_whose_clock_is_hours_off_signs_nothing_until_its_owner_says_so() -> None:
     async def story(dice: random.Random) -> None:
-        village = Village(MemoryWorld(3), dice, 4)
+        village = SimulatedCluster(MemoryWorld(3), dice, 4)
         village.villagers[3].skew_ms = 3 * 3_600_000
         late = village.villagers[3]
         async with trio.open_nursery() as nursery:

@@ -13,7 +13,7 @@ import trio
 from passby.ledger.witness_policy import k_of
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
-from passby.node.lab.simulate.node_cluster import Village, Villager, simulate
+from passby.node.lab.simulate.node_cluster import SimulatedCluster, SimulatedNode, simulate
 from passby.protocol.errors import LocalError
 from passby.protocol.trade import TradeState
 
@@ -23,7 +23,7 @@ BAD_DAY = NetworkFaults(delay_s=(0.005, 0.3), loss=0.1, duplication=0.05, stream
 SEEDS = range(14, 20)
 
 
-async def sell(seller: Villager, buyer: Villager, lot: bytes) -> bytes:
+async def sell(seller: SimulatedNode, buyer: SimulatedNode, lot: bytes) -> bytes:
     """Let the buyer take all of a lot, and the seller accept; return the trade."""
     trade = await buyer.participant.desk.propose(lot, None, respond_within_s=600)
     with trio.fail_after(60):
@@ -38,7 +38,7 @@ async def two_histories(seed: int, dice: random.Random) -> list[bool]:
     """Sell one lot in two histories, while witnesses come and go; tell which buyer confirmed."""
     world = MemoryWorld(seed, BAD_DAY)
     count = dice.randrange(3, 6)
-    village = Village(world, dice, 4 + count)
+    village = SimulatedCluster(world, dice, 4 + count)
     liar, again, one, other = village.villagers[:4]
     witnesses = village.villagers[4:]
 

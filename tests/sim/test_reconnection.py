@@ -13,7 +13,7 @@ import trio.testing
 from passby.node.clock import virtual_clock
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
-from passby.node.network.address_updates import NewsExchange
+from passby.node.network.address_updates import AddressUpdates
 from passby.node.network.interface import PeerConnected
 from passby.node.network.known_peers import PastNeighbours
 from passby.node.network.reachability import Reachability
@@ -46,7 +46,7 @@ class Person:
         network, clock = self.network, virtual_clock(T0)
         own = network.addresses
         reach = Reachability(network)
-        news = NewsExchange(
+        news = AddressUpdates(
             network, self.past, own, lambda: self.key if self.tells else None, clock
         )
         self.reconnector = Reconnector(

@@ -18,7 +18,7 @@ from pathlib import Path
 import trio
 from tests.soak.town import RealTown
 
-from passby.node.lab.simulate.random_trading import Play
+from passby.node.lab.simulate.random_trading import RandomRun
 from passby.node.lab.simulate.random_user import NAMES
 
 
@@ -40,12 +40,16 @@ def main() -> int:
     return bool(play.found)
 
 
-async def live(folder: Path, seed: int, people: int, goes_on: Callable[[Play], bool]) -> Play:
+async def live(
+    folder: Path, seed: int, people: int, goes_on: Callable[[RandomRun], bool]
+) -> RandomRun:
     """Play while `goes_on`, then have all come to its end."""
     town = RealTown(folder, NAMES[:people])
     try:
         await town.move_in()
-        play = Play(town, lambda text: print(f"{time.strftime('%H:%M:%S')} {text}", flush=True))
+        play = RandomRun(
+            town, lambda text: print(f"{time.strftime('%H:%M:%S')} {text}", flush=True)
+        )
         await play.at_random(random.Random(seed), lambda: goes_on(play))
         print(f"the longest that all took to agree: {town.slowest_s:.1f} s")
         return play

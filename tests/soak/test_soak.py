@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from tests.soak.town import RealTown
 
-from passby.node.lab.simulate.random_trading import Move, Play
+from passby.node.lab.simulate.random_trading import Move, RandomRun
 
 pytestmark = pytest.mark.e2e
 
@@ -39,7 +39,7 @@ async def test_people_on_real_nodes_agree_after_each_step_whoever_is_killed(
     town = RealTown(tmp_path, ("Ann", "Ben", "Cyd"))
     try:
         await town.move_in()
-        play = Play(town)
+        play = RandomRun(town)
         await play.again([Move(*said.split(": "), draw=DRAW, pause=True) for said in LOAN])
     finally:
         town.close()

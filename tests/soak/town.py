@@ -12,7 +12,7 @@ import trio
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.clock import machine_clock
-from passby.node.lab.demo.local_cluster import Household, free_ports
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports
 from passby.node.lab.simulate.random_user import THINGS, RandomPerson
 
 CELL = cell_text(cell_at(52.375, 4.884))
@@ -35,7 +35,7 @@ class RealTown:
         with self._clock.open("r+b") as file:
             self._ahead = memoryview(mmap.mmap(file.fileno(), 8)).cast("q")
         self.homes = {
-            name: Household(folder / name, name, CELL, port, machine_clock())
+            name: LocalNode(folder / name, name, CELL, port, machine_clock())
             for name, port in zip(names, free_ports(len(names)), strict=True)
         }
         share = len(THINGS) // len(names)
@@ -58,7 +58,7 @@ class RealTown:
             for other in homes[:number]:
                 home.post("/v1/join", {"address": other.get("/v1/invite")["link"]})
 
-    def _start(self, home: Household) -> None:
+    def _start(self, home: LocalNode) -> None:
         home.start("tests.mixed_versions.turned_node", str(self._clock))
 
     def is_up(self, name: str) -> bool:
@@ -99,7 +99,7 @@ class RealTown:
             home.stop()
 
 
-def _asking(home: Household) -> Callable[[str, str, Mapping[str, Any]], Awaitable[Any]]:
+def _asking(home: LocalNode) -> Callable[[str, str, Mapping[str, Any]], Awaitable[Any]]:
     async def ask(method: str, path: str, said: Mapping[str, Any]) -> Any:
         return home.get(path, **said) if method == "GET" else home.post(path, dict(said))
 

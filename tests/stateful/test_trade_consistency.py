@@ -30,10 +30,10 @@ from trio.testing import MockClock
 from passby.geo.cells import cell_at, cell_text
 from passby.node.clock import virtual_clock
 from passby.node.home.initialize import create_home
-from passby.node.lab.simulate.invariants import OPEN, SeenMarket, disagreements
+from passby.node.lab.simulate.invariants import OPEN, UserSnapshot, disagreements
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
-from passby.node.lab.simulate.node_cluster import EPOCH_MS, at_once, simulate
+from passby.node.lab.simulate.node_cluster import EPOCH_MS, deterministic_patches, simulate
 from passby.node.lab.simulate.random_trading import VirtualHome
 from passby.protocol.errors import Exit, LocalError
 
@@ -72,13 +72,13 @@ class Device(VirtualHome):
         found: list[dict[str, Any]] = (await self.ask("GET", "/v1/trades", {}))["trades"]
         return [trade for trade in found if trade["role"] != "observer"]
 
-    async def sees(self, now_ms: int) -> SeenMarket:
+    async def sees(self, now_ms: int) -> UserSnapshot:
         """Return what the judge compares; this device answers for its own offers alone."""
         own = await self.ask("GET", "/v1/book", {"own": 1, "limit": 200})
         near = (await self.ask("GET", "/v1/book", {"own": 0, "limit": 200}))["lots"]
         mine = [lot for lot in own["lots"] if lot["author"] == self.author]
         paused = own["paused"]
-        return SeenMarket(
+        return UserSnapshot(
             self.author, now_ms, await self.trades(), mine, paused, [*near, *own["lots"]]
         )
 
@@ -325,7 +325,7 @@ class Street:
 
 async def play(seed: int, dice: random.Random, folder: Path, rounds: int = ROUNDS) -> None:
     async with trio.open_nursery() as nursery:
-        with at_once(dice):
+        with deterministic_patches(dice):
             street = Street(seed, dice, nursery, folder)
             try:
                 await street.move_in()

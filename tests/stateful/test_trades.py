@@ -47,7 +47,7 @@ from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.storage.chains import Chains
 from passby.node.storage.writer_thread import InlineStorage
 from passby.node.trade import handover as codes_module
-from passby.node.trade.quotes import Quotes
+from passby.node.trade.price_negotiation import Quotes
 from passby.node.trade.trade_service import TradeService
 from passby.node.trade.waitlist import WaitingList
 from passby.node.trust.device_identity import Identity
@@ -55,7 +55,7 @@ from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.trade import TAKER, Trade, TradeState
-from passby.protocol.trade_parties import custody_of
+from passby.protocol.trade_model import custody_of
 from passby.protocol.trade_turns import Step, turns
 
 T = TypeVar("T")

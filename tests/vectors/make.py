@@ -34,7 +34,12 @@ from passby.ledger.fraud_proof import (
     verify_proof,
 )
 from passby.ledger.verdicts import ChainRule
-from passby.node.features.audit.proof_bundle import About, Bundle, check_bundle, encode_bundle
+from passby.node.features.audit.proof_bundle import (
+    Bundle,
+    BundleSubject,
+    check_bundle,
+    encode_bundle,
+)
 from passby.protocol.codec import encode, encode_uvarint
 from passby.protocol.entry import (
     PREFIX,
@@ -48,7 +53,7 @@ from passby.protocol.entry import (
 )
 from passby.protocol.entry_types import EntryType
 from passby.protocol.gossip_topics import topic_for
-from passby.protocol.gossip_validation import Accept, Ignore, Reject, judge
+from passby.protocol.gossip_validation import Accept, Ignore, Reject, validate_gossip
 from passby.protocol.handover_secret import code_from, secret_hash, stretch
 from passby.protocol.keys import (
     Certificate,
@@ -80,15 +85,15 @@ from passby.protocol.root_statements import (
     ForkResolution,
     Opening,
     Revocation,
-    counted_heal,
-    counted_seal,
+    effective_fork_resolution,
+    effective_revocation,
 )
 from passby.protocol.sealed_box import BoxKey, seal
 from passby.protocol.stock_accounting import StockRule
 from passby.protocol.sync_messages import (
     Ask,
     Awaits,
-    Copy,
+    EntryCopy,
     Frame,
     Hops,
     Payloads,
@@ -163,7 +168,7 @@ def frames() -> list[Json]:
         ),
         (Ask(tuple(ids)), {"kind": "ASK", "ids": [each.hex() for each in ids]}),
         (
-            Payloads((Copy(ids[0], signature, salt + payload), Copy(ids[1]))),
+            Payloads((EntryCopy(ids[0], signature, salt + payload), EntryCopy(ids[1]))),
             {
                 "kind": "PAYLOAD",
                 "answers": [
@@ -205,8 +210,8 @@ def statements() -> Json:
     }
     made: list[Json] = []
     for name, members in sets.items():
-        seal = counted_seal(members, root.public, device)
-        heal = counted_heal(members, root.public, device)
+        seal = effective_revocation(members, root.public, device)
+        heal = effective_fork_resolution(members, root.public, device)
         made.append(
             {
                 "name": name,
@@ -470,7 +475,7 @@ def refused() -> list[Json]:
 
 def _judged(name: str, data: bytes, topic: str, now_ms: int) -> Json:
     said: str
-    match judge(data, topic, now_ms):
+    match validate_gossip(data, topic, now_ms):
         case Accept():
             said = "accept"
         case Ignore():
@@ -696,13 +701,13 @@ def bundles() -> list[Json]:
     run = tuple(map(Record, stripped(carl.chain)))
     made: list[Json] = []
     for name, shown in (("signed one by one", runs), ("a run", (run,))):
-        data = encode_bundle(Bundle(About.LOT, offer.id, shown))
+        data = encode_bundle(Bundle(BundleSubject.LOT, offer.id, shown))
         checked = check_bundle(data, T0)
         made.append(
             {
                 "name": name,
                 "bundle": data.hex(),
-                "about": int(About.LOT),
+                "about": int(BundleSubject.LOT),
                 "subject": offer.id.hex(),
                 "entries": [record.entry.id.hex() for run in shown for record in run],
                 "remaining": checked.lots[0].remaining,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from passby.protocol.picture import (
-    PictureAsked,
+    PictureRequest,
     PictureSize,
     encode_answer,
     encode_picture_asked,
@@ -34,7 +34,7 @@ def pictures() -> dict[str, object]:
         "large": LARGE.hex(),
         "hash": picture.hex(),
         "asked": [
-            encode_picture_asked(PictureAsked(picture, size, hops)).hex()
+            encode_picture_asked(PictureRequest(picture, size, hops)).hex()
             for hops, size in enumerate(PictureSize)
         ],
         "answers": [encode_answer(SMALL, LARGE).hex(), encode_answer(LARGE, SMALL).hex()],

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.ledger.owners import Owner, give, hand_over
 
 from passby.ledger.item_provenance import SerialTree, serial_leaf, title_lies
-from passby.protocol.item_events import Happened, encode_steps
+from passby.protocol.item_events import ItemEventKind, encode_steps
 from passby.protocol.keys import SigningKey
 from passby.protocol.product_description import Product, short_code
 
@@ -14,7 +14,7 @@ def things() -> dict[str, object]:
     """Return a bottle of which half is handed on, its history, and somebody who sells twice."""
     ann, ben, cem = (Owner(name) for name in ("ann", "ben", "cem"))
     bottle = ann.register(946)
-    ann.happened(bottle, Happened.OPENED)
+    ann.happened(bottle, ItemEventKind.OPENED)
     half = give(ann, ben, bottle, 473)
     thing = ben.publish(half)
     sold = cem.publish(cem.register(1))

@@ -7,14 +7,14 @@ from ipaddress import ip_address
 from passby.protocol.codec import Value, encode
 from passby.protocol.discovery_messages import (
     RECORD_PREFIX,
-    AddressNews,
+    AddressUpdate,
+    DhtRequest,
+    DhtResponse,
     PeerRecord,
-    PeersAsked,
+    PeersRequest,
     ReachStatus,
     SeenAddress,
-    TableAsked,
     TableKind,
-    TableTold,
     cell_key,
     encode_address_news,
     encode_peers_asked,
@@ -46,7 +46,7 @@ def whereabouts() -> dict[str, object]:
     """Return one message of each kind, a key of the table with a distance, and what is none."""
     key = cell_key(NETWORK, CELL, T0)
     record = PeerRecord.issue(CAT, AT_CAT, T0)
-    news = AddressNews("192.0.2.7", (AT_CAT,), (record,), (ANN,))
+    news = AddressUpdate("192.0.2.7", (AT_CAT,), (record,), (ANN,))
 
     def signed(*inside: Value) -> str:
         message = RECORD_PREFIX + encode(list(inside))
@@ -55,15 +55,15 @@ def whereabouts() -> dict[str, object]:
     return {
         "addresses": [AT_ANN, AT_BEN],
         "cell": CELL,
-        "peers_asked": encode_peers_asked(PeersAsked(CELL, (AT_ANN,))).hex(),
+        "peers_asked": encode_peers_asked(PeersRequest(CELL, (AT_ANN,))).hex(),
         "peers_told": encode_peers_told((AT_ANN, AT_BEN)).hex(),
         "network": NETWORK.hex(),
         "at_ms": T0,
         "key": key.hex(),
         "peer": ANN,
         "distance": table_distance(ANN, key).to_bytes(32, "big").hex(),
-        "table_asked": encode_table_asked(TableAsked(TableKind.PROVIDE, key, (AT_ANN,))).hex(),
-        "table_told": encode_table_told(TableTold((AT_ANN,), (AT_BEN,))).hex(),
+        "table_asked": encode_table_asked(DhtRequest(TableKind.PROVIDE, key, (AT_ANN,))).hex(),
+        "table_told": encode_table_told(DhtResponse((AT_ANN,), (AT_BEN,))).hex(),
         "author": AUTHOR.public.hex(),
         "asker": BEN,
         "nonce": NETWORK.hex(),

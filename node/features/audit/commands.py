@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from passby.ledger.audit_chain import Report
     from passby.ledger.reader_sqlite import SqliteReader
     from passby.ledger.witness_policy import Policy
-    from passby.node.features.audit.diagram_selection import Traced
+    from passby.node.features.audit.diagram_selection import DiagramSelection
     from passby.protocol.entry import Record
 
 AUDIT_SHARE_MIN: Final = 100_000
@@ -183,7 +183,7 @@ def _snapshot(reader: SqliteReader, entry_count: int, *, signatures: bool) -> It
     """
     process_count = min(os.cpu_count() or 1, entry_count // AUDIT_SHARE_MIN)
     if process_count < 2:
-        reader.hold_still()
+        reader.begin_snapshot()
         yield lambda _: None
         return
     from passby.node.features.audit.parallel_replay import audit_processes
@@ -256,7 +256,13 @@ def _count_entries(reader: SqliteReader) -> int | None:
 
 
 def _write_page(
-    path: Path, report: Report, selection: Traced, about: str, now_ms: int, *, bundle: bool = False
+    path: Path,
+    report: Report,
+    selection: DiagramSelection,
+    about: str,
+    now_ms: int,
+    *,
+    bundle: bool = False,
 ) -> None:
     from passby.node.features.audit.html_report import page
 

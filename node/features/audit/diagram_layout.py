@@ -20,10 +20,10 @@ from msgspec import structs
 from passby.ledger.audit_chain import Finding, Severity
 from passby.node.features.audit.diagram_selection import (
     ChainTrace,
+    DiagramSelection,
     DrawnEntry,
     Gap,
     GapKind,
-    Traced,
 )
 from passby.protocol.entry_types import TRADE_TYPES
 
@@ -90,7 +90,7 @@ class DrawnMark(msgspec.Struct, frozen=True):
 class MarkLink(msgspec.Struct, frozen=True):
     """A line in the diagram from the mark `source` to the mark `target` that it references.
 
-    Both are indexes into `Picture.marks`. `grave` is true if the source is part of proven
+    Both are indexes into `DiagramLayout.marks`. `grave` is true if the source is part of proven
     misbehaviour.
     """
 
@@ -116,7 +116,7 @@ class Strip(msgspec.Struct, frozen=True):
     ticks: tuple[Tick, ...]
 
 
-class Picture(msgspec.Struct, frozen=True):
+class DiagramLayout(msgspec.Struct, frozen=True):
     """The complete layout of the audit diagram. `collapsed` counts the entries inside runs."""
 
     traces: tuple[ChainTrace, ...]
@@ -128,7 +128,7 @@ class Picture(msgspec.Struct, frozen=True):
     """Number of links left out because of PICTURE_LINKS_MAX."""
 
 
-def lay_out(traced: Traced) -> Picture:
+def lay_out(traced: DiagramSelection) -> DiagramLayout:
     """Compute the diagram layout for the selected chains. The result is deterministic."""
     findings = _FindingIndex(traced)
     marks_per_lane = PICTURE_MARKS_MAX // max(1, len(traced.traces))
@@ -150,7 +150,7 @@ def lay_out(traced: Traced) -> Picture:
         for index in order
     )
     links, unlinked = _links(drafts, mark_of_entry, sorted_index, marks, traced.findings)
-    return Picture(
+    return DiagramLayout(
         traced.traces,
         marks,
         links,
@@ -166,7 +166,7 @@ def lay_out(traced: Traced) -> Picture:
 class _FindingIndex:
     """Index of the 1-based numbers of audit findings, by entry and by position in a chain."""
 
-    def __init__(self, traced: Traced) -> None:
+    def __init__(self, traced: DiagramSelection) -> None:
         self._by_id: dict[bytes, list[int]] = {}
         self._by_position: dict[tuple[bytes, int], list[int]] = {}
         for number, finding in enumerate(traced.findings, 1):

@@ -16,8 +16,8 @@ from typing import Final
 
 import msgspec
 
-from passby.ledger.audit_chain import Finding, Report, RootWord, Severity
-from passby.ledger.lot_views import said_in
+from passby.ledger.audit_chain import DeviceStatusSummary, Finding, Report, Severity
+from passby.ledger.open_lots import said_in
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.verdicts import Head
 from passby.node.features.audit.proof_bundle import Bundle
@@ -82,10 +82,10 @@ class ChainTrace(msgspec.Struct, frozen=True):
     gaps: tuple[Gap, ...] = ()
     strays: tuple[DrawnEntry, ...] = ()
     name: str = ""
-    word: RootWord | None = None
+    word: DeviceStatusSummary | None = None
 
 
-class Traced(msgspec.Struct, frozen=True):
+class DiagramSelection(msgspec.Struct, frozen=True):
     """The chains selected for the audit diagram. `undrawn` counts those left out."""
 
     traces: tuple[ChainTrace, ...]
@@ -98,7 +98,7 @@ def trace_store(
     source: SqliteReader,
     report: Report,
     trusted: Callable[[bytes], Iterable[tuple[int, int]]] = lambda _: (),
-) -> Traced:
+) -> DiagramSelection:
     """Select the chains and entries to draw for an audit of the local ledger.
 
     Args:
@@ -130,10 +130,10 @@ def trace_store(
         if not rank.get(author):
             # For a proven cheater (rank 0) or an unranked author, draw the trading partners next.
             queue.extendleft(reversed(_partners(source, trace, set(authors))))
-    return Traced(tuple(chosen.values()), len(authors) - len(chosen), findings)
+    return DiagramSelection(tuple(chosen.values()), len(authors) - len(chosen), findings)
 
 
-def trace_bundle(bundle: Bundle, report: Report) -> Traced:
+def trace_bundle(bundle: Bundle, report: Report) -> DiagramSelection:
     """Select the chains and entries to draw for an audit of a proof bundle.
 
     A bundle contains only parts of chains, so its gaps are not shown as missing entries.
@@ -173,7 +173,7 @@ def trace_bundle(bundle: Bundle, report: Report) -> Traced:
                 _display_name(chain[0] if chain else None),
             )
         )
-    return Traced(tuple(traces), len(authors) - len(traces), findings)
+    return DiagramSelection(tuple(traces), len(authors) - len(traces), findings)
 
 
 def graver_first(findings: Iterable[Finding]) -> tuple[Finding, ...]:
@@ -204,7 +204,7 @@ def _mentioned_seqs(source: SqliteReader, findings: Sequence[Finding]) -> dict[b
 def _severity_ranks(
     findings: Sequence[Finding],
     mentioned_seqs: Mapping[bytes, set[int]],
-    root_status: Mapping[bytes, RootWord],
+    root_status: Mapping[bytes, DeviceStatusSummary],
 ) -> Iterator[tuple[bytes, int]]:
     """Yield (author, rank) pairs such that each author's last pair is its most severe (lowest)."""
     for author in (*mentioned_seqs, *root_status):
@@ -243,7 +243,7 @@ def _trace_chain(
     author: bytes,
     head: Head | None,
     mentioned_seqs: set[int],
-    root_status: Mapping[bytes, RootWord],
+    root_status: Mapping[bytes, DeviceStatusSummary],
     trusted: Callable[[bytes], Iterable[tuple[int, int]]],
 ) -> ChainTrace:
     head_seq = head.seq if head is not None else 0

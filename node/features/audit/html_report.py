@@ -17,13 +17,13 @@ from passby.node.cli.framework import clean
 from passby.node.features.audit import findings_text
 from passby.node.features.audit.diagram_layout import (
     COLUMNS,
+    DiagramLayout,
     DrawnMark,
     DrawnMarkKind,
-    Picture,
     Strip,
     lay_out,
 )
-from passby.node.features.audit.diagram_selection import ChainTrace, GapKind, Traced
+from passby.node.features.audit.diagram_selection import ChainTrace, DiagramSelection, GapKind
 from passby.node.features.audit.report_templates import template
 from passby.protocol.entry_types import EntryType
 
@@ -68,7 +68,9 @@ _GAP_SYMBOLS: Final = {
 """Maps each kind of gap to its symbol in the diagram and its text in the legend."""
 
 
-def page(report: Report, traced: Traced, *, about: str, now_ms: int, bundle: bool = False) -> str:
+def page(
+    report: Report, traced: DiagramSelection, *, about: str, now_ms: int, bundle: bool = False
+) -> str:
     """Render the complete HTML report of an audit. The output is deterministic.
 
     `about` describes what was audited. If `bundle` is true, the report notes that a proof bundle
@@ -120,7 +122,7 @@ def _chain_remarks(trace: ChainTrace, status_notes: list[str]) -> str:
     return "; ".join([*status_notes, *gaps, *strays])
 
 
-def _legend(picture: Picture) -> Iterator[tuple[str, str, str]]:
+def _legend(picture: DiagramLayout) -> Iterator[tuple[str, str, str]]:
     """Yield (symbol, CSS class, description) for each kind of mark that the diagram uses."""
     types = {mark.point.type for mark in picture.marks if mark.point is not None}
     kinds, gaps = (
@@ -177,7 +179,7 @@ def compact(number: int) -> str:
     return str(number)
 
 
-def words_of(picture: Picture, mark: DrawnMark) -> str:
+def words_of(picture: DiagramLayout, mark: DrawnMark) -> str:
     """Return a one-line text description of a mark in the diagram."""
     author_label = called(picture.traces[mark.lane])
     seq_range = f"#{mark.from_seq}" if mark.count == 1 else f"#{mark.from_seq} to #{mark.to_seq}"
@@ -200,7 +202,7 @@ def words_of(picture: Picture, mark: DrawnMark) -> str:
 class Drawing:
     """Renders the strips of an audit diagram as SVG."""
 
-    def __init__(self, picture: Picture, findings: tuple[Finding, ...]) -> None:
+    def __init__(self, picture: DiagramLayout, findings: tuple[Finding, ...]) -> None:
         self._picture = picture
         self._findings = findings
 

@@ -13,8 +13,8 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE, writing
 from passby.node.cli.framework import CommandGroup, Session, clean, command
-from passby.node.cli.options import change, limit_option
-from passby.node.home.atomic_files import whole_file
+from passby.node.cli.option_parsers import change, limit_option
+from passby.node.home.atomic_files import atomic_output
 from passby.protocol.errors import ConfigError, Exit, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -153,7 +153,7 @@ def ledger_export(session: Session, *, target: Path | None) -> None:
             click.echo(line)
         return
     count = 0
-    with writing(target), whole_file(target) as file:
+    with writing(target), atomic_output(target) as file:
         for line in session.client.lines("/v1/ledger/export"):
             file.write(line.encode() + b"\n")
             count += 1
@@ -252,7 +252,13 @@ def _parse_days(text: str | None) -> int | None:
 def _prune_stopped_node(session: Session, keep_days: int | None, *, dry: bool) -> dict[str, Any]:
     from passby.ledger.store_sqlite import SqliteStore
     from passby.node.home.follow_list import FollowedAuthors
-    from passby.node.storage.prune import DAY_MS, bound, checked_keep_ms, plain_freed, prune_alone
+    from passby.node.storage.prune import (
+        DAY_MS,
+        checked_keep_ms,
+        open_trade_parties,
+        plain_freed,
+        prune_alone,
+    )
     from passby.node.storage.upgrade import Upgrade
     from passby.node.trust.display_names import held_name
     from passby.node.trust.policy_file import PolicyFile
@@ -273,7 +279,7 @@ def _prune_stopped_node(session: Session, keep_days: int | None, *, dry: bool) -
         }
         exempt_authors = (
             own_devices
-            | bound(store, own_devices, now_ms)
+            | open_trade_parties(store, own_devices, now_ms)
             | set(FollowedAuthors(home.followed_path).authors())
         )
         freed = prune_alone(store, exempt_authors, policy, before_ms, now_ms, dry=dry)

@@ -68,7 +68,7 @@ class AuditProcesses:
         with closing(SqliteReader.open(self._path)) as monitor:
             for _ in range(AUDIT_HOLDS_MAX):
                 version = monitor.version()
-                reader.hold_still()
+                reader.begin_snapshot()
                 try:
                     for pipe in self._pipes:
                         pipe.send(None)
@@ -78,8 +78,8 @@ class AuditProcesses:
                     return False
                 if monitor.version() == version:
                     return True
-                reader.let_go()
-        reader.hold_still()
+                reader.end_snapshot()
+        reader.begin_snapshot()
         return False
 
 
@@ -142,8 +142,8 @@ def _worker_main(pipe: _Pipe, path: Path) -> None:
             request = pipe.recv()
             if request is None:
                 if has_snapshot:
-                    reader.let_go()
-                reader.hold_still()
+                    reader.end_snapshot()
+                reader.begin_snapshot()
                 has_snapshot = True
                 pipe.send(None)
                 continue

@@ -71,7 +71,7 @@ _RUN_BYTES_MIN: Final = SIGNATURE_BYTES + 2
 """Lower bound on the size of a run in bytes, used to reject impossible run counts early."""
 
 
-class About(IntEnum):
+class BundleSubject(IntEnum):
     """Kind of a proof bundle's subject, which is an author's key for AUTHOR and otherwise an id."""
 
     ENTRY = 1
@@ -86,13 +86,13 @@ class Bundle(msgspec.Struct, frozen=True):
     `runs` are sorted by author and seq, and do not overlap. `proofs` are misbehaviour proofs.
     """
 
-    about: About
+    about: BundleSubject
     subject: bytes
     runs: tuple[tuple[Record, ...], ...]
     proofs: tuple[Proof, ...] = ()
 
 
-class Checked(msgspec.Struct, frozen=True):
+class VerifiedBundle(msgspec.Struct, frozen=True):
     """Result of verifying a proof bundle: its content is authentic, and `report` has the findings.
 
     `proven` has the verified misbehaviour proofs. `lots` has the final stock of each offer whose
@@ -159,7 +159,7 @@ def decode_bundle(data: bytes) -> Bundle:
         raise RemoteError(Code.MALFORMED, "a bundle that is torn or was changed")
     offset = len(MAGIC) + 1
     try:
-        about = About(content[offset - 1])
+        about = BundleSubject(content[offset - 1])
     except (IndexError, ValueError):
         raise RemoteError(Code.MALFORMED, "a bundle about nothing known") from None
     subject, offset = read_bytes(content, offset, HASH_BYTES)
@@ -212,7 +212,7 @@ def _parse_record(raw: bytes, salted_payload: bytes) -> Record:
 # --- verification ------------------------------------------------------------------------
 
 
-def check_bundle(data: bytes, now_ms: int) -> Checked:
+def check_bundle(data: bytes, now_ms: int) -> VerifiedBundle:
     """Parse and verify a proof bundle, without using the network or a database.
 
     Missing entries and proven misbehaviour are listed in the result's report.
@@ -236,7 +236,7 @@ def check_bundle(data: bytes, now_ms: int) -> Checked:
     _check_subject(bundle, entries, proven)
     lots = _check_chains(bundle, entries, report)
     state = _check_trades(bundle, entries, proven, report, now_ms)
-    return Checked(bundle, report, proven, lots, state)
+    return VerifiedBundle(bundle, report, proven, lots, state)
 
 
 def _check_runs(runs: Iterable[Sequence[Record]], report: Report) -> dict[bytes, Entry]:
@@ -284,13 +284,13 @@ def _payload_matches_facts(payload: bytes, entry: Entry) -> bool:
 def _check_subject(bundle: Bundle, entries: dict[bytes, Entry], proven: Iterable[Verified]) -> None:
     entry = entries.get(bundle.subject)
     match bundle.about:
-        case About.ENTRY:
+        case BundleSubject.ENTRY:
             has_subject = entry is not None
-        case About.LOT:
+        case BundleSubject.LOT:
             has_subject = entry is not None and entry.body.type == EntryType.OFFER
-        case About.TRADE:
+        case BundleSubject.TRADE:
             has_subject = entry is not None and entry.body.type == EntryType.PROPOSE
-        case About.AUTHOR:
+        case BundleSubject.AUTHOR:
             has_subject = any(verified.author == bundle.subject for verified in proven)
         case _:
             assert_never(bundle.about)
@@ -326,7 +326,7 @@ def _check_stock(bundle: Bundle, chain: dict[int, Entry], report: Report) -> lis
             # An offer cannot be checked unless the bundle has its changes from the start.
             continue
         if lot is not None and previous > lot.last_seq and previous not in chain:
-            if bundle.about is About.LOT and lot.lot_id == bundle.subject:
+            if bundle.about is BundleSubject.LOT and lot.lot_id == bundle.subject:
                 text = f"the lot's entries before {entry.seq} are not all there"
                 report.missing += 1
                 report.add(Finding(Severity.INCOMPLETE, text, entry.author, (previous,)))
@@ -360,7 +360,7 @@ def _check_trades(
     for propose in entries.values():
         if propose.body.type != EntryType.PROPOSE:
             continue
-        is_subject = bundle.about is About.TRADE and propose.id == bundle.subject
+        is_subject = bundle.about is BundleSubject.TRADE and propose.id == bundle.subject
         related = [*by_first_ref.get(propose.id, ())]
         for lot in propose.body.refs:
             related += [entries[lot]] if lot in entries else []
@@ -386,7 +386,7 @@ def _check_trades(
 # Building a bundle from the local ledger.
 
 
-def gather(reader: SqliteReader, about: About, subject: bytes) -> Bundle:
+def gather(reader: SqliteReader, about: BundleSubject, subject: bytes) -> Bundle:
     """Build a proof bundle about `subject` from the local ledger.
 
     Includes the genesis entry of each chain involved, if it is stored, and the misbehaviour proofs
@@ -399,15 +399,15 @@ def gather(reader: SqliteReader, about: About, subject: bytes) -> Bundle:
     wanted: dict[bytes, set[int]] = {}
     proofs: list[Proof] = []
     match about:
-        case About.ENTRY:
+        case BundleSubject.ENTRY:
             _include(wanted, _require_entry(reader, subject))
-        case About.LOT:
+        case BundleSubject.LOT:
             for entry in _lot_entries(reader, subject):
                 _include(wanted, entry)
-        case About.TRADE:
+        case BundleSubject.TRADE:
             for entry in _trade_entries(reader, subject):
                 _include(wanted, entry)
-        case About.AUTHOR:
+        case BundleSubject.AUTHOR:
             wanted[subject] = set()
             proofs = _breach_proofs(reader, subject)
         case _:
@@ -417,7 +417,7 @@ def gather(reader: SqliteReader, about: About, subject: bytes) -> Bundle:
         proofs += [
             proof for proof in map(prove_evidence, reader.evidence(author)) if proof is not None
         ]
-    if about is About.AUTHOR and not proofs:
+    if about is BundleSubject.AUTHOR and not proofs:
         raise RefusedError("Nothing is proven against this author.", "passby audit looks for more.")
     runs = [
         run for author in sorted(wanted) for run in _signed_runs(reader, author, wanted[author])

@@ -15,7 +15,7 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.ledger.reader_sqlite import SqliteReader
-    from passby.node.features.audit.proof_bundle import About, Checked
+    from passby.node.features.audit.proof_bundle import BundleSubject, VerifiedBundle
 
 
 @command(
@@ -43,13 +43,13 @@ def proof_command(session: Session, *, identity: str, path: Path, alone: bool, f
     on any computer: `passby audit --bundle FILE`
     """
     from passby.ledger.reader_sqlite import SqliteReader
-    from passby.ledger.schema import faults, open_reader
+    from passby.ledger.schema import open_reader, translate_errors
     from passby.node.features.audit.proof_bundle import encode_bundle, gather
 
     database = session.database()
     connection = open_reader(database)
     try:
-        with faults(database):
+        with translate_errors(database):
             # Read from one snapshot, because a running node may keep writing.
             connection.execute("BEGIN")
         reader = SqliteReader(database, connection)
@@ -99,8 +99,8 @@ def _summary_lines(result: dict[str, Any]) -> list[str]:
 
 def _resolve_subject(
     session: Session, reader: SqliteReader, text: str, *, alone: bool
-) -> tuple[About, bytes]:
-    from passby.node.features.audit.proof_bundle import About
+) -> tuple[BundleSubject, bytes]:
+    from passby.node.features.audit.proof_bundle import BundleSubject
     from passby.protocol.entry_types import EntryType
 
     prefix = session.identity(text)
@@ -111,18 +111,18 @@ def _resolve_subject(
             _("Several ids begin with {text}.", text=text), "Give more digits of it."
         )
     if keys:
-        return About.AUTHOR, keys[0]
+        return BundleSubject.AUTHOR, keys[0]
     if record is None:
         raise RefusedError(
             _("No id here begins with {text}.", text=text), "`passby ledger log` lists ids."
         )
     kind = record.entry.body.type
     if alone or kind not in (EntryType.OFFER, EntryType.PROPOSE):
-        return About.ENTRY, record.entry.id
-    return About.LOT if kind == EntryType.OFFER else About.TRADE, record.entry.id
+        return BundleSubject.ENTRY, record.entry.id
+    return BundleSubject.LOT if kind == EntryType.OFFER else BundleSubject.TRADE, record.entry.id
 
 
-def read_bundle(path: Path) -> Checked:
+def read_bundle(path: Path) -> VerifiedBundle:
     """Read and verify a proof bundle file, without using the network or a database.
 
     Raises:
@@ -147,7 +147,7 @@ def read_bundle(path: Path) -> Checked:
         ) from error
 
 
-def plain(checked: Checked) -> dict[str, Any]:
+def plain(checked: VerifiedBundle) -> dict[str, Any]:
     """Return a verified bundle's subject, trade state, stock and proven misbehaviour as JSON."""
     return {
         "about": checked.bundle.about.name.lower(),
@@ -174,7 +174,7 @@ def plain(checked: Checked) -> dict[str, Any]:
     }
 
 
-def lines(checked: Checked) -> list[str]:
+def lines(checked: VerifiedBundle) -> list[str]:
     """Return text lines that describe a verified bundle's subject and the stock of its offers."""
     about = checked.bundle.about.name.lower()
     state = f", {clean(str(checked.state))}" if checked.state else ""

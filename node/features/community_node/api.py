@@ -136,12 +136,12 @@ class OfferReportsFeature(NodeFeature):
         self._node.chains.on_records(self._notify_of_reports)
 
     def _notify_of_reports(self, records: Sequence[Record]) -> None:
-        from passby.node.features.community_node.offer_reports import is_flag, tell_flag
+        from passby.node.features.community_node.offer_reports import is_flag, notify_flag
 
         for record in filter(is_flag, records):
             is_community_node = self._service.feature(CommunityNodeFeature).is_on
             with use_catalogue(self._language):
-                tell_flag(
+                notify_flag(
                     self._service.notices, self._node, record, serves_street=is_community_node
                 )
 
@@ -152,7 +152,7 @@ class OfferReportsFeature(NodeFeature):
         Without `lot`, lists the open offers that have reports, and all taken-down offers.
         """
         from passby.node.features.community_node.offer_reports import flags_of
-        from passby.node.idle_scheduling import in_pieces
+        from passby.node.idle_scheduling import collect_when_idle
 
         node = self._node
         taken_down = {bytes.fromhex(takedown.lot): takedown for takedown in self._taken_down.all()}
@@ -160,13 +160,13 @@ class OfferReportsFeature(NodeFeature):
             original_ids = [_original_id(self._find_lot(lot))]
         else:
             offers = [offer.id for offer in node.market.offers]
-            records = await in_pieces(map(node.chains.reader.record, offers))
+            records = await collect_when_idle(map(node.chains.reader.record, offers))
             original_ids = list(
                 dict.fromkeys(
                     [*taken_down, *(_original_id(record) for record in records if record)]
                 )
             )
-        flags_by_offer = await in_pieces(
+        flags_by_offer = await collect_when_idle(
             (original_id, flags_of(node, original_id)) for original_id in original_ids
         )
         return {
@@ -185,7 +185,7 @@ class OfferReportsFeature(NodeFeature):
     def _offer_json(
         self, original_id: bytes, flags: list[OfferFlag], takedown: TakenDownOffer | None
     ) -> Json:
-        from passby.ledger.lot_views import said_in
+        from passby.ledger.open_lots import said_in
 
         node = self._node
         record = node.chains.reader.record(original_id)
@@ -235,7 +235,7 @@ class OfferReportsFeature(NodeFeature):
         Raises:
             RefusedError: the offer is the user's own, or `why` is empty and it was not taken down.
         """
-        from passby.ledger.lot_views import said_in
+        from passby.ledger.open_lots import said_in
         from passby.node.features.community_node.offer_reports import TakenDownOffer
 
         record = self._find_lot(lot)

@@ -123,7 +123,7 @@ async def flag(node: Participant, offer: Record, why: FlagReason, text: str) -> 
     if len(own_flags) >= _FLAGS_COUNTED_MAX:
         raise RefusedError("You have changed your mind about this too often.")
     payload = encode_payload(Note(text)) if text else None
-    await node.say([Draft(EntryType.FLAG, (lot,), (int(why),), payload)])
+    await node.append_drafts([Draft(EntryType.FLAG, (lot,), (int(why),), payload)])
 
 
 # --- taken-down offers ---
@@ -212,7 +212,7 @@ class TakenDown:
         for lot in old_hidden - new_hidden:
             if (record := node.chains.reader.record(lot)) is not None:
                 # re-evaluates which of the author's offers are visible
-                market.shun([record.entry.author])
+                market.refresh_blocked([record.entry.author])
 
     async def follow_host(self) -> None:
         """On a guest's node, poll the host's takedown list for ever and apply its changes.
@@ -236,7 +236,9 @@ class TakenDown:
             await trio.sleep(TAKEN_DOWN_LOOK_S)
 
 
-def tell_flag(book: NoticeStore, node: Participant, record: Record, *, serves_street: bool) -> None:
+def notify_flag(
+    book: NoticeStore, node: Participant, record: Record, *, serves_street: bool
+) -> None:
     """Notify the user of a new report about an offer, if it is relevant to them.
 
     It is relevant if the user runs a community node (`serves_street`) or has an open trade for the

@@ -9,7 +9,7 @@ from starlette.responses import Response
 
 from passby.node.features.community_node.api import CommunityNodeFeature, OfferReportsFeature
 from passby.node.web import formatting
-from passby.node.web.lot_view import ThingView
+from passby.node.web.lot_view import ListingCard
 from passby.node.web.request_context import Path, RequestContext, Slots
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -37,7 +37,9 @@ async def step(visit: RequestContext) -> Response:
         case _:
             raise UsageError(_("There is no such page here."))
     return (
-        await _render_page(visit, reach=reach) if reach and reach["mend"] else visit.go("/street")
+        await _render_page(visit, reach=reach)
+        if reach and reach["mend"]
+        else visit.redirect("/street")
     )
 
 
@@ -49,7 +51,7 @@ async def report(visit: RequestContext) -> Response:
         "text": visit.form.get("text", "").strip(),
     }
     await visit.do(visit.node.feature(OfferReportsFeature).flag, **body)
-    return visit.go(f"/thing/{visit.part('id')}")
+    return visit.redirect(f"/thing/{visit.part('id')}")
 
 
 def reasons() -> dict[str, str]:
@@ -71,7 +73,7 @@ async def _warnings_slot(visit: RequestContext, lot: dict[str, Any]) -> Markup:
     return visit.piece("warnings", flags=flags, reasons=reasons())
 
 
-async def _report_form_slot(visit: RequestContext, thing: ThingView) -> Markup:
+async def _report_form_slot(visit: RequestContext, thing: ListingCard) -> Markup:
     """Render the form for reporting an offer. Requests get no form."""
     if thing.is_wanted:
         return Markup()

@@ -26,10 +26,10 @@ class DataExportFeature(NodeFeature):
         import msgspec
         from starlette.responses import StreamingResponse
 
-        from passby.node.features.data_export.records import EverythingApi
+        from passby.node.features.data_export.records import ExportRecords
 
         async def lines() -> AsyncIterator[bytes]:
-            async for kind, record in EverythingApi(self._node).records():
+            async for kind, record in ExportRecords(self._node).records():
                 yield msgspec.json.encode({"kind": kind, "record": record}) + b"\n"
 
         return StreamingResponse(lines(), media_type="application/x-ndjson")

@@ -36,13 +36,13 @@ from passby.node.features.data_export.record_text import (
     COLUMNS,
     KINDS,
     CopyEntry,
-    CopyWords,
+    ExportFormatter,
     pictures_of,
 )
 from passby.node.features.data_export.trade_receipt import receipt
 from passby.node.home.atomic_files import place_to_write
+from passby.node.parsing.csv_escaping import cell, text_cell
 from passby.node.parsing.lot_row import photo_name
-from passby.node.parsing.spreadsheet import cell, text_cell
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -80,9 +80,9 @@ def write_everything(session: Session, target: Path | None) -> None:
         )
     user_name = session.get("/v1/id")["name"]
     describe_event = next(command_hooks("everything"), lambda event, _unit: str(event["kind"]))
-    formatter = CopyWords(zone=local_zone(), event=describe_event, now_ms=formatting.now_ms())
+    formatter = ExportFormatter(zone=local_zone(), event=describe_event, now_ms=formatting.now_ms())
     with writing(path), _staging_dir(path) as folder:
-        with CopyFiles(folder, formatter, user_name, formatting.now_ms()) as files:
+        with ExportWriter(folder, formatter, user_name, formatting.now_ms()) as files:
             for line in session.client.lines("/v1/everything"):
                 parsed = json.loads(line)
                 files.add(parsed["kind"], parsed["record"])
@@ -154,10 +154,10 @@ def _write_zip(folder: Path, path: Path) -> None:
     zip_path.replace(path)
 
 
-class CopyFiles:
+class ExportWriter:
     """Context manager that writes exported records to a directory, and the index on exit."""
 
-    def __init__(self, folder: Path, words: CopyWords, whose: str, now_ms: int) -> None:
+    def __init__(self, folder: Path, words: ExportFormatter, whose: str, now_ms: int) -> None:
         self._folder = folder
         self._formatter = words
         self._now_ms = now_ms

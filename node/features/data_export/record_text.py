@@ -13,8 +13,8 @@ from typing import Any, Final, NamedTuple
 
 from passby.node.cli import formatting
 from passby.node.cli.trade_state import state_words
+from passby.node.parsing.csv_escaping import Cell, decimal
 from passby.node.parsing.lot_row import cells_of, photo_name
-from passby.node.parsing.spreadsheet import Cell, decimal
 from passby.node.parsing.table_loader import lines_of, tables
 from passby.node.parsing.times import show_moment
 from passby.protocol.errors import UsageError
@@ -49,7 +49,7 @@ class CopyEntry(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class CopyWords:
+class ExportFormatter:
     """Formatter for the records of a data export, with replaceable formatting functions."""
 
     amount: Callable[[int, str | None], str] = formatting.amount

@@ -15,14 +15,14 @@ import msgspec
 import trio
 
 from passby.geo.cells import cell_text
-from passby.ledger.lot_views import cell_until, said_in
+from passby.ledger.open_lots import cell_until, said_in
 from passby.node.api.lots import shown_window
 from passby.node.api.service import Service
 from passby.node.api.trade_json import own_trades, shown_trade
 from passby.node.home.config import KEYS
 from passby.node.home.data_directory import Home
-from passby.node.messages.message_store import PASSING, StoredMessage, is_between_devices
-from passby.node.parsing.json_value import Json, plain
+from passby.node.messages.message_store import TRANSIENT_KINDS, StoredMessage, is_between_devices
+from passby.node.parsing.json_value import Json, to_jsonable
 from passby.node.trust.reputation import ratings_of
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import PLACED_TYPES, EntryType
@@ -43,7 +43,7 @@ Found = tuple[str, Json]
 """One exported record, as (kind, JSON object)."""
 
 
-class EverythingApi:
+class ExportRecords:
     """Reads all of the user's data from the node for an export."""
 
     def __init__(self, node: Service) -> None:
@@ -167,7 +167,7 @@ class EverythingApi:
         messages = (
             stored
             for stored in self._node.messenger.every()
-            if stored.message.kind not in PASSING and not is_between_devices(stored.message)
+            if stored.message.kind not in TRANSIENT_KINDS and not is_between_devices(stored.message)
         )
         yield from sorted(messages, key=lambda stored: (stored.message.at_ms, stored.message.id))
 
@@ -187,7 +187,7 @@ class EverythingApi:
 
 def _payload_json(listing: Offer | Request) -> Json:
     """Return a listing's payload as JSON, in the same form as the API uses."""
-    payload: Json = plain(msgspec.to_builtins(listing, builtin_types=(bytes,)))
+    payload: Json = to_jsonable(msgspec.to_builtins(listing, builtin_types=(bytes,)))
     payload["price"] = dict(
         zip(("minor", "per_amount", "currency", "knots"), payload["price"], strict=True)
     )

@@ -331,9 +331,9 @@ def device_words(session: Session) -> None:
     Two of them, typed from paper, show that you have them; then the home forgets them.
     """
     from passby.node.cli.init import word_rows
-    from passby.node.home.pending_phrase import UnwrittenWords
+    from passby.node.home.pending_phrase import StoredRecoveryPhrase
 
-    stored_phrase = UnwrittenWords(session.home.unwritten_path)
+    stored_phrase = StoredRecoveryPhrase(session.home.unwritten_path)
     words = stored_phrase.read()
     session.out({"words": list(words)}, lambda: word_rows(words))
     if not session.can_ask:

@@ -55,11 +55,11 @@ class DiagnosticsFeature(NodeFeature):
         """Scan the database for corruption daily, to find it in parts that are rarely read."""
         import trio
 
-        from passby.node.storage.repair import wrong_in
+        from passby.node.storage.repair import integrity_problems
 
         while True:
             self._ledger_errors = await trio.to_thread.run_sync(
-                wrong_in, self._home.database_path, abandon_on_cancel=True
+                integrity_problems, self._home.database_path, abandon_on_cancel=True
             )
             await trio.sleep(LOOK_S)
 

@@ -347,11 +347,11 @@ def _check_database(home: Home) -> CheckResult:
         return _passed("database", _("none yet; the first `passby up` makes it"))
     try:
         from passby.ledger.reader_sqlite import SqliteReader
-        from passby.ledger.schema import faults, open_reader
+        from passby.ledger.schema import open_reader, translate_errors
 
         connection = open_reader(home.database_path)
         try:
-            with faults(home.database_path):
+            with translate_errors(home.database_path):
                 (version,) = connection.execute("SELECT sqlite_version()").fetchone()
                 (verdict,) = connection.execute("PRAGMA quick_check(1)").fetchone()
             loss = own_loss(home, SqliteReader(home.database_path, connection))
@@ -380,11 +380,11 @@ def _check_files(home: Home) -> CheckResult:
 
 def _check_items(home: Home) -> CheckResult:
     """Check that the database of the user's items is readable."""
-    from passby.ledger.item_events_sqlite import LifeStore
+    from passby.ledger.item_events_sqlite import ItemHistoryStore
 
     item_count, damage = 0, ""
     try:
-        with closing(LifeStore(home.things_path, is_read=True)) as store:
+        with closing(ItemHistoryStore(home.things_path, is_read=True)) as store:
             item_count, verdict = sum(1 for _ in store.every()), store.structure()
         damage = "" if verdict == "ok" else verdict
     except DamagedError as error:

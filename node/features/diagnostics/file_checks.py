@@ -11,7 +11,7 @@ from passby.node.features.diagnostics.responses import HomeFault
 from passby.node.home.corrupt_files import all_aside
 from passby.node.home.data_directory import Home
 from passby.node.parsing.table_loader import lines_of, tables
-from passby.node.trade.auto_accept import read_rules
+from passby.node.trade.automation_rules import read_rules
 from passby.node.trust.policy_file import PolicyFile
 from passby.protocol.errors import ConfigError
 from passby.protocol.i18n import gettext as _

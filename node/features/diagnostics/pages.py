@@ -34,7 +34,7 @@ async def decide(visit: RequestContext) -> Response:
     await visit.node.feature(DiagnosticsFeature).decide(
         visit.form.get("file", ""), leave=is_dismissed
     )
-    return visit.go("/repairs" if is_dismissed else "/repairs?done=back")
+    return visit.redirect("/repairs" if is_dismissed else "/repairs?done=back")
 
 
 async def _home_rows(visit: RequestContext) -> list[HomeRow]:

@@ -32,16 +32,16 @@ from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import Network, PeerId, Stream, ip_of
 from passby.node.network.known_peers import KnownPeers, place_in
 from passby.node.network.limits import ASK_WITHIN_S
-from passby.node.network.peer_exchange import may_hear
+from passby.node.network.peer_exchange import may_share_address
 from passby.node.network.rpc import ask, read_framed
 from passby.node.network.subnets import Address, Subnet, ip_in, subnet_of
 from passby.node.network.token_bucket import Buckets
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.discovery_messages import (
     DAY_MS,
-    TableAsked,
+    DhtRequest,
+    DhtResponse,
     TableKind,
-    TableTold,
     cell_key,
     encode_table_asked,
     encode_table_told,
@@ -208,7 +208,7 @@ class Dht:
             client_addresses = tuple(
                 address for address in client_addresses if peer_in(address) == client
             )
-            response = TableTold((), ())
+            response = DhtResponse((), ())
             if self._rate_limiter.take(client, trio.current_time()):
                 self._meet(client, client_addresses)
                 if request.kind is TableKind.PROVIDE and client_addresses:
@@ -261,22 +261,22 @@ class Dht:
         if providers:
             self._records[key] = providers
 
-    def _build_response(self, client: PeerId, key: bytes, client_ip: Address | None) -> TableTold:
+    def _build_response(self, client: PeerId, key: bytes, client_ip: Address | None) -> DhtResponse:
         now_s = trio.current_time()
         providers = [
             address
             for peer, record in self._records.get(key, {}).items()
             if peer != client and record.until_s > now_s
             for address in record.addresses
-            if may_hear(client_ip, address)
+            if may_share_address(client_ip, address)
         ]
         nodes = [
             address
             for peer in nearest(self._contacts.keys() - {client}, key, TABLE_NEAREST)
             for address in self._contacts[peer]
-            if may_hear(client_ip, address)
+            if may_share_address(client_ip, address)
         ]
-        return TableTold(tuple(providers), tuple(nodes))
+        return DhtResponse(tuple(providers), tuple(nodes))
 
     # --- client ------------------------------------------------------------------------
 
@@ -285,10 +285,10 @@ class Dht:
         while True:
             alone = not self._network.peers()
             if not alone:
-                await self.look()
+                await self.refresh()
             await trio.sleep(TABLE_AGAIN_S if alone else TABLE_EVERY_S)
 
-    async def look(self) -> int:
+    async def refresh(self) -> int:
         """Refresh once: look up our cell, advertise this node and search for lost peers.
 
         Returns the number of other nodes found in the cell.
@@ -300,7 +300,7 @@ class Dht:
             key = cell_key(self._network_id, self._cell, day * DAY_MS)
             providers |= (await self.find(key)).providers
         for peer, addresses in providers.items():
-            self._known_peers.tell(peer, addresses, "table")
+            self._known_peers.add_reported(peer, addresses, "table")
         await self.provide(cell_key(self._network_id, self._cell, now_ms))
         await self.provide(peer_key(self._network_id, self._network.peer_id, now_ms))
         for peer in tuple(self.missed())[:TABLE_MISSED_MAX]:
@@ -387,7 +387,7 @@ class Dht:
         try:
             if not was_connected:
                 await self._dial(peer, addresses)
-            packed = encode_table_asked(TableAsked(kind, key, tuple(self._own())))
+            packed = encode_table_asked(DhtRequest(kind, key, tuple(self._own())))
             framed = encode_uvarint(len(packed)) + packed
             data = await ask(self._network, peer, TABLE_PROTOCOL, framed, TABLE_ANSWER_MAX)
             response = parse_table_told(data)
@@ -418,6 +418,9 @@ class Dht:
         by_peer: dict[PeerId, tuple[str, ...]] = {}
         for address in addresses:
             peer = peer_in(address)
-            if peer not in (None, self._network.peer_id) and may_hear(peer_ip, address):
+            if peer not in (None, self._network.peer_id) and may_share_address(peer_ip, address):
                 by_peer[str(peer)] = (*by_peer.get(str(peer), ()), address)
         return by_peer
+
+    # Deprecated alias.
+    look = refresh

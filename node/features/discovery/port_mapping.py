@@ -32,7 +32,7 @@ from passby.node.features.discovery.pcp_messages import (
 )
 from passby.node.network.port_mapping_state import (
     LEASE_S,
-    AskedBy,
+    MappingProtocol,
     NotOpened,
     OpenedPort,
     OpenedPorts,
@@ -41,7 +41,7 @@ from passby.node.network.port_mapping_state import (
     read_opened,
 )
 from passby.node.network.routing_table import Router, passing_addresses, router_v4, router_v6
-from passby.node.network.subnets import Address, ip_in, is_at_home, read_ip
+from passby.node.network.subnets import Address, ip_in, is_private_address, read_ip
 from passby.protocol.errors import RemoteError
 
 LEASE_MIN_S: Final = 120
@@ -118,7 +118,7 @@ class RouterPorts(OpenedPorts):
             with trio.CancelScope(shield=True), trio.move_on_after(GIVE_BACK_S):
                 async with trio.open_nursery() as nursery:
                     for opened in self._opened.values():
-                        nursery.start_soon(give_back, opened, self._nonce)
+                        nursery.start_soon(close_port, opened, self._nonce)
 
     async def _look(self) -> list[WantedPort]:
         return await trio.to_thread.run_sync(wanted_ports, self._addresses())
@@ -150,7 +150,9 @@ class RouterPorts(OpenedPorts):
     async def _request_mapping(self, wanted: WantedPort) -> OpenedPort | NotOpened:
         existing = self._opened.get(wanted.own)
         port, protocol = (
-            (wanted.port, AskedBy.PCP) if existing is None else (existing.outer_port, existing.way)
+            (wanted.port, MappingProtocol.PCP)
+            if existing is None
+            else (existing.outer_port, existing.way)
         )
         return await open_port(wanted, self._nonce, port, protocol)
 
@@ -178,7 +180,7 @@ def wanted_ports(addresses: Sequence[str]) -> list[WantedPort]:
     ]
     router = router_v4()
     lan_ip = None if router is None else address_towards(router)
-    if router is None or lan_ip is None or lan_ip.is_loopback or not is_at_home(lan_ip):
+    if router is None or lan_ip is None or lan_ip.is_loopback or not is_private_address(lan_ip):
         return []
     wanted = [WantedPort(router, ip, port) for ip, port in endpoints if ip == lan_ip]
     router = router_v6()
@@ -187,7 +189,7 @@ def wanted_ports(addresses: Sequence[str]) -> list[WantedPort]:
         wanted += [
             WantedPort(router, ip, port)
             for ip, port in endpoints
-            if ip.version == 6 and not is_at_home(ip) and str(ip) not in temporary
+            if ip.version == 6 and not is_private_address(ip) and str(ip) not in temporary
         ]
     return wanted[:4]
 
@@ -196,7 +198,7 @@ def wanted_ports(addresses: Sequence[str]) -> list[WantedPort]:
 
 
 async def open_port(
-    wanted: WantedPort, nonce: bytes, outer_port: int, first: AskedBy = AskedBy.PCP
+    wanted: WantedPort, nonce: bytes, outer_port: int, first: MappingProtocol = MappingProtocol.PCP
 ) -> OpenedPort | NotOpened:
     """Request a port mapping, trying PCP (falling back to NAT-PMP) and, for IPv4, UPnP.
 
@@ -209,11 +211,11 @@ async def open_port(
     failure = NotOpened.SILENT
     is_v4 = wanted.own.version == 4
     for protocol in sorted(
-        (AskedBy.PCP, AskedBy.UPNP) if is_v4 else (AskedBy.PCP,),
+        (MappingProtocol.PCP, MappingProtocol.UPNP) if is_v4 else (MappingProtocol.PCP,),
         key=lambda candidate: candidate != first,
     ):
         match protocol:
-            case AskedBy.UPNP:
+            case MappingProtocol.UPNP:
                 result = await upnp.open_upnp_port(wanted, outer_port)
             case _:
                 result = await _open_by_pcp(wanted, nonce, outer_port)
@@ -224,17 +226,17 @@ async def open_port(
     return failure
 
 
-async def give_back(opened: OpenedPort, nonce: bytes) -> None:
+async def close_port(opened: OpenedPort, nonce: bytes) -> None:
     """Ask the router to remove a port mapping. Otherwise it expires with its lease."""
     wanted = opened.wanted
     match opened.way:
-        case AskedBy.PCP:
+        case MappingProtocol.PCP:
             request = encode_pcp_question(wanted.own, nonce, wanted.port, 0, 0)
             await ask_router(wanted.router, wanted.own, request, parse_pcp_answer)
-        case AskedBy.NAT_PMP:
+        case MappingProtocol.NAT_PMP:
             request = encode_port_question(wanted.port, 0, 0)
             await ask_router(wanted.router, wanted.own, request, parse_port_answer)
-        case AskedBy.UPNP:
+        case MappingProtocol.UPNP:
             await upnp.close_upnp_port(opened)
 
 
@@ -255,7 +257,7 @@ async def _open_by_pcp(wanted: WantedPort, nonce: bytes, outer_port: int) -> Ope
     if response.result != SUCCESS:
         return NotOpened.REFUSED
     return read_opened(
-        wanted, AskedBy.PCP, response.outer, response.outer_port, response.lifetime_s
+        wanted, MappingProtocol.PCP, response.outer, response.outer_port, response.lifetime_s
     )
 
 
@@ -283,7 +285,7 @@ async def open_by_nat_pmp(wanted: WantedPort, outer_port: int) -> OpenedPort | N
     )
     external_ip = None if address_response is None else address_response[0]
     return read_opened(
-        wanted, AskedBy.NAT_PMP, external_ip, response.outer_port, response.lifetime_s
+        wanted, MappingProtocol.NAT_PMP, external_ip, response.outer_port, response.lifetime_s
     )
 
 

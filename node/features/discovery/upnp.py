@@ -24,7 +24,7 @@ import trio
 
 from passby.node.network.port_mapping_state import (
     LEASE_S,
-    AskedBy,
+    MappingProtocol,
     NotOpened,
     OpenedPort,
     WantedPort,
@@ -171,7 +171,7 @@ def _open(where: str, wanted: WantedPort, outer_port: int) -> OpenedPort | NotOp
         external_ip = read_ip(
             _soap_call(service, "GetExternalIPAddress", {}).get("NewExternalIPAddress", "")
         )
-        opened = read_opened(wanted, AskedBy.UPNP, external_ip, outer_port, LEASE_S)
+        opened = read_opened(wanted, MappingProtocol.UPNP, external_ip, outer_port, LEASE_S)
         if status in {"Connected", "Up"} and isinstance(opened, OpenedPort):
             port = _add_mapping(service, wanted, outer_port)
             if port:

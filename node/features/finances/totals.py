@@ -18,7 +18,7 @@ from enum import StrEnum
 from types import MappingProxyType
 from typing import NamedTuple, TypeVar
 
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.api.routing import ApiComponent
 from passby.node.api.trade_json import own_debts, own_trades, shown_debt
@@ -42,7 +42,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import LotTerms, Offer, Terms
 from passby.protocol.price import Price
 from passby.protocol.trade import Leg, Trade, TradeState
-from passby.protocol.trade_parties import brought_to, uint_fact
+from passby.protocol.trade_model import brought_to, uint_fact
 
 
 class TotalsApi(ApiComponent):

@@ -24,6 +24,6 @@ class GuestBackupsFeature(NodeFeature):
 
     def __init__(self, node: Service) -> None:
         if node.config().guests != "off":
-            from passby.node.features.guest_hosting.offsite_backups import CopiesElsewhere
+            from passby.node.features.guest_hosting.offsite_backups import OffsiteBackups
 
-            node.tasks["the backups of guests"] = CopiesElsewhere(node).run
+            node.tasks["the backups of guests"] = OffsiteBackups(node).run

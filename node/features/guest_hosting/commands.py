@@ -88,7 +88,7 @@ def host_off(session: Session) -> None:
 
 def _apply_settings(session: Session, settings: dict[str, str]) -> None:
     """Write the changed settings, and restart the node if it is running."""
-    from passby.node.cli.options import change
+    from passby.node.cli.option_parsers import change
 
     for key, value in settings.items():
         change(session, key, value)
@@ -187,10 +187,10 @@ def host_add(session: Session, *, name: tuple[str, ...], anyway: bool) -> None:
     The link is good for seven days. Of somebody who is here already, it lets another browser in,
     within ten minutes.
     """
-    from passby.node.features.guest_hosting.guest_store import as_called
+    from passby.node.features.guest_hosting.guest_store import normalise_name
     from passby.node.features.guest_hosting.limits import check_load, check_space, room_at
 
-    guest_name, guests = as_called(" ".join(name)), _guests(session)
+    guest_name, guests = normalise_name(" ".join(name)), _guests(session)
     origin = _base(session)
     if guest_name in guests.names():
         link = f"{origin}{_sign_in_path(session, guests, guest_name)}"
@@ -298,9 +298,9 @@ def host_remove(session: Session, *, name: tuple[str, ...]) -> None:
 
     The guest's home stays on your disk, in a folder that this prints, until you delete it.
     """
-    from passby.node.features.guest_hosting.guest_store import as_called
+    from passby.node.features.guest_hosting.guest_store import normalise_name
 
-    guest_name, guests = as_called(" ".join(name)), _guests(session)
+    guest_name, guests = normalise_name(" ".join(name)), _guests(session)
     if guest_name not in guests.names() and guests.uninvite(guest_name):
         result = {"name": guest_name, "left": None}
         session.out(result, lambda: [_("{name}’s link is no longer good.", name=guest_name)])

@@ -40,14 +40,14 @@ from passby.node.features.guest_hosting.limits import (
 from passby.node.features.guest_hosting.reverse_proxy import (
     CHOSEN,
     OPERATOR,
+    GuestSessions,
     KnownGuest,
-    PassesOfGuests,
     ReverseProxy,
 )
 from passby.node.features.guest_hosting.signup import (
     OPEN_DOOR,
     SignupPage,
-    Strangers,
+    SignupRateLimiter,
     let_come,
     let_in,
 )
@@ -56,7 +56,7 @@ from passby.node.home.data_directory import Home
 from passby.node.i18n.catalogue import catalogue
 from passby.node.network.token_bucket import Buckets
 from passby.node.web import qr_code
-from passby.node.web.http_base import STATIC, WithHeaders, make_environment, read_form
+from passby.node.web.http_base import STATIC, SecurityHeaders, make_environment, read_form
 from passby.node.web.security import PageNames, is_called, is_foreign, is_here
 from passby.protocol.errors import LocalError, NotRunningError, RefusedError
 from passby.protocol.i18n import gettext as _
@@ -101,9 +101,9 @@ class GuestGateway:
         self._is_open = is_open
         self._names = names
         self._templates = make_environment()
-        self._sessions = PassesOfGuests(guests)
+        self._sessions = GuestSessions(guests)
         self._proxy = ReverseProxy(guests)
-        self._disk_quota = TakenDisk(guests)
+        self._disk_quota = GuestDiskQuota(guests)
         signup_page = SignupPage(guests, neighbour, self._templates)
         self._own_routes = Starlette(
             routes=[
@@ -115,10 +115,10 @@ class GuestGateway:
         self._guest_rate_limits: Buckets[str] = Buckets(
             REQUESTS_PER_MINUTE / 60, REQUESTS_AT_ONCE, 2 * GUESTS_MAX
         )
-        self._anonymous_rate_limits = Strangers(guests, is_led=bool(names.link))
+        self._anonymous_rate_limits = SignupRateLimiter(guests, is_led=bool(names.link))
 
-    def app(self) -> WithHeaders:
-        return WithHeaders(self._handle)
+    def app(self) -> SecurityHeaders:
+        return SecurityHeaders(self._handle)
 
     async def _handle(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
@@ -472,7 +472,7 @@ def is_shared(home: Home, named: str) -> bool:
     return any(offer_id[:12] == named for offer_id in shared_file.read())
 
 
-class TakenDisk:
+class GuestDiskQuota:
     """Enforces the per-guest disk quota, caching each directory size for `DISK_LOOK_S` seconds."""
 
     def __init__(self, guests: Guests) -> None:

@@ -24,7 +24,7 @@ from passby.node.features.guest_hosting.limits import SETTLE_EVERY_S
 from passby.node.home.config import Config as Settings
 from passby.node.home.data_directory import Home
 from passby.node.home.port_owner import explain_port_in_use
-from passby.node.home.tls_certificate import PageCertificate
+from passby.node.home.tls_certificate import WebCertificate
 from passby.node.trust.invite_link import Invite
 from passby.node.web.security import PageNames
 from passby.node.web.server import PageServer
@@ -79,7 +79,7 @@ def answer_browsers(
 async def _serve(guests: Guests, neighbour: str, port: socket.socket, settings: Settings) -> None:
     proxy_host = (settings.guests_link or "").removeprefix("https://")
     # With `guests_link` set, a reverse proxy terminates TLS.
-    certificate = None if proxy_host else PageCertificate.of(settings)
+    certificate = None if proxy_host else WebCertificate.of(settings)
     config = PageServer(certificate)
     config.bind = [f"fd://{port.fileno()}"]
     gateway = GuestGateway(

@@ -16,7 +16,7 @@ from contextlib import suppress
 from typing import Final, NoReturn
 
 from passby.node.daemon.main import serve
-from passby.node.features.guest_hosting.guest_store import hold_settings
+from passby.node.features.guest_hosting.guest_store import enforce_settings
 from passby.node.features.guest_hosting.limits import (
     GUEST_FILES_MAX,
     GUEST_LOG_MAX,
@@ -46,9 +46,9 @@ def run_guest(home: Home, neighbour: str, link: str | None) -> NoReturn:
     exit_code = Exit.FAILED
     try:
         _isolate_from_parent(home)
-        ProcessorShare().keep()
+        CpuThrottle().keep()
         home = Home.open(home.path)
-        hold_settings(home, neighbour, link)
+        enforce_settings(home, neighbour, link)
         serve(home)
         exit_code = Exit.DONE
     except LocalError as error:
@@ -117,7 +117,7 @@ def _redirect_stdio(home: Home) -> None:
 # the load lasts. That guest's pages then load slowly, but other guests are not affected.
 
 
-class ProcessorShare:
+class CpuThrottle:
     """Token bucket that throttles this process to `WORK_SHARE` of one core.
 
     The CPU time of child processes counts too, once they have exited. Call `keep` to start

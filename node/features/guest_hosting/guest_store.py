@@ -239,7 +239,7 @@ class Guests:
             UsageError: `typed` is not valid and `otherwise` is empty.
         """
         try:
-            name = _validate_name(as_called(typed)[: NAME_MAX - 3])
+            name = _validate_name(normalise_name(typed)[: NAME_MAX - 3])
         except UsageError:
             if otherwise:
                 return otherwise
@@ -335,7 +335,7 @@ class Guests:
             raise unwritable(self.path, error) from error
 
 
-def as_called(name: str) -> str:
+def normalise_name(name: str) -> str:
     """Return a guest's name in canonical form: Unicode NFC, with whitespace collapsed."""
     return " ".join(unicodedata.normalize("NFC", name).split())
 
@@ -347,7 +347,7 @@ def _validate_name(name: str) -> str:
         UsageError: the name is empty, is too long, starts with a dot, or has characters other than
             letters, digits, spaces and a few punctuation marks.
     """
-    name = as_called(name)
+    name = normalise_name(name)
     has_valid_characters = all(character.isalnum() or character in " -_.'’" for character in name)
     if not name or len(name) > NAME_MAX or not has_valid_characters or name.startswith("."):
         raise UsageError(
@@ -454,7 +454,7 @@ def moved_out(backup: Backup) -> Backup:
     return replace(backup, config=Config(**guest_settings), peers=peers)
 
 
-def hold_settings(home: Home, neighbour: str, link: str | None = None) -> None:
+def enforce_settings(home: Home, neighbour: str, link: str | None = None) -> None:
     """Enforce the host's settings in a guest's data directory, and delete its sensor sources.
 
     This overrides any settings that a restored backup brought from another machine. See

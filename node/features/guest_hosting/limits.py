@@ -128,7 +128,7 @@ Must be less than the 20 seconds that `passby down` waits for the operator's nod
 # Measuring the machine's free resources and the resources that guests use.
 
 
-class MachineRoom(NamedTuple):
+class MachineResources(NamedTuple):
     """The machine's one-minute load average, and its free memory and disk space in bytes."""
 
     load: float
@@ -136,12 +136,12 @@ class MachineRoom(NamedTuple):
     disk: int
 
 
-def room_at(path: Path) -> MachineRoom:
+def room_at(path: Path) -> MachineResources:
     """Measure the load average, free memory, and free space on the disk that holds `path`."""
-    return MachineRoom(os.getloadavg()[0], _free_memory(), shutil.disk_usage(path).free)
+    return MachineResources(os.getloadavg()[0], _free_memory(), shutil.disk_usage(path).free)
 
 
-def check_load(room: MachineRoom) -> None:
+def check_load(room: MachineResources) -> None:
     """Check that the machine's load is low enough to invite another guest.
 
     Raises:
@@ -154,7 +154,7 @@ def check_load(room: MachineRoom) -> None:
         )
 
 
-def why_full(room: MachineRoom) -> str | None:
+def why_full(room: MachineResources) -> str | None:
     """Return why the machine lacks the memory, disk or CPU for a new guest, or None.
 
     The number of guests (`GUESTS_MAX`) is not checked.
@@ -167,7 +167,7 @@ def why_full(room: MachineRoom) -> str | None:
     return None
 
 
-def check_space(room: MachineRoom) -> None:
+def check_space(room: MachineResources) -> None:
     """Check that the machine has enough free memory and disk space for another guest.
 
     Raises:

@@ -31,7 +31,7 @@ ASK_AGAIN_S: Final = 3600
 log = logging.getLogger(__name__)
 
 
-class CopiesElsewhere:
+class OffsiteBackups:
     """Background task that uploads each guest's newest backup to one peer in the web of trust.
 
     Args:

@@ -24,9 +24,9 @@ async def arriving(visit: RequestContext) -> Response:
     with trio.move_on_after(ARRIVES_WITHIN_S):
         while offer_id := visit.query.get("thing"):
             with suppress(LocalError):
-                return visit.go(f"/thing/{visit.node.lots.lot(offer_id)['id']}")
+                return visit.redirect(f"/thing/{visit.node.lots.lot(offer_id)['id']}")
             await trio.sleep(_POLL_INTERVAL_S)
-    return visit.go("/near")
+    return visit.redirect("/near")
 
 
 PATHS: Final[list[Path]] = [("GET", "/arriving", arriving)]

@@ -231,7 +231,7 @@ class KnownGuest(NamedTuple):
     cookie: str
 
 
-class PassesOfGuests:
+class GuestSessions:
     """Maps a browser's session cookies to the guest who is signed in."""
 
     def __init__(self, guests: Guests) -> None:

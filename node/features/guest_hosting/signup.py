@@ -31,7 +31,7 @@ from starlette.routing import Route
 from starlette.types import Scope
 
 from passby.geo.cells import PUBLISHED_RESOLUTION, cell_text, centre_of, parse_cell, resolution_of
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
 from passby.node.api.admin import PlacesApi
@@ -67,7 +67,7 @@ from passby.node.parsing.json_value import Json
 from passby.node.trust.display_names import held_name
 from passby.node.trust.invite_link import Invite
 from passby.node.web.http_base import FORM_MAX, PLACES_SHOWN
-from passby.node.web.security import keep_pass
+from passby.node.web.security import set_session_cookie
 from passby.protocol.entry_types import TRADE_TYPES, trade_of
 from passby.protocol.errors import LocalError, RefusedError, RemoteError, UsageError
 from passby.protocol.i18n import current_language, use_catalogue
@@ -184,7 +184,7 @@ class SignupPage:
     async def _known_devices(self, request: Request, guest: InvitedGuest) -> Response:
         """List the user's earlier devices, for a user who has the recovery phrase but no backup."""
         root = _parse_certificate(request.query_params.get("certificate", ""), guest).root
-        devices = await trio.to_thread.run_sync(known_places, self._operator(), root)
+        devices = await trio.to_thread.run_sync(known_devices, self._operator(), root)
         return json_answer({"devices": devices})
 
     async def _kept(self, request: Request, guest: InvitedGuest) -> Response:
@@ -194,7 +194,7 @@ class SignupPage:
         decrypt the backup.
         """
         root = _parse_certificate(request.query_params.get("certificate", ""), guest).root
-        devices = await trio.to_thread.run_sync(known_places, self._operator(), root)
+        devices = await trio.to_thread.run_sync(known_devices, self._operator(), root)
         device = request.query_params.get("device", "")
         if not any(
             known_device["device"] == device and known_device["copy"] for known_device in devices
@@ -266,7 +266,7 @@ class SignupPage:
         if backup is not None:
             payload["replaces"] = backup.device.hex()
         response = json_answer(payload, 201)
-        keep_pass(response, certificate.device, session_token)
+        set_session_cookie(response, certificate.device, session_token)
         return response
 
     def _restore_into(self, backup: Backup, now_ms: int, home: Home) -> None:
@@ -310,7 +310,7 @@ def _parse_certificate(text: str, guest: InvitedGuest) -> Certificate:
 # their trading partners are available without waiting for sync.
 
 
-def known_places(operator: Home, root: bytes) -> list[Json]:
+def known_devices(operator: Home, root: bytes) -> list[Json]:
     """Return a user's unrevoked devices in the operator's ledger, most recently active first.
 
     Each element has the keys `device` (the key in hex), `name`, `at_ms` (the time of the newest
@@ -348,7 +348,7 @@ def from_neighbours(
         operator: the operator's data directory.
         certificate: the certificate of the user's new device.
         name: the display name to use if the old device's chain has none.
-        device: the key of the old device in hex, as returned by `known_places`.
+        device: the key of the old device in hex, as returned by `known_devices`.
         now_ms: the current time in Unix milliseconds.
 
     Raises:
@@ -356,7 +356,7 @@ def from_neighbours(
     """
     names_by_device = {
         known_device["device"]: known_device["name"]
-        for known_device in known_places(operator, certificate.root)
+        for known_device in known_devices(operator, certificate.root)
     }
     if device not in names_by_device:
         raise RefusedError(
@@ -406,7 +406,7 @@ def dealings(operator: Home, device: bytes) -> Iterator[bytes]:
 _SIGNUP_PATH: Final = re.compile(r"/begin/([^/]+)")
 
 
-class Strangers:
+class SignupRateLimiter:
     """Rate limiter for sign-up and sign-in requests, per valid sign-up link or per IP address.
 
     Args:

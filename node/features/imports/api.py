@@ -42,7 +42,7 @@ class ImportsFeature(NodeFeature):
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.imports.import_undo import ImportUndo
-        from passby.node.features.imports.stock_files import StockFiles
+        from passby.node.features.imports.listing_sync import StockFiles
         from passby.node.features.imports.watched_folder import WatchedFolders
         from passby.node.home.data_directory import Home
         from passby.node.home.named_places import OwnPlaces
@@ -95,7 +95,7 @@ class ImportsFeature(NodeFeature):
             is_known, room = await self._stock.known(keys)
             return {"rows": len(keys), **beginning._asdict(), "known": is_known, "room": room}
         _clear_idempotency_key()
-        results = await self._stock.take(
+        results = await self._stock.sync(
             source, [], whole=True, still=keys, follows=follows, run=run, is_dry=dry_run
         )
         return {"rows": len(keys), "ended": sum("ended" in result for result in results)}
@@ -107,7 +107,7 @@ class ImportsFeature(NodeFeature):
         If `run` is given, the request is refused unless the most recent import has that ID.
         """
         _clear_idempotency_key()
-        return await self._undo.take_back(run, is_dry=dry_run)
+        return await self._undo.undo(run, is_dry=dry_run)
 
     @route("POST /v1/things/import")
     async def take_things(
@@ -157,7 +157,7 @@ class ImportsFeature(NodeFeature):
             )
         _clear_idempotency_key()
         rows = list(zip(body.keys, body.lots, strict=True))
-        take = partial(self._stock.take, source, rows, follows=body.follows, run=body.run)
+        take = partial(self._stock.sync, source, rows, follows=body.follows, run=body.run)
         if self._service.offers_max:
             planned = await take(is_dry=True)
             new_count = sum(result.get("done") == "listed" for result in planned)

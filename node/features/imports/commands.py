@@ -16,7 +16,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import EXISTING_FILE
 from passby.node.cli.framework import Session, clean, command, export_all, run_instead, used_alone
-from passby.node.cli.options import change, measure_of
+from passby.node.cli.option_parsers import change, measure_of
 from passby.node.parsing.times import from_ms, local_zone, parse_until, parse_window
 from passby.protocol.errors import Exit, UsageError
 from passby.protocol.i18n import gettext as _
@@ -129,10 +129,10 @@ def import_command(
             ),
         )
     from passby.node.features.imports.limits import STOCK_ROWS_MAX
-    from passby.node.features.imports.preview import agree_to_file
+    from passby.node.features.imports.preview import confirm_file
     from passby.node.features.imports.readers import (
         Columns,
-        Reading,
+        ReadOptions,
         TableLots,
         line_count,
         read_file,
@@ -157,7 +157,7 @@ def import_command(
         window = parse_window(field_values["window"], now_ms, zone)
         field_values["window"] = iso_times(window.from_ms, window.until_ms)
     places = OwnPlaces.of(session.home)
-    reading = Reading(
+    reading = ReadOptions(
         now_ms=now_ms if again else written_ms(file, now_ms),
         tz=zone,
         measure=measure_of(session, None),
@@ -189,7 +189,7 @@ def import_command(
         table_info = {"understood": table.understood, "unused": list(table.unused)}
         table_info |= {"doubt": table.doubt} if table.doubt and dry_run else {}
     needs_confirmation = not (yes or dry_run) and (session.can_ask or (table and table.doubt))
-    confirm = partial(agree_to_file, session, file, table) if needs_confirmation else None
+    confirm = partial(confirm_file, session, file, table) if needs_confirmation else None
     total_rows = line_count(file) if table is None else table.row_count
     with ExitStack() as stack:
         shows_progress = sys.stderr.isatty() and not session.as_json
@@ -239,9 +239,9 @@ def watch_command(session: Session, *, words: tuple[str, ...], off: bool, yes: b
             "Make it, and put a stock file into it.",
         )
     if folder is not None and not off and session.can_ask and not yes:
-        from passby.node.features.imports.preview import agree_to_folder
+        from passby.node.features.imports.preview import confirm_folder
 
-        agree_to_folder(session, folder)
+        confirm_folder(session, folder)
     if folder is not None or off:
         change(session, "stock_folder", "none" if off or folder is None else str(folder.absolute()))
     watched = session.home.config().stock_folder
@@ -332,7 +332,7 @@ _UNREVERTED_SHOWN: Final = 20
 def undo_command(session: Session, *, what: tuple[str, ...], dry_run: bool) -> None:
     """Take back the last import, as `passby import --undo`."""
     if not any(word.casefold() == "import" for word in what):
-        from passby.node.cli.aliases import no_command
+        from passby.node.cli.command_suggestions import no_command
 
         error = no_command("undo")
         error.hint += " " + _("For the last import: `passby import --undo`")

@@ -8,11 +8,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from passby.geo.cells import centre_of, parse_cell
+from passby.node.parsing.csv_escaping import cell, decimal, text_cell
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.lot_fields import COLUMNS as LOT_COLUMNS
 from passby.node.parsing.lot_fields import FIELDS
-from passby.node.parsing.lot_row import cells_of, moving_price, utc_time, written
-from passby.node.parsing.spreadsheet import cell, decimal, text_cell
+from passby.node.parsing.lot_row import cells_of, format_field, moving_price, utc_time
 from passby.protocol.price import price_from
 
 _EXTRA_COLUMNS: Final = ("lat", "lon", "who", "id", "cell")
@@ -66,7 +66,7 @@ def _schemaorg_entry(lot: Json, now_ms: int) -> Json:
         if field.kind not in _STANDARD_KINDS and field.name not in {"minimum", "until_ms"}:
             column = "needed_until" if field.name == "needed_until_ms" else field.column
             first_word, *other_words = column.split("_")
-            extra[first_word + "".join(map(str.capitalize, other_words))] = written(field, lot)
+            extra[first_word + "".join(map(str.capitalize, other_words))] = format_field(field, lot)
     return _without_none(
         {
             "@type": "Offer" if is_offer else "Demand",

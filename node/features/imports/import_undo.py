@@ -16,11 +16,11 @@ from typing import NamedTuple
 import msgspec
 
 from passby.ledger.entry_drafts import Change, Draft
-from passby.ledger.lot_views import cell_until, said_in
+from passby.ledger.open_lots import cell_until, said_in
 from passby.ledger.store_types import UNTIL_MAX
 from passby.ledger.write_batch import ImportStep, ListedRow, NoteChanges, RowKey
-from passby.node.features.imports.row_tracking import RowBook
-from passby.node.features.imports.stock_files import StockFiles
+from passby.node.features.imports.listing_sync import StockFiles
+from passby.node.features.imports.row_tracking import TrackedRows
 from passby.node.market.limits import API_LOTS_MAX
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.market.offer_entries import Lister, Successors, as_told, listing_of, replacing
@@ -68,7 +68,7 @@ class ImportUndo:
         self._chains = node.chains
         self._successors = Successors(node.chains)
 
-    async def take_back(self, run: str = "", *, is_dry: bool) -> Json:
+    async def undo(self, run: str = "", *, is_dry: bool) -> Json:
         """Undo the most recent import and return a summary for the API response.
 
         The summary counts the listings that were `closed`, were `listed` again, or had their
@@ -93,7 +93,7 @@ class ImportUndo:
                 raise RefusedError(
                     "There is no import to take back.", "`passby close` ends a single offer."
                 )
-            book = RowBook(await self._stock.rows())
+            book = TrackedRows(await self._stock.rows())
             for batch in _parts(steps):
                 reversals = [self._plan_reversal(*numbered_step, book) for numbered_step in batch]
                 if not is_dry:
@@ -122,11 +122,11 @@ class ImportUndo:
             return NoteChanges(rows=rows, undone=[reversal.number for reversal in reversals])
 
         if drafts := [draft for reversal in reversals for draft in reversal.drafts]:
-            await self._node.say(drafts, note)
+            await self._node.append_drafts(drafts, note)
         else:
             await self._chains.call(lambda store: store.note(note(())))
 
-    def _plan_reversal(self, number: int, step: ImportStep, book: RowBook) -> _Reversal:
+    def _plan_reversal(self, number: int, step: ImportStep, book: TrackedRows) -> _Reversal:
         row_key = (step.source, step.key)
         drafts: list[Draft] = []
         actions: list[str] = []
@@ -240,6 +240,9 @@ class ImportUndo:
             "promised": gone.promised,
             "why": why,
         }
+
+    # Deprecated alias.
+    take_back = undo
 
 
 def _parts(steps: Iterable[tuple[int, ImportStep]]) -> Iterator[list[tuple[int, ImportStep]]]:

@@ -116,10 +116,10 @@ def _load_export(
     is then downloaded. Several files are packed into one ZIP archive.
     """
     from passby.node.features.imports.readers.inventory.server_download import (
-        ask_program,
+        download_export,
         is_address,
     )
-    from passby.node.network.http_client import find_place
+    from passby.node.network.http_client import resolve_endpoint
 
     if is_address(files[0]):
         if len(files) > 1:
@@ -132,8 +132,8 @@ def _load_export(
                     command=session.line(f"thing import {clean(files[0])} --key-file FILE"),
                 ),
             )
-        endpoint = find_place(files[0], at_home=at_home)
-        return ask_program(endpoint, _read_bytes(key_file).decode("ascii", "replace").strip())
+        endpoint = resolve_endpoint(files[0], at_home=at_home)
+        return download_export(endpoint, _read_bytes(key_file).decode("ascii", "replace").strip())
     paths = [Path(file).expanduser() for file in files]
     if len(paths) == 1:
         return paths[0].name, _read_bytes(paths[0])

@@ -19,13 +19,13 @@ from passby.node.features.imports.readers.inventory.detect_format import (
     unpacked_files,
 )
 from passby.node.features.imports.readers.inventory.tables import EXPORT_NAME_MAX, EXPORT_SHOWN
-from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.features.imports.readers.lot_draft import ReadOptions
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.documents import ThingImports
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.node.parsing.ambiguity import habits_of
 from passby.node.parsing.import_files import IMPORT_FILE_MAX
-from passby.node.parsing.json_value import Json, plain
+from passby.node.parsing.json_value import Json, to_jsonable
 from passby.node.parsing.prices import decimals_of
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import UsageError
@@ -75,7 +75,7 @@ async def take_things(
     }
 
 
-def _read_options(node: Service, currency: str | None, dates: str | None) -> Reading:
+def _read_options(node: Service, currency: str | None, dates: str | None) -> ReadOptions:
     config = node.config()
     habits = habits_of(config.language, config.currency)
     if dates is not None:
@@ -85,7 +85,7 @@ def _read_options(node: Service, currency: str | None, dates: str | None) -> Rea
     if currency is not None:
         currency = currency.upper()
         decimals_of(currency)
-    return Reading(
+    return ReadOptions(
         now_ms=node.participant.clock(),
         tz=local_zone(),
         measure=config.measure,  # type: ignore[arg-type]  # the config validates the value
@@ -94,7 +94,7 @@ def _read_options(node: Service, currency: str | None, dates: str | None) -> Rea
     )
 
 
-def _parse_export(data: bytes, name: str, reading: Reading) -> ThingsRead:
+def _parse_export(data: bytes, name: str, reading: ReadOptions) -> ThingsRead:
     with TemporaryDirectory(prefix="passby-") as temp_dir:
         folder = Path(temp_dir)
         path = folder / (Path(name[-EXPORT_NAME_MAX:].replace("\0", "")).name or "things")
@@ -105,4 +105,4 @@ def _parse_export(data: bytes, name: str, reading: Reading) -> ThingsRead:
 
 def _example_json(draft: ThingDraft) -> Json:
     fields: Any = msgspec.to_builtins(draft, builtin_types=(bytes,))
-    return {name: plain(fields[name]) for name in ("product", "amount", "notes")}
+    return {name: to_jsonable(fields[name]) for name in ("product", "amount", "notes")}

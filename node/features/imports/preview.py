@@ -31,7 +31,7 @@ def lot_line(lot: dict[str, Any]) -> str:
     return _("wanted: {what}", what=line) if lot["side"] == "request" else line
 
 
-def agree_to_file(
+def confirm_file(
     session: Session,
     file: Path,
     table: TableLots | None,
@@ -61,7 +61,7 @@ def agree_to_file(
         _confirm([*lines, *interpretation], doubt)
 
 
-def agree_to_folder(session: Session, folder: Path) -> None:
+def confirm_folder(session: Session, folder: Path) -> None:
     """Preview the listings in a folder's new stock files and ask the user to confirm them.
 
     Files that were imported before are skipped, if the node is running and can be asked. Files that

@@ -1,7 +1,7 @@
 """Tracking of which listing each imported row became, for use by `StockFiles`.
 
-`RowBook` is the in-memory copy of the tracking records during an import. `RowPlan` describes the
-changes for one row. `SameLots` finds existing listings for rows that have no record.
+`TrackedRows` is the in-memory copy of the tracking records during an import. `RowPlan` describes
+the changes for one row. `SameLots` finds existing listings for rows that have no record.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ import trio
 
 from passby.geo.cells import parent_at, resolution_of
 from passby.ledger.entry_drafts import Draft
-from passby.ledger.lot_views import cell_until, said_in
+from passby.ledger.open_lots import cell_until, said_in
 from passby.ledger.store_types import UNTIL_MAX
 from passby.ledger.write_batch import ImportStep, ListedRow, NoteChanges, RowKey
 from passby.node.features.imports.readers.api_payloads import keys_of
 from passby.node.market.limits import FILES_FOLLOWED_MAX
-from passby.node.market.offer_entries import put_by
+from passby.node.market.offer_entries import paused_amount
 from passby.node.parsing.json_value import Json
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import LOAD_SLICE
@@ -35,7 +35,7 @@ from passby.protocol.units import Unit
 ListedRows = dict[RowKey, ListedRow]
 
 
-class RowBook:
+class TrackedRows:
     """An in-memory working copy of the records that link imported rows to their listings.
 
     Records are keyed by `(source file, row key)`.
@@ -128,7 +128,7 @@ class RowPlan(NamedTuple):
     after: int | None = None
 
 
-def noted(
+def tracking_changes(
     plans: Sequence[tuple[RowKey, RowPlan, Json]],
     records: Sequence[Record],
     run: str,
@@ -155,7 +155,9 @@ def noted(
     return NoteChanges(rows=rows, ended_ms=now_ms, run=run, steps=steps)
 
 
-def taken_over(moved: ListedRows, source: str, book: RowBook, run: str, now_ms: int) -> NoteChanges:
+def taken_over(
+    moved: ListedRows, source: str, book: TrackedRows, run: str, now_ms: int
+) -> NoteChanges:
     """Return the database changes that transfer the `moved` rows of earlier files to `source`."""
     rows: dict[RowKey, ListedRow | None] = dict.fromkeys(moved)
     steps: list[ImportStep] = []
@@ -260,7 +262,7 @@ def is_open(chains: Chains, record: Record, now_ms: int) -> bool:
     stock = chains.reader.lot(entry.id)
     if stock is None or stock.closed:
         return False
-    return bool(stock.remaining or stock.reserved or put_by(chains, entry.author, stock))
+    return bool(stock.remaining or stock.reserved or paused_amount(chains, entry.author, stock))
 
 
 def says_same(record: Record, draft: Draft, row: Json | None = None) -> bool:

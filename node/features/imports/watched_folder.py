@@ -12,11 +12,12 @@ import trio
 
 from passby.geo.cells import parse_place
 from passby.node.features.imports.limits import STOCK_ROWS_MAX
+from passby.node.features.imports.listing_sync import StockFiles
 from passby.node.features.imports.readers import (
     BadRow,
     GoneRow,
     LotDraft,
-    Reading,
+    ReadOptions,
     TableLots,
     UnreadRow,
     read_file,
@@ -24,7 +25,6 @@ from passby.node.features.imports.readers import (
 )
 from passby.node.features.imports.readers.api_payloads import keyed_rows, keys_of
 from passby.node.features.imports.readers.photo_paths import photo_file
-from passby.node.features.imports.stock_files import StockFiles
 from passby.node.home.config import Config
 from passby.node.market.limits import LISTED_FOR_S
 from passby.node.parsing.amounts import Measure
@@ -113,12 +113,12 @@ class WatchedFolders:
         """Poll the watched folder every `STOCK_LOOK_S` seconds until cancelled."""
         while True:
             try:
-                await self.look()
+                await self.poll()
             except LocalError as error:
                 log.warning("the stock folder: %s %s", error.message, error.hint)
             await trio.sleep(STOCK_LOOK_S)
 
-    async def look(self) -> None:
+    async def poll(self) -> None:
         """Poll the folder once: import changed files, and close the listings of deleted files.
 
         A changed file is imported only if it has stayed the same since the previous poll. An
@@ -142,7 +142,7 @@ class WatchedFolders:
         # Treat a file as deleted only after two polls, by when a renamed file has been imported.
         for path in self._imported.keys() - files.keys() - previous.keys():
             del self._imported[path]
-            await self._stock.take(str(path), [], whole=True)
+            await self._stock.sync(str(path), [], whole=True)
 
     async def _import_file(self, path: Path, config: Config) -> None:
         try:
@@ -161,7 +161,7 @@ class WatchedFolders:
             return
         await self._add_photos(path, parsed)
         beginning = await self._stock.begin(str(path), keys)
-        results = await self._stock.take(
+        results = await self._stock.sync(
             str(path),
             parsed.rows,
             whole=parsed.whole,
@@ -190,6 +190,9 @@ class WatchedFolders:
                     lot.setdefault("pictures", []).append((await self._store_photo(photo)).hex())
                 except (OSError, LocalError) as error:
                     log.warning("%s: the photo %s: %s", table.name, name, error)
+
+    # Deprecated alias.
+    look = poll
 
 
 def stock_files_in(named: str) -> dict[Path, FileStamp] | None:
@@ -226,7 +229,7 @@ def read_rows(path: Path, config: Config, now_ms: int, cell_of: Callable[[str], 
     """
     since_ms = written_ms(path, now_ms)
     days = (now_ms - since_ms) // DAY_MS + LISTED_FOR_S * 1000 // DAY_MS
-    reading = Reading(
+    reading = ReadOptions(
         now_ms=since_ms,
         tz=local_zone(),
         measure=cast("Measure | None", config.measure),

@@ -150,14 +150,14 @@ async def hand_out(visit: RequestContext) -> Response:
     for path in await trio.to_thread.run_sync(packages.at_hand):
         if str(path) == chosen:
             await trio.to_thread.run_sync(packages.take, path)
-    return visit.go("/invite#ways")
+    return visit.redirect("/invite#ways")
 
 
 async def name_street(visit: RequestContext) -> Response:
     """Handle the form that saves the address of a neighbour who hosts guests."""
     invitations = visit.node.feature(InvitationsFeature)
-    await visit.ask(invitations.name_street, address=visit.form.get("street", ""))
-    return visit.go("/invite#ways")
+    await visit.call(invitations.name_street, address=visit.form.get("street", ""))
+    return visit.redirect("/invite#ways")
 
 
 PATHS: Final[list[Path]] = [

@@ -17,11 +17,11 @@ from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.standards.item_draft import bought_thing
 from passby.node.features.items.standards.scanned_code import is_makers_code, read_minted_code
-from passby.node.features.items.timeline import KeptThing, in_short, kept_thing
+from passby.node.features.items.timeline import ItemView, in_short, kept_thing
 from passby.node.parsing.item_description import ParsedItem, name_and_notes, read_said_thing
 from passby.node.parsing.times import parse_until
 from passby.node.web import formatting
-from passby.node.web.form_preview import Understood, understood
+from passby.node.web.form_preview import FormPreview, preview_form
 from passby.node.web.request_context import Path, RequestContext, shown_error, with_photos
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -56,12 +56,12 @@ async def write_down(visit: RequestContext) -> Response:
         visit.refused = visit.refused_photo
         return await _render_form(visit, typed, parsed, status=422)
     response = await visit.do(visit.node.feature(ItemsFeature).add, things=[parsed.new])
-    return visit.go(f"/at-home/{response['things'][0]['id']}?done=added")
+    return visit.redirect(f"/at-home/{response['things'][0]['id']}?done=added")
 
 
 async def keep(visit: RequestContext) -> Response:
     """Add the goods received in a trade to the inventory and redirect to the item's page."""
-    return visit.go(f"{await keep_got(visit, visit.form.get('trade', ''))}?done=added")
+    return visit.redirect(f"{await keep_got(visit, visit.form.get('trade', ''))}?done=added")
 
 
 async def known_places(visit: RequestContext) -> list[str]:
@@ -73,7 +73,7 @@ async def known_places(visit: RequestContext) -> list[str]:
 async def _render_form(
     visit: RequestContext,
     typed: Mapping[str, str],
-    parsed: TypedThing,
+    parsed: ParsedItemForm,
     status: int = 200,
 ) -> Response:
     return await visit.page(
@@ -106,7 +106,7 @@ _MAKER_CODE_FIELDS: Final = (
 """Product fields that are copied from a maker-signed code into the preview."""
 
 
-class TypedThing(NamedTuple):
+class ParsedItemForm(NamedTuple):
     """The result of parsing the form for adding an item.
 
     Attributes:
@@ -118,14 +118,14 @@ class TypedThing(NamedTuple):
         known: the page path and name of each existing item that matches the barcode.
     """
 
-    read: Understood
+    read: FormPreview
     new: dict[str, Any] | None = None
-    view: KeptThing | None = None
+    view: ItemView | None = None
     said: str = ""
     known: tuple[tuple[str, str], ...] = ()
 
 
-async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> TypedThing:
+async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> ParsedItemForm:
     """Parse the form for adding an item, without saving anything.
 
     The main fields of `typed` are "what", "place", "code", "good" (the best-before date), "text"
@@ -144,7 +144,7 @@ async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> TypedT
     fields = {name: typed[name] for name in ("measure", "pictures") if name in typed}
     if not text and code.amount:
         fields["amount"] = code.amount
-    preview = await understood(visit, {**fields, "what": item_name}, "offer")
+    preview = await preview_form(visit, {**fields, "what": item_name}, "offer")
     preview = preview._replace(faults={**preview.faults, **errors})
     if (lot := preview.lot) is None:
         # The alternative readings cover only the name, so add the location and numbers back.
@@ -154,7 +154,7 @@ async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> TypedT
             else reading
             for reading in preview.readings
         )
-        return TypedThing(preview._replace(readings=readings), known=code.known)
+        return ParsedItemForm(preview._replace(readings=readings), known=code.known)
     product = {**code.product, "name": lot["name"], "unit": lot["unit"], **parsed.product}
     product |= {name: lot[name] for name in ("brand", "gtin") if lot.get(name)}
     # For an owned item, an "until" date in the description means the best-before date.
@@ -173,7 +173,7 @@ async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> TypedT
     if code.minted:
         new_item["code"] = code.minted
     view = kept_thing(_preview_json(new_item), visit.now_ms, visit.zone)
-    return TypedThing(preview, new_item, view, _summary(view, product, notes), code.known)
+    return ParsedItemForm(preview, new_item, view, _summary(view, product, notes), code.known)
 
 
 class _CodeInfo(NamedTuple):
@@ -260,7 +260,7 @@ def _preview_json(new_item: dict[str, Any]) -> dict[str, Any]:
     }
 
 
-def _summary(view: KeptThing, product: dict[str, Any], notes: dict[str, Any]) -> str:
+def _summary(view: ItemView, product: dict[str, Any], notes: dict[str, Any]) -> str:
     paid = notes.get("paid_minor")
     price = _("paid {price}", price=formatting.money(paid, notes["currency"])) if paid else ""
     numbers = (product.get(name) for name in ("brand", "model", "serial", "batch", "gtin"))

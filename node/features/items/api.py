@@ -23,14 +23,14 @@ if TYPE_CHECKING:
     from passby.node.parsing.json_value import Json
     from passby.node.participant import Participant
     from passby.protocol.entry import Record
-    from passby.protocol.item_events import Life
+    from passby.protocol.item_events import ItemState
 
 
 class ItemsFeature(NodeFeature):
     """The feature that manages the user's inventory and verifies the histories of offered items."""
 
     def __init__(self, node: Service) -> None:
-        from passby.node.features.items.components import KeepingParts
+        from passby.node.features.items.components import ItemComponents
 
         self.lasts: Callable[[bytes], Sequence[float] | None] = lambda _thing: None
         """Hook that forecasts in how many days an item, given by its id, will be used up.
@@ -50,16 +50,16 @@ class ItemsFeature(NodeFeature):
         """
         self._node = node.participant
         # late binding: the makers feature replaces `recalls`
-        self._parts = KeepingParts(node, lambda *args: self.recalls(*args))  # noqa: PLW0108
+        self._parts = ItemComponents(node, lambda *args: self.recalls(*args))  # noqa: PLW0108
         self.things = self._parts.things
         node.own_records["belongings"] = self._all_items_json
 
     @staticmethod
     def take_part(node: Participant) -> None:
-        from passby.node.features.items.history_exchange import Histories
+        from passby.node.features.items.history_exchange import HistoryExchange
 
-        histories = Histories(node.network, node.peer_identities)
-        # late binding: `ThingJudge` sets the hook
+        histories = HistoryExchange(node.network, node.peer_identities)
+        # late binding: `ProvenanceChecker` sets the hook
         node.is_warned_of = lambda lot: histories.warned_of(lot)  # noqa: PLW0108
         node.add("histories", histories)
 
@@ -136,7 +136,9 @@ class ItemsFeature(NodeFeature):
         item = self.things.find(id)
         detail_fields = {"text": text, "what": what, "value": value, "unit": unit, "thing": thing}
         event_kind, payload = happened_so(kind, item.life.product, product or {}, detail_fields)
-        updated = await self.things.happened(item, event_kind, payload, amount=amount, at_ms=at_ms)
+        updated = await self.things.record_event(
+            item, event_kind, payload, amount=amount, at_ms=at_ms
+        )
         return await whole_thing(self.things, updated)
 
     @route("POST /v1/things/{id}/take-back")
@@ -208,7 +210,7 @@ class ItemsFeature(NodeFeature):
             "It comes once its lister is here.",
         )
 
-    def recalls_of(self, life: Life) -> list[Json]:
+    def recalls_of(self, life: ItemState) -> list[Json]:
         """Return the recalls that apply to the item with the state `life`, most urgent first."""
         return self._parts.known.recalls_of(filter(None, [life.product]), life.opened_ms)
 

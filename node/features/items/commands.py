@@ -12,11 +12,11 @@ from typing import Any, Final
 
 import click
 
-from passby.node.cli.aliases import or_list, words_end
+from passby.node.cli.command_suggestions import or_list, words_end
 from passby.node.cli.framework import CommandGroup, Session, clean, command
 from passby.node.cli.lot_input import read_words
 from passby.node.cli.lots import lot_options, offer_options, post_lot
-from passby.node.cli.options import amount_option, in_unit
+from passby.node.cli.option_parsers import amount_option, in_unit
 from passby.node.cli.resolve import NamedThing, is_named, thing_in
 from passby.node.features.items.document_commands import thing_export, thing_label
 from passby.node.features.items.edit_commands import (
@@ -27,7 +27,12 @@ from passby.node.features.items.edit_commands import (
     thing_note,
     thing_scan,
 )
-from passby.node.features.items.event_commands import EVENTS, half_first, half_of, much_first
+from passby.node.features.items.event_commands import (
+    EVENTS,
+    half_first,
+    half_of,
+    split_leading_amount,
+)
 from passby.node.features.items.input_vocabulary import (
     ALONE,
     ASKING,
@@ -42,7 +47,7 @@ from passby.node.features.items.provenance_text import offer_text
 from passby.node.features.items.terminal_output import name_of, unit_of
 from passby.node.features.items.view_commands import (
     check_free,
-    heed,
+    confirm_warnings,
     thing_account,
     thing_history,
     thing_list,
@@ -124,7 +129,7 @@ def _publish_offer(
     target, amount = _resolve_item_and_amount(session, typed)
     item = session.get(f"/v1/things/{target.id}")
     question, anyway = _("Offer it all the same? The offer says so."), options.pop("anyway", False)
-    heed(session, {"recalls": item["recalls"]}, question, anyway=bool(anyway))
+    confirm_warnings(session, {"recalls": item["recalls"]}, question, anyway=bool(anyway))
     if amount and not options["amount"]:
         options["amount"] = f"{amount} {SYMBOL[Unit(unit_of(item))]}"
     rest, person = _extract_recipient(
@@ -186,7 +191,7 @@ def _resolve_item_and_amount(session: Session, typed: Sequence[str]) -> tuple[Na
     try:
         target = thing_in(session, "owned", words)
     except LocalError as error:
-        amount_text, name_words = much_first(session, words)
+        amount_text, name_words = split_leading_amount(session, words)
         if error.exit_code != Exit.REFUSED or amount_text is None:
             raise
         target = thing_in(session, "owned", name_words)

@@ -1,6 +1,6 @@
 """Wiring of the items feature into the node.
 
-`KeepingParts` creates the feature's components, and `owned` lists the user's items for name
+`ItemComponents` creates the feature's components, and `owned` lists the user's items for name
 resolution.
 """
 
@@ -10,11 +10,11 @@ from passby.node.api.resolve_matching import Candidate
 from passby.node.api.service import Service
 from passby.node.events import thing_changed
 from passby.node.features.items.documents import ThingDocuments
-from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.items.open_food_facts import FoodFacts, ProductFacts
-from passby.node.features.items.ownership_transfer import ChangingHands
+from passby.node.features.items.ownership_transfer import OwnershipTransfers
 from passby.node.features.items.product_barcodes import ProductCodes
-from passby.node.features.items.provenance_checks import Recalls, ThingJudge
+from passby.node.features.items.provenance_checks import ProvenanceChecker, Recalls
 from passby.node.features.items.purchased_goods import NewGoods
 from passby.node.features.items.qr_links import ScannedThings
 from passby.node.home.atomic_files import PrivateFile
@@ -24,16 +24,16 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 
-class KeepingParts:
+class ItemComponents:
     """Creates the items feature's components and registers their tasks and hooks with the node."""
 
     def __init__(self, service: Service, recalls: Recalls) -> None:
         node, home = service.participant, Home(service.home)
-        self.things = things = OwnThings(home.things_path, node.chains)
-        things.on_changed(lambda item: node.events.tell(thing_changed(item.id)))
+        self.things = things = Inventory(home.things_path, node.chains)
+        things.on_changed(lambda item: node.events.emit(thing_changed(item.id)))
         service.at_end.append(things.close)
-        service.tasks["the things that change hands"] = ChangingHands(things, node).run
-        self.known = ThingJudge(node, things, recalls)
+        service.tasks["the things that change hands"] = OwnershipTransfers(things, node).run
+        self.known = ProvenanceChecker(node, things, recalls)
         service.tasks["the histories of what is on offer"] = self.known.holders.run
         service.shown.warning = self.known.warning
         service.pictures.store.stay = things.photos
@@ -52,7 +52,7 @@ class KeepingParts:
 # Name resolution: the user can refer to an item by its name, brand, numbers or location.
 
 
-def owned(things: OwnThings, *, gone: bool = False, lost: bool = False) -> list[Candidate]:
+def owned(things: Inventory, *, gone: bool = False, lost: bool = False) -> list[Candidate]:
     """Return the user's items as candidates for name resolution, oldest first.
 
     By default these are the items in the inventory. `gone` selects the items of which nothing is

@@ -15,7 +15,7 @@ from passby.node.features.items.standards.battery_passport import battery_by_rea
 from passby.node.features.items.timeline import (
     FULL,
     VESSELS,
-    KeptThing,
+    ItemView,
     day_of,
     in_short,
     kept_thing,
@@ -28,7 +28,7 @@ from passby.node.features.items.timeline import (
 from passby.node.parsing.sentence_to_lot import LENT_FOR_S
 from passby.node.parsing.times import parse_until
 from passby.node.web import formatting
-from passby.node.web.form_preview import understood
+from passby.node.web.form_preview import preview_form
 from passby.node.web.http_base import SHOWN_OWN
 from passby.node.web.lot_view import thing_view
 from passby.node.web.request_context import Path, RequestContext, with_photos
@@ -132,14 +132,14 @@ async def apart(visit: RequestContext) -> Response:
     item = await _requested_item(visit)
     amount = await _parse_amount(visit, item, visit.form.get("much", ""))
     new_item = await visit.do(_items_api(visit).split, visit.part("id"), amount=amount)
-    return visit.go(f"/at-home/{new_item['id']}?done=apart")
+    return visit.redirect(f"/at-home/{new_item['id']}?done=apart")
 
 
 async def withdraw(visit: RequestContext) -> Response:
     """Reduce or close an item's offers so that they do not exceed the quantity left."""
     item = await _requested_item(visit)
     await offer_what_is_left(visit, item)
-    return visit.go(f"/at-home/{item['id']}?done=noted")
+    return visit.redirect(f"/at-home/{item['id']}?done=noted")
 
 
 async def undo(visit: RequestContext) -> Response:
@@ -153,7 +153,7 @@ async def offer(visit: RequestContext) -> Response:
     mode = visit.form.get("way", "sell")
     amount = await _parse_amount(visit, item, visit.form.get("much", "") or "all")
     lot_id = await offer_thing(visit, item, mode, amount, visit.form.get("price", ""))
-    return visit.go(f"/thing/{lot_id}?done=up")
+    return visit.redirect(f"/thing/{lot_id}?done=up")
 
 
 @with_photos
@@ -171,7 +171,7 @@ async def note(visit: RequestContext) -> Response:
     if "name" in form:  # The description of an item that is gone cannot be edited.
         await _update_description(visit, item["product"] or {})
     await visit.do(_items_api(visit).note, visit.part("id"), notes=notes)
-    return visit.go(f"/at-home/{item['id']}?done=noted")
+    return visit.redirect(f"/at-home/{item['id']}?done=noted")
 
 
 async def _update_description(visit: RequestContext, current: dict[str, Any]) -> None:
@@ -194,7 +194,7 @@ async def _update_description(visit: RequestContext, current: dict[str, Any]) ->
 async def forget(visit: RequestContext) -> Response:
     """Permanently delete an item with its history and redirect to the inventory list."""
     await visit.do(_items_api(visit).forget, visit.part("id"))
-    return visit.go("/things?done=forgotten")
+    return visit.redirect("/things?done=forgotten")
 
 
 def _items_api(visit: RequestContext) -> ItemsFeature:
@@ -209,7 +209,7 @@ async def _apply_and_redirect(
     visit: RequestContext, done: str, ability: Callable[..., Any], **said: Any
 ) -> Response:
     await visit.do(ability, visit.part("id"), **said)
-    return visit.go(f"/at-home/{visit.part('id')}?done={done}")
+    return visit.redirect(f"/at-home/{visit.part('id')}?done={done}")
 
 
 async def _parse_amount(visit: RequestContext, item: dict[str, Any], typed: str) -> int:
@@ -222,7 +222,7 @@ async def _parse_amount(visit: RequestContext, item: dict[str, Any], typed: str)
     if typed in {"all", "half"}:
         return available if typed == "all" else max(available // 2, 1)
     name = (item["product"] or {}).get("name") or "-"
-    parsed = await visit.ask(visit.node.understood.lot, words=name, amount=typed or "?")
+    parsed = await visit.call(visit.node.understood.lot, words=name, amount=typed or "?")
     if error := parsed.get("faults", {}).get("amount"):
         raise UsageError(error["message"], _("Write it like this: 3, a dozen, 200 ml"))
     lot = parsed["lot"] or {}
@@ -278,7 +278,7 @@ def _day(visit: RequestContext, at_ms: int | None) -> str:
     return formatting.last_day(at_ms, visit.now_ms, visit.zone) if at_ms else ""
 
 
-def _can_be_opened(item: dict[str, Any], view: KeptThing) -> bool:
+def _can_be_opened(item: dict[str, Any], view: ItemView) -> bool:
     """Return whether an item is unopened packaged goods, for which the opening date matters."""
     product = item["product"] or {}
     return (
@@ -339,9 +339,9 @@ async def offer_what_is_left(visit: RequestContext, thing: dict[str, Any]) -> No
     """Reduce or close an item's offers so that they do not exceed the quantity left."""
     for lot, allowed in too_much_offered(thing, await offers_of(visit, thing["id"])):
         if allowed:
-            await visit.ask(visit.node.lots.edit, lot["id"], changes={"amount": allowed})
+            await visit.call(visit.node.lots.edit, lot["id"], changes={"amount": allowed})
         else:
-            await visit.ask(visit.node.lots.close, lot["id"])
+            await visit.call(visit.node.lots.close, lot["id"])
 
 
 async def offer_thing(
@@ -362,13 +362,13 @@ async def offer_thing(
     terms = {"minor": 0, "per_amount": amount, "currency": "EUR"}
     if price.strip() and way != "give":
         typed = {"what": name, "amount": formatting.amount(amount, unit), "price": price}
-        preview = await understood(visit, typed, "offer", lend=way == "lend")
+        preview = await preview_form(visit, typed, "offer", lend=way == "lend")
         if error := next(iter(preview.faults.values()), None):
             raise UsageError(error["message"], error["hint"])
         terms = (preview.lot or {}).get("price", terms)
     elif way == "sell":
         raise UsageError(_("What does it cost?"), _("Or give it away."))
-    entry = (await visit.ask(_items_api(visit).publish, thing["id"]))["entry"]
+    entry = (await visit.call(_items_api(visit).publish, thing["id"]))["entry"]
     lot = {
         "side": "offer",
         "name": name,

@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from passby.ledger.item_provenance import check, read_history
-from passby.node.features.items.inventory import THINGS_ADDED_MAX, OwnThing, OwnThings
+from passby.node.features.items.inventory import THINGS_ADDED_MAX, Inventory, OwnThing
 from passby.node.features.items.serialization import thing_json
 from passby.node.features.items.standards.battery_passport import (
     BatteryReader,
@@ -31,7 +31,7 @@ from passby.node.features.items.standards.epcis_import import (
 )
 from passby.node.features.items.standards.epcis_vocabulary import mapping
 from passby.node.features.items.standards.gs1_keys import HOST
-from passby.node.features.items.standards.item_draft import BadThing, ThingDraft, ThingNotes
+from passby.node.features.items.standards.item_draft import RejectedRow, ThingDraft, ThingNotes
 from passby.node.features.items.standards.product_passport import (
     Issuer,
     passport_notes,
@@ -44,13 +44,13 @@ from passby.node.features.items.standards.scanned_code import (
     read_code,
     read_minted_code,
 )
-from passby.node.parsing.json_value import Json, plain
+from passby.node.parsing.json_value import Json, to_jsonable
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.protocol.entry import HASH_BYTES
 from passby.protocol.errors import RefusedError, RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import LifeStep, live
+from passby.protocol.item_events import LifeStep, replay_item_events
 from passby.protocol.product_description import Product
 
 FORMS = ("epcis", "untp", "link")
@@ -61,7 +61,7 @@ _MAKER_CODE_FIELDS: Final = ("gtin", "batch", "serial", "made_ms", "best_before_
 class ThingDocuments:
     """Converts between inventory items and EPCIS documents, product passports and barcodes."""
 
-    def __init__(self, node: Participant, things: OwnThings) -> None:
+    def __init__(self, node: Participant, things: Inventory) -> None:
         self._node = node
         self._things = things
         self._imports = ThingImports(things)
@@ -163,7 +163,7 @@ class ThingDocuments:
 
     def _read_drafts(
         self, envelope: Unwrapped
-    ) -> tuple[Sequence[ThingDraft], Sequence[BadThing], Unwrapped]:
+    ) -> tuple[Sequence[ThingDraft], Sequence[RejectedRow], Unwrapped]:
         document = envelope.document
         if is_battery_pass(document):
             return [battery_draft(document)], [], envelope
@@ -181,7 +181,7 @@ class ThingDocuments:
                 check(content.proof)
         except RemoteError:
             envelope = broken(document)
-        existing = self._things.get(live(content.steps).thing)
+        existing = self._things.get(replay_item_events(content.steps).thing)
         if existing is not None:
             raise RefusedError(
                 "This thing is among yours already, with its history.",
@@ -240,7 +240,7 @@ def _reader(name: str | None) -> BatteryReader:
 
 def _draft_json(draft: ThingDraft) -> Json:
     draft_json = msgspec.to_builtins(draft, builtin_types=(bytes,))
-    fields = {name: plain(draft_json[name]) for name in ("product", "amount", "notes")}
+    fields = {name: to_jsonable(draft_json[name]) for name in ("product", "amount", "notes")}
     return {"id": None, "whole": draft.amount, **fields}
 
 
@@ -285,7 +285,7 @@ def _matches_code(item: OwnThing, code: ScannedCode) -> bool:
 # Importing items from other programs, without duplicates and with undo.
 
 
-class TakenBack(NamedTuple):
+class UndoneImport(NamedTuple):
     """The result of undoing an import. Published or changed items are kept, not erased."""
 
     erased: tuple[OwnThing, ...]
@@ -295,7 +295,7 @@ class TakenBack(NamedTuple):
 class ThingImports:
     """Adds imported items to the inventory without duplicates, and undoes the last import."""
 
-    def __init__(self, things: OwnThings) -> None:
+    def __init__(self, things: Inventory) -> None:
         self._things = things
 
     def new(self, drafts: Sequence[ThingDraft]) -> list[ThingDraft]:
@@ -322,7 +322,7 @@ class ThingImports:
             added += await self._things.add(batch)
         return added
 
-    async def take_back(self, *, is_dry: bool = False) -> TakenBack:
+    async def take_back(self, *, is_dry: bool = False) -> UndoneImport:
         """Undo the last import by deleting its items.
 
         Items that have been published or have events dated after the import are kept. With
@@ -353,4 +353,4 @@ class ThingImports:
             for item in kept:
                 # Clear the mark, so that the next undo applies to the previous import.
                 await self._things.note(item, msgspec.structs.replace(item.notes, imported_ms=None))
-        return TakenBack(erased, kept)
+        return UndoneImport(erased, kept)

@@ -16,7 +16,7 @@ from passby.node.cli import formatting
 from passby.node.cli.file_arguments import unreadable
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.lot_input import read_words, until_clear
-from passby.node.cli.options import measure_option
+from passby.node.cli.option_parsers import measure_option
 from passby.node.cli.resolve import thing_in, which
 from passby.node.features.items.input_vocabulary import FILLING, OF, TOWARDS
 from passby.node.features.items.standards.item_draft import bought_thing

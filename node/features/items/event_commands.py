@@ -15,7 +15,7 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import Command, F, Session, command
-from passby.node.cli.options import amount_option, in_unit, measure_of
+from passby.node.cli.option_parsers import amount_option, in_unit, measure_of
 from passby.node.cli.resolve import NamedThing, thing_in, which
 from passby.node.features.items.input_vocabulary import (
     ALL,
@@ -156,7 +156,7 @@ def half_of(session: Session, thing: dict[str, Any]) -> int:
     return int(thing["amount"] // 2)
 
 
-def much_first(session: Session, typed: Sequence[str]) -> tuple[str | None, list[str]]:
+def split_leading_amount(session: Session, typed: Sequence[str]) -> tuple[str | None, list[str]]:
     """Split a leading amount off a phrase such as "200 ml of the oil".
 
     Returns the amount as text, or None if there is none, and the remaining words.
@@ -203,7 +203,7 @@ def _parse_item_and_amount(
     is_half, words = half_first(" ".join(typed).split())
     amount_text = None
     if not is_half:
-        amount_text, words = much_first(session, words)
+        amount_text, words = split_leading_amount(session, words)
     target = thing_in(session, "owned", words)
     rest = target.rest
     while rest and rest[0].casefold() in {"is", "it"}:

@@ -66,7 +66,7 @@ OwnHistory = Callable[[bytes], Awaitable[bytes | None]]
 log = logging.getLogger(__name__)
 
 
-class Histories:
+class HistoryExchange:
     """Serves item histories to peers, and fetches, verifies and caches those of other people."""
 
     def __init__(self, network: Network, identities: PeerIdentities) -> None:

@@ -27,8 +27,8 @@ from passby.node.callbacks import Callbacks
 from passby.node.features.items.item_index import (
     OwnThing,
     ThingIndex,
+    apply_events,
     check_room,
-    lived,
     make_step,
     open_lives,
 )
@@ -39,7 +39,7 @@ from passby.protocol.entry import Entry, parse_entry
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import DESCRIBING, LEAVING, Happened, Life, LifeStep
+from passby.protocol.item_events import DESCRIBING, LEAVING, ItemEventKind, ItemState, LifeStep
 from passby.protocol.picture import HASH_BYTES
 from passby.protocol.product_description import Detail, Product
 
@@ -50,7 +50,7 @@ THINGS_AT_ONCE: Final = 256
 THINGS_MAX: Final = 100_000
 """Maximum number of items in an inventory, at 1 kB of memory each: a shop, or ten households."""
 
-__all__ = ["BY_PERSON", "OwnThing", "OwnThings", "lived"]
+__all__ = ["BY_PERSON", "Inventory", "OwnThing", "apply_events"]
 _PHOTO_REF: Final = re.compile(r"[0-9a-f]{88}")
 """Matches the reference to a photo stored on this node: its hash and sketch, in hex."""
 _FULL_ID: Final = re.compile(r"[0-9a-f]{64}")
@@ -59,19 +59,19 @@ _pack: Final = msgspec.msgpack.Encoder().encode
 _unpack: Final = msgspec.msgpack.Decoder(ThingNotes).decode
 
 
-BY_PERSON: Final = frozenset(Happened) - {
-    Happened.MADE,
-    Happened.REGISTERED,
-    Happened.RECEIVED,
-    Happened.SPLIT,
-    Happened.SPLIT_OFF,
-    Happened.MERGED,
-    Happened.MERGED_INTO,
+BY_PERSON: Final = frozenset(ItemEventKind) - {
+    ItemEventKind.MADE,
+    ItemEventKind.REGISTERED,
+    ItemEventKind.RECEIVED,
+    ItemEventKind.SPLIT,
+    ItemEventKind.SPLIT_OFF,
+    ItemEventKind.MERGED,
+    ItemEventKind.MERGED_INTO,
 }
 """Event kinds that the user can record directly. The node records all other kinds itself."""
 
 
-class OwnThings:
+class Inventory:
     """The user's inventory: an in-memory index of items, backed by a database of histories."""
 
     def __init__(self, path: Path | None, chains: Chains) -> None:
@@ -114,16 +114,16 @@ class OwnThings:
         An item that left and came back is stored several times. The copy that is still in the
         inventory is preferred, then the newest.
         """
-        matches = [item for item in self._index.led_to_by(thing) if item.id == thing]
+        matches = [item for item in self._index.lookup(thing) if item.id == thing]
         return max(matches, key=lambda item: (item.is_here, item.number), default=None)
 
     def brought_by(self, handover: bytes) -> list[OwnThing]:
         """Return the items received by a handover, including portions split off them since."""
-        return [item for item in self._index.led_to_by(handover) if item.life.came_by == handover]
+        return [item for item in self._index.lookup(handover) if item.life.came_by == handover]
 
     def from_source(self, source: str) -> OwnThing | None:
         """Return the item with the given source id, or None if there is none."""
-        return next((item for item in self._index.led_to_by(source) if source), None)
+        return next((item for item in self._index.lookup(source) if source), None)
 
     def was_erased(self, handover: bytes) -> bool:
         """Return whether the user has deleted an item that was received by this handover."""
@@ -229,7 +229,7 @@ class OwnThings:
             evidence = list(entries.values())
             # Withhold who got other portions, and for how much, from the recipient of this one.
             steps = [
-                step.withheld() if step.event.kind is Happened.HANDED_ON else step
+                step.withheld() if step.event.kind is ItemEventKind.HANDED_ON else step
                 for step in stored.steps[:length]
             ]
             return encode_history(ThingHistory(steps, item_entry, evidence, openings))
@@ -300,7 +300,7 @@ class OwnThings:
         salt = self._chains.draw
         product, refs = draft.product, () if draft.copy_of is None else (draft.copy_of,)
         is_own = (product.minted or product.code) and product.maker == self._chains.author
-        kind = Happened.MADE if is_own and not refs else Happened.REGISTERED
+        kind = ItemEventKind.MADE if is_own and not refs else ItemEventKind.REGISTERED
         steps = [make_step(None, at_ms, kind, product, salt, draft.amount, refs)]
         for event in draft.events:
             steps.append(
@@ -308,17 +308,17 @@ class OwnThings:
             )
         check_room(len(steps))
         return LifeChange(
-            life=lived(steps, None),
+            life=apply_events(steps, None),
             steps=steps,
             notes=_pack(draft.notes),
             source=draft.notes.source,
             shown=[parse_entry(draft.mint)] if draft.mint else (),
         )
 
-    async def happened(
+    async def record_event(
         self,
         thing: OwnThing,
-        kind: Happened,
+        kind: ItemEventKind,
         said: Product | Detail | None = None,
         *,
         amount: int = 0,
@@ -338,7 +338,7 @@ class OwnThings:
         """
         async with self._write_lock:
             current = self._current_state(thing)
-            if kind in LEAVING and not amount and kind is not Happened.USED:
+            if kind in LEAVING and not amount and kind is not ItemEventKind.USED:
                 amount = current.life.amount
             # The event limit does not apply to final events or to those that record a handover.
             if kind in BY_PERSON and not refs and amount != current.life.amount:
@@ -349,7 +349,7 @@ class OwnThings:
                 current.life.head, at_ms, kind, said or Detail(), self._chains.draw, amount, refs
             )
             change = LifeChange(
-                number=current.number, life=lived([step], current.life), steps=[step]
+                number=current.number, life=apply_events([step], current.life), steps=[step]
             )
             return (await self._write([change]))[0]
 
@@ -373,7 +373,7 @@ class OwnThings:
             last = steps[-1].event
             if is_published or last.kind not in BY_PERSON or last.refs:
                 raise RefusedError("This cannot be taken back any more.")
-            life = lived(steps[:-1], None)
+            life = apply_events(steps[:-1], None)
             await self._run_in_store(lambda: self._store.take_back(current.number, life))
             return self._changed(current._replace(life=life))
 
@@ -393,12 +393,12 @@ class OwnThings:
                 raise UsageError("Only part of what is there can be put by itself.")
             stored = await self._run_in_store(lambda: self._store.whole(current.number))
             split_off_step = make_step(
-                current.life.head, at_ms, Happened.SPLIT_OFF, Detail(), salt, amount
+                current.life.head, at_ms, ItemEventKind.SPLIT_OFF, Detail(), salt, amount
             )
             split_step = make_step(
                 current.life.head,
                 at_ms,
-                Happened.SPLIT,
+                ItemEventKind.SPLIT,
                 Detail(),
                 salt,
                 amount,
@@ -408,11 +408,11 @@ class OwnThings:
                 [
                     LifeChange(
                         number=current.number,
-                        life=lived([split_step], current.life),
+                        life=apply_events([split_step], current.life),
                         steps=[split_step],
                     ),
                     LifeChange(
-                        life=lived([split_off_step], current.life),
+                        life=apply_events([split_off_step], current.life),
                         steps=[*stored.steps, split_off_step],
                         notes=_pack(current.notes),
                         shown=stored.shown,
@@ -438,12 +438,12 @@ class OwnThings:
             at_ms, salt, amount = self._chains.now_ms(), self._chains.draw, source.life.amount
             refs = (source.id, source.life.head)
             merged_step = make_step(
-                target.life.head, at_ms, Happened.MERGED, Detail(), salt, amount, refs
+                target.life.head, at_ms, ItemEventKind.MERGED, Detail(), salt, amount, refs
             )
             merged_into_step = make_step(
                 source.life.head,
                 at_ms,
-                Happened.MERGED_INTO,
+                ItemEventKind.MERGED_INTO,
                 Detail(),
                 salt,
                 amount,
@@ -453,12 +453,12 @@ class OwnThings:
                 [
                     LifeChange(
                         number=target.number,
-                        life=lived([merged_step], target.life),
+                        life=apply_events([merged_step], target.life),
                         steps=[merged_step],
                     ),
                     LifeChange(
                         number=source.number,
-                        life=lived([merged_into_step], source.life),
+                        life=apply_events([merged_into_step], source.life),
                         steps=[merged_into_step],
                     ),
                 ]
@@ -482,7 +482,7 @@ class OwnThings:
     ) -> OwnThing:
         """Store a received item with its history, which the caller must have verified."""
         async with self._write_lock:
-            life = lived(steps, None)
+            life = apply_events(steps, None)
             change = LifeChange(
                 life=life, steps=steps, notes=_pack(notes), shown=shown, openings=openings
             )
@@ -534,12 +534,14 @@ class OwnThings:
                     return current.published
             refs = self.origin(current.life)
             facts = (current.life.thing, current.life.head, current.life.amount)
-            (record,) = await self._chains.say(lambda _at_ms: [Draft(EntryType.THING, refs, facts)])
+            (record,) = await self._chains.append(
+                lambda _at_ms: [Draft(EntryType.THING, refs, facts)]
+            )
             change = LifeChange(number=current.number, life=current.life, published=record.entry.id)
             await self._write([change])
             return record.entry.id
 
-    def origin(self, life: Life) -> tuple[bytes, ...]:
+    def origin(self, life: ItemState) -> tuple[bytes, ...]:
         """Return the refs for an item entry: the item's handover, the user's own mint, or none."""
         if life.origin is not None:
             return (life.origin,)
@@ -578,6 +580,9 @@ class OwnThings:
         for callback in self.on_changed:
             callback(thing)
         return thing
+
+    # Deprecated alias.
+    happened = record_event
 
 
 def _own(kept: KeptLife) -> OwnThing:

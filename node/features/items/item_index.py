@@ -14,13 +14,19 @@ from typing import Final, NamedTuple, TypeVar
 
 import msgspec
 
-from passby.ledger.item_events_sqlite import KeptLife, LifeChange, LifeStore, WholeLife
+from passby.ledger.item_events_sqlite import ItemHistoryStore, KeptLife, LifeChange, WholeLife
 from passby.node.features.items.standards.item_draft import ThingNotes
 from passby.node.home.corrupt_files import files_aside, read_or_begin, set_aside
 from passby.protocol.entry import SALT_BYTES
 from passby.protocol.errors import Code, DamagedError, RefusedError, RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import Happened, Life, LifeStep, live, next_step
+from passby.protocol.item_events import (
+    ItemEventKind,
+    ItemState,
+    LifeStep,
+    next_step,
+    replay_item_events,
+)
 from passby.protocol.product_description import Detail, Product
 
 
@@ -36,7 +42,7 @@ class OwnThing(NamedTuple):
     """
 
     number: int
-    life: Life
+    life: ItemState
     notes: ThingNotes
     source: str
     published: bytes
@@ -69,7 +75,7 @@ class ThingIndex:
     def get(self, number: int) -> OwnThing | None:
         return self._by_row.get(number)
 
-    def led_to_by(self, what: bytes | str) -> list[OwnThing]:
+    def lookup(self, what: bytes | str) -> list[OwnThing]:
         """Return the items whose id, source id or handover id equals `what`."""
         return [self._by_row[number] for number in self._rows_by_key.get(what, ())]
 
@@ -93,6 +99,9 @@ class ThingIndex:
             else:
                 del self._rows_by_key[key]
 
+    # Deprecated alias.
+    led_to_by = lookup
+
 
 def _lookup_keys(item: OwnThing) -> set[bytes | str]:
     keys = {item.id, item.life.came_by, item.source}
@@ -107,7 +116,9 @@ _NO_NOTES: Final = b"\x80"
 log = logging.getLogger(__name__)
 
 
-def open_lives(path: Path | None, read: Callable[[KeptLife], T]) -> tuple[LifeStore, list[T]]:
+def open_lives(
+    path: Path | None, read: Callable[[KeptLife], T]
+) -> tuple[ItemHistoryStore, list[T]]:
     """Open the item database and return it with the result of `read` for each stored item.
 
     A damaged file is set aside, and its readable items are copied into a new file. If `path` is
@@ -120,7 +131,7 @@ def open_lives(path: Path | None, read: Callable[[KeptLife], T]) -> tuple[LifeSt
     )
 
 
-def _open_or_repair(path: Path, read: Callable[[KeptLife], T]) -> tuple[LifeStore, list[T]]:
+def _open_or_repair(path: Path, read: Callable[[KeptLife], T]) -> tuple[ItemHistoryStore, list[T]]:
     new_path = path.with_name(f"{path.name}.next")
     if new_path.exists() and not path.exists():
         new_path.rename(path)  # finish a repair that crashed between the two renames below
@@ -129,7 +140,7 @@ def _open_or_repair(path: Path, read: Callable[[KeptLife], T]) -> tuple[LifeStor
     except (DamagedError, msgspec.MsgspecError) as error:
         salvaged = list(_salvage(path, read))
         new_path.unlink(missing_ok=True)
-        with closing(LifeStore(new_path)) as store:
+        with closing(ItemHistoryStore(new_path)) as store:
             store.write(salvaged)
         damaged_path = set_aside(path)
         new_path.rename(path)
@@ -144,8 +155,10 @@ def lives_aside(path: Path) -> list[Path]:
     return files_aside(path)
 
 
-def _open_and_load(path: Path | None, read: Callable[[KeptLife], T]) -> tuple[LifeStore, list[T]]:
-    store = LifeStore(path)
+def _open_and_load(
+    path: Path | None, read: Callable[[KeptLife], T]
+) -> tuple[ItemHistoryStore, list[T]]:
+    store = ItemHistoryStore(path)
     try:
         return store, [read(stored) for stored in store.every()]
     except BaseException:
@@ -155,7 +168,7 @@ def _open_and_load(path: Path | None, read: Callable[[KeptLife], T]) -> tuple[Li
 
 def _salvage(path: Path, read: Callable[[KeptLife], T]) -> Iterator[LifeChange]:
     try:
-        store = LifeStore(path)
+        store = ItemHistoryStore(path)
     except DamagedError:
         return
     try:
@@ -193,7 +206,7 @@ Peers accept 4,096. The remainder is reserved for handovers, splits and merges.
 """
 
 
-def lived(steps: Sequence[LifeStep], life: Life | None) -> Life:
+def apply_events(steps: Sequence[LifeStep], life: ItemState | None) -> ItemState:
     """Apply locally created events to an item's state and return the new state.
 
     `life` is None if the events start a new history.
@@ -202,7 +215,7 @@ def lived(steps: Sequence[LifeStep], life: Life | None) -> Life:
         UsageError: the events are impossible, because the item is gone or too little of it is left.
     """
     try:
-        return live(steps, life)
+        return replay_item_events(steps, life)
     except RemoteError as error:
         is_gone = error.code is Code.OUT_OF_ORDER
         reason = _("it is gone") if is_gone else _("there is not that much of it")
@@ -212,7 +225,7 @@ def lived(steps: Sequence[LifeStep], life: Life | None) -> Life:
 def make_step(
     prev: bytes | None,
     at_ms: int,
-    kind: Happened,
+    kind: ItemEventKind,
     said: Product | Detail,
     salt: Callable[[int], bytes],
     amount: int,

@@ -20,14 +20,20 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from passby.node.api.limits import API_LIST_MAX
-from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.items.standards.scanned_code import minted_product
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import from_ms, local_zone
 from passby.protocol.entry import Record
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import ONWARD, Happened, Life, LifeStep, live
+from passby.protocol.item_events import (
+    ONWARD,
+    ItemEventKind,
+    ItemState,
+    LifeStep,
+    replay_item_events,
+)
 from passby.protocol.product_description import Product
 from passby.protocol.text_folding import folded
 from passby.protocol.units import Unit
@@ -53,14 +59,14 @@ class Fate(StrEnum):
 STANDING: Final = frozenset({Fate.KEPT, Fate.LOST})
 """The categories that are states, at the end of a year or at present, rather than dated events."""
 _FATE_BY_EVENT: Final = {
-    Happened.MADE: Fate.MADE,
-    Happened.REGISTERED: Fate.CAME,
-    Happened.USED: Fate.USED,
-    Happened.RECYCLED: Fate.RECYCLED,
-    Happened.WASTED: Fate.WASTED,
-    Happened.HANDED_ON: Fate.HANDED_ON,
-    Happened.REPAIRED: Fate.MENDED,
-    Happened.PART_IN: Fate.MENDED,
+    ItemEventKind.MADE: Fate.MADE,
+    ItemEventKind.REGISTERED: Fate.CAME,
+    ItemEventKind.USED: Fate.USED,
+    ItemEventKind.RECYCLED: Fate.RECYCLED,
+    ItemEventKind.WASTED: Fate.WASTED,
+    ItemEventKind.HANDED_ON: Fate.HANDED_ON,
+    ItemEventKind.REPAIRED: Fate.MENDED,
+    ItemEventKind.PART_IN: Fate.MENDED,
 }
 
 
@@ -129,9 +135,9 @@ def entries_of(
     """
     transfer_indexes = (index for index, step in enumerate(steps) if step.event.kind in ONWARD)
     start = 0 if is_whole else max(transfer_indexes, default=0)
-    initial_state = live(steps[:start]) if start else None
+    initial_state = replay_item_events(steps[:start]) if start else None
     make_entry = _EntryFactory(
-        thing, live(steps[start:], initial_state).product, steps[0].event.amount
+        thing, replay_item_events(steps[start:], initial_state).product, steps[0].event.amount
     )
     life = initial_state
     for index, step in enumerate(steps[start:], start):
@@ -139,10 +145,10 @@ def entries_of(
             yield from _year_end_entries(
                 life, steps[index - 1], step.event.at_ms, year_of, make_entry
             )
-        life = live((step,), life)
+        life = replay_item_events((step,), life)
         kind, amount = step.event.kind, step.event.amount
         fate = _FATE_BY_EVENT.get(kind)
-        if kind is Happened.RECEIVED:
+        if kind is ItemEventKind.RECEIVED:
             fate = Fate.CAME if index == start else Fate.HANDED_ON
         amount = life.amount if fate is Fate.MENDED else amount
         if fate is not None and amount:
@@ -171,7 +177,7 @@ class _EntryFactory(NamedTuple):
 
 
 def _year_end_entries(
-    life: Life,
+    life: ItemState,
     last: LifeStep,
     until_ms: int,
     year_of: Callable[[int], int],
@@ -227,7 +233,7 @@ _Histories = Iterator[tuple[OwnThing, list[LifeStep]]]
 
 
 async def thing_account(
-    things: OwnThings,
+    things: Inventory,
     mints: Iterable[Record],
     now_ms: int,
     year: int | None,

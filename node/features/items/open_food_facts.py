@@ -21,7 +21,7 @@ import msgspec
 import trio
 
 from passby.node.home.atomic_files import PrivateFile
-from passby.node.network.http_client import ask_place, find_place
+from passby.node.network.http_client import http_get, resolve_endpoint
 from passby.node.parsing.amounts import parse_amount
 from passby.node.parsing.html_text import NAME_MAX, WORD_MAX, clean
 from passby.protocol.errors import LocalError, UsageError
@@ -133,9 +133,9 @@ class FoodFacts:
         # Anyone can edit the URL, so allow only the service's own hosts (prevents SSRF).
         if host != service_host and not host.endswith(f".{service_host.removeprefix('world.')}"):
             raise LocalError("The photo lies elsewhere.")
-        endpoint = find_place(picture, at_home=self._allow_lan)
+        endpoint = resolve_endpoint(picture, at_home=self._allow_lan)
         endpoint, path = endpoint._replace(path=""), urlsplit(picture).path
-        status, data = ask_place(
+        status, data = http_get(
             endpoint, path, _USER_AGENT, within_s=FACTS_WITHIN_S, most=PRODUCT_PHOTO_MAX
         )
         if status != _OK:
@@ -150,8 +150,8 @@ class FoodFacts:
 
     def _request_product(self, gtin: str, language: str, now_ms: int) -> ProductFacts:
         query = urlencode({"fields": ",".join(_FIELDS), "lc": language.partition("-")[0]})
-        status, data = ask_place(
-            find_place(self._url, at_home=self._allow_lan),
+        status, data = http_get(
+            resolve_endpoint(self._url, at_home=self._allow_lan),
             f"/api/v2/product/{gtin}?{query}",
             _USER_AGENT,
             within_s=FACTS_WITHIN_S,

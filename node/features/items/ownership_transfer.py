@@ -16,20 +16,20 @@ import trio
 
 from passby.ledger.entry_drafts import Draft, OpenStock
 from passby.ledger.item_provenance import evidence_for
-from passby.ledger.lot_views import said_in
-from passby.node.features.items.history_exchange import Histories
-from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.ledger.open_lots import said_in
+from passby.node.features.items.history_exchange import HistoryExchange
+from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.items.standards.item_draft import ThingNotes
 from passby.node.participant import Participant
 from passby.node.storage.chains import CALL, Chains
 from passby.protocol.entry import SALT_BYTES, Entry
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError, RemoteError, UsageError
-from passby.protocol.item_events import Happened, next_step
+from passby.protocol.item_events import ItemEventKind, next_step
 from passby.protocol.payloads import Offer, decode_payload
 from passby.protocol.product_description import Detail
 from passby.protocol.trade import TAKER, Leg, Trade
-from passby.protocol.trade_parties import uint_fact
+from passby.protocol.trade_model import uint_fact
 
 log = logging.getLogger(__name__)
 
@@ -38,12 +38,12 @@ HISTORY_ASKED_AGAIN_S: Final = 60
 """Seconds between attempts to fetch a received item's history while the seller is offline."""
 
 
-class ChangingHands:
+class OwnershipTransfers:
     """Records trade handovers in the inventory, and keeps the item references of offers current."""
 
-    def __init__(self, things: OwnThings, node: Participant) -> None:
+    def __init__(self, things: Inventory, node: Participant) -> None:
         self._things = things
-        self._histories = node.part(Histories)
+        self._histories = node.part(HistoryExchange)
         self._chains = node.chains
         self._waiting: dict[bytes, Trade] = {}
         self._wakeup = trio.Event()
@@ -117,9 +117,9 @@ class ChangingHands:
         for item in items:
             amount = min(remaining, item.life.amount)
             if amount:
-                await self._things.happened(
+                await self._things.record_event(
                     item,
-                    Happened.HANDED_ON,
+                    ItemEventKind.HANDED_ON,
                     amount=amount,
                     at_ms=handover.at_ms,
                     refs=(handover.id,),
@@ -157,7 +157,7 @@ class ChangingHands:
         step = next_step(
             checked.life.head,
             handover.at_ms,
-            Happened.RECEIVED,
+            ItemEventKind.RECEIVED,
             Detail(),
             salt,
             amount=min(amount, checked.life.amount),
@@ -217,7 +217,7 @@ def _last_leg(trade: Trade, leg: Leg) -> Leg | None:
 # that the owner has sold the same item twice.
 
 
-async def name_things(drafts: Sequence[Draft], things: OwnThings, chains: Chains) -> list[Draft]:
+async def name_things(drafts: Sequence[Draft], things: Inventory, chains: Chains) -> list[Draft]:
     """Return the drafts with each offer's item reference checked against the inventory.
 
     An offer loses its item reference if the item is gone or less of it is left than is offered. A
@@ -237,7 +237,7 @@ async def name_things(drafts: Sequence[Draft], things: OwnThings, chains: Chains
     ]
 
 
-async def _update_item_reference(draft: Draft, things: OwnThings, chains: Chains) -> Draft:
+async def _update_item_reference(draft: Draft, things: Inventory, chains: Chains) -> Draft:
     record = chains.reader.record(draft.refs[0])
     if record is None or record.entry.body.type != EntryType.THING:
         return draft

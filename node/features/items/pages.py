@@ -27,7 +27,7 @@ from passby.node.features.items.standards.digital_link import WebLink, linkset
 from passby.node.features.items.standards.gs1_keys import HOST
 from passby.node.features.items.standards.item_draft import ScannedPart
 from passby.node.features.items.timeline import (
-    KeptThing,
+    ItemView,
     good_until,
     history_of,
     kept_thing,
@@ -121,7 +121,9 @@ async def show_more(visit: RequestContext) -> Response:
         await visit.node.feature(ItemsFeature).label(item_id, host=host)
     notes = {"scan_shows": visible, "give_back": give_back}
     await visit.do(visit.node.feature(ItemsFeature).note, item_id, notes=notes)
-    return visit.go(f"/at-home/{item_id}/label?done=noted" + (f"&host={host}" if host else ""))
+    return visit.redirect(
+        f"/at-home/{item_id}/label?done=noted" + (f"&host={host}" if host else "")
+    )
 
 
 # The public page behind an item's label, which shows only the details that the owner shares.
@@ -255,7 +257,7 @@ class Shelf(NamedTuple):
     """The items stored in one room, for the inventory list. `room` is "" if it is unknown."""
 
     room: str
-    things: Sequence[KeptThing]
+    things: Sequence[ItemView]
 
 
 async def _inventory_slot(visit: RequestContext) -> Markup:
@@ -309,7 +311,7 @@ def _matches_search(item: dict[str, Any], query: str, room: str) -> bool:
     return room in {"", _room(item)} and all(word in text for word in folded(query).split())
 
 
-def _group_by_room(items: Sequence[KeptThing]) -> list[Shelf]:
+def _group_by_room(items: Sequence[ItemView]) -> list[Shelf]:
     """Group items by room, sorted by name. Items without a location come last."""
     rooms = sorted({item.room for item in items}, key=lambda room: (not room, folded(room)))
     return [
@@ -318,7 +320,7 @@ def _group_by_room(items: Sequence[KeptThing]) -> list[Shelf]:
     ]
 
 
-def _by_name(thing: KeptThing) -> str:
+def _by_name(thing: ItemView) -> str:
     return folded(thing.name)
 
 

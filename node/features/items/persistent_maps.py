@@ -1,6 +1,6 @@
 """Persistent key-value maps, and serialised access to small side databases.
 
-The maps are read and changed in memory. Changes are durable once `KeptMaps.save` returns.
+The maps are read and changed in memory. Changes are durable once `PersistentMaps.save` returns.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ V = TypeVar("V")
 log = logging.getLogger(__name__)
 
 
-class KeptMaps:
+class PersistentMaps:
     """A set of named key-value maps that are persisted in one database file.
 
     Args:
@@ -43,7 +43,7 @@ class KeptMaps:
         if self._store is not None:
             self._store.close()
 
-    def map(self, name: str, kind: type[V], most: int) -> KeptMap[V]:
+    def map(self, name: str, kind: type[V], most: int) -> PersistentMap[V]:
         """Load a named map as it was last saved. Call this only once per name.
 
         Values that cannot be decoded are logged and skipped. If the node runs in this process, the
@@ -64,7 +64,9 @@ class KeptMaps:
                 undecodable[name, key] = None
         if undecodable and self._path is not None and is_run_here(self._path):
             self._discard_undecodable(self._path, undecodable)
-        return KeptMap(values, most, lambda key, value: self._record_change((name, key), value))
+        return PersistentMap(
+            values, most, lambda key, value: self._record_change((name, key), value)
+        )
 
     def _discard_undecodable(self, path: Path, undecodable: dict[Place, None]) -> None:
         assert self._store is not None
@@ -117,8 +119,8 @@ def _open_and_load(path: Path) -> tuple[ValueStore, dict[str, dict[bytes, bytes]
         raise
 
 
-class KeptMap(Generic[V]):
-    """A bounded, insertion-ordered map whose changes are persisted by `KeptMaps.save`."""
+class PersistentMap(Generic[V]):
+    """A bounded, insertion-ordered map whose changes are persisted by `PersistentMaps.save`."""
 
     def __init__(
         self, values: dict[bytes, V], most: int, change: Callable[[bytes, bytes | None], None]

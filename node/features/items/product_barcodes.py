@@ -13,7 +13,7 @@ from passby.node.features.items.documents import ThingDocuments
 from passby.node.features.items.open_food_facts import FoodFacts
 from passby.node.home.config import Config
 from passby.node.parsing.json_value import Json
-from passby.node.pictures.exchange import Pictures, ask_reader
+from passby.node.pictures.exchange import Pictures, run_image_subprocess
 from passby.node.pictures.sandbox import PHOTO_MAX, SHRUNK_AT_ONCE
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -94,7 +94,7 @@ class CodeReader:
                 _("A photo may have {size} MB.", size=PHOTO_MAX // 2**20), "Choose a smaller one."
             )
         async with self._limiter:
-            output = await ask_reader("barcode_reader", photo)
+            output = await run_image_subprocess("barcode_reader", photo)
         if output is None:
             raise UsageError(
                 "This photo cannot be read.", "Photos are JPEG, PNG, WebP, GIF or AVIF."

@@ -24,10 +24,16 @@ from passby.ledger.item_claim import (
     left_its_maker,
     stands_against,
 )
-from passby.ledger.item_provenance import CheckedHistory, Shown, ThingHistory, serial_is_true, trace
-from passby.ledger.lot_views import said_in
-from passby.node.features.items.history_exchange import Histories
-from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.ledger.item_provenance import (
+    CheckedHistory,
+    EvidenceIndex,
+    ThingHistory,
+    serial_is_true,
+    trace,
+)
+from passby.ledger.open_lots import said_in
+from passby.node.features.items.history_exchange import HistoryExchange
+from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.items.provenance_text import cautions
 from passby.node.features.items.serialization import history_json
 from passby.node.market.offer_entries import thing_named
@@ -37,7 +43,7 @@ from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import DESCRIBING, Life, LifeStep
+from passby.protocol.item_events import DESCRIBING, ItemState, LifeStep
 from passby.protocol.maker_notice import NoticeFit, SignedNotice
 from passby.protocol.payloads import Offer
 from passby.protocol.product_description import Product
@@ -46,15 +52,15 @@ Recalls = Callable[[Product, int | None], Sequence[tuple[SignedNotice, NoticeFit
 """Callback that returns the recalls for a product, given when it was opened (None if unopened)."""
 
 
-class ThingJudge:
+class ProvenanceChecker:
     """Assesses the provenance, recalls and duplicate offers of both owned and offered items."""
 
-    def __init__(self, node: Participant, things: OwnThings, recalls: Recalls) -> None:
+    def __init__(self, node: Participant, things: Inventory, recalls: Recalls) -> None:
         self._node = node
         self._things = things
         self._recalls = recalls
-        self.holders = Holders(node)
-        node.part(Histories).warned_of = self._has_warning
+        self.holders = DuplicateOfferWatcher(node)
+        node.part(HistoryExchange).warned_of = self._has_warning
 
     async def _has_warning(self, lot: bytes) -> bool:
         """Return whether an offer's item has any warning, ignoring recalls not from its maker."""
@@ -116,7 +122,9 @@ class ThingJudge:
     async def of_own(self, thing: OwnThing) -> Json:
         """Return the provenance level, recalls and duplicate offers of an inventory item."""
         life, steps = thing.life, await self._things.steps(thing)
-        evidence = Shown(await self._things.shown(thing), self._node.chains.reader.person_of)
+        evidence = EvidenceIndex(
+            await self._things.shown(thing), self._node.chains.reader.person_of
+        )
         is_serial_valid = serial_is_true(life.product, evidence.by_id.values())
         first_owner = self._first_owner(life, steps, evidence)
         is_from_maker = bool(is_serial_valid) and left_its_maker(steps, first_owner)
@@ -127,7 +135,9 @@ class ThingJudge:
             "rivals": [] if claim is None else self._rivals_json(claim, self._node.chains.author),
         }
 
-    def _first_owner(self, life: Life, steps: Sequence[LifeStep], evidence: Shown) -> bytes | None:
+    def _first_owner(
+        self, life: ItemState, steps: Sequence[LifeStep], evidence: EvidenceIndex
+    ) -> bytes | None:
         """Return the device key of an item's first owner, or None if it cannot be traced."""
         if life.origin is None:
             return self._node.chains.author
@@ -141,7 +151,9 @@ class ThingJudge:
                 ].thing.author
         return None
 
-    def _assessment(self, life: Life, steps: Sequence[LifeStep], *, is_from_maker: bool) -> Json:
+    def _assessment(
+        self, life: ItemState, steps: Sequence[LifeStep], *, is_from_maker: bool
+    ) -> Json:
         maker = life.product.maker if life.product else None
         # Check earlier descriptions too, so that editing an item cannot hide its recall.
         descriptions = [step.said for step in steps if step.event.kind in DESCRIBING]
@@ -249,11 +261,11 @@ class Rival(NamedTuple):
     is_outdone: bool
 
 
-class Holders:
+class DuplicateOfferWatcher:
     """Fetches the histories of nearby offers in the background to detect duplicate offers."""
 
     def __init__(self, node: Participant) -> None:
-        self._node, self._histories = node, node.part(Histories)
+        self._node, self._histories = node, node.part(HistoryExchange)
         self._watched: dict[bytes, Watched] = {}
         self._new_offers: deque[bytes] = deque(maxlen=OFFERS_WATCHED_MAX)
         self._wakeup, self._round_done = trio.Event(), trio.Event()

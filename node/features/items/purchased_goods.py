@@ -5,8 +5,8 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from passby.ledger.lot_views import said_in
-from passby.node.features.items.inventory import OwnThings
+from passby.ledger.open_lots import said_in
+from passby.node.features.items.inventory import Inventory
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import lent_s
@@ -29,7 +29,7 @@ _UNTRACKED_CATEGORIES: Final = frozenset(
 """Listing categories whose goods are not worth suggesting for the inventory."""
 
 
-def goods_to_keep(node: Participant, things: OwnThings, trade: Trade) -> Json | None:
+def goods_to_keep(node: Participant, things: Inventory, trade: Trade) -> Json | None:
     """Describe the goods that the user recently received in a trade, or return None.
 
     The result has the goods' `name` and the `command` that shows their history or starts one.
@@ -64,7 +64,7 @@ def goods_to_keep(node: Participant, things: OwnThings, trade: Trade) -> Json | 
 class NewGoods:
     """Tracks recent trades that brought goods, in order to suggest adding them to the inventory."""
 
-    def __init__(self, node: Participant, things: OwnThings) -> None:
+    def __init__(self, node: Participant, things: Inventory) -> None:
         self._goods_of = partial(goods_to_keep, node, things)
         self._trades: dict[bytes, Trade] = {}
         node.brought = self._goods_of
@@ -94,7 +94,7 @@ def _is_trackable(offer: Offer) -> bool:
     )
 
 
-def _received_item_id(things: OwnThings, trade: Trade, leg: Leg) -> bytes | None:
+def _received_item_id(things: Inventory, trade: Trade, leg: Leg) -> bytes | None:
     """Return the id of the inventory item that a leg of a trade brought, or None."""
     source = f"trade {trade.id.hex()}"
     handover_id = leg.handover.id if leg.handover is not None else b""

@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 
 from passby.geo.book_lots import Side
-from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.items.serialization import events_of
 from passby.node.features.items.standards.battery_passport import BatteryReader, view
 from passby.node.features.items.standards.digital_link import thing_link
@@ -25,9 +25,11 @@ from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import Happened, Life
+from passby.protocol.item_events import ItemEventKind, ItemState
 
-_REPAIR_KINDS: Final = frozenset({Happened.REPAIRED, Happened.PART_IN, Happened.PART_OUT})
+_REPAIR_KINDS: Final = frozenset(
+    {ItemEventKind.REPAIRED, ItemEventKind.PART_IN, ItemEventKind.PART_OUT}
+)
 _HOST_MAX: Final = 200
 
 
@@ -37,7 +39,7 @@ class ScannedThings:
     `passes`, the store of browser sessions, supplies the address at which phones reach the web UI.
     """
 
-    def __init__(self, node: Participant, things: OwnThings, passes: BrowserSessions) -> None:
+    def __init__(self, node: Participant, things: Inventory, passes: BrowserSessions) -> None:
         self._node = node
         self._things = things
         self._sessions = passes
@@ -71,7 +73,7 @@ class ScannedThings:
             "shown": list(item.notes.scan_shows),
         }
 
-    async def scanned(self, link: str, recalls_of: Callable[[Life], list[Json]]) -> Json:
+    async def scanned(self, link: str, recalls_of: Callable[[ItemState], list[Json]]) -> Json:
         """Return the item that a scanned link identifies, and the details that others may see.
 
         `thing` is None if the link matches no item that is still in the inventory. `shown` is also
@@ -99,7 +101,10 @@ class ScannedThings:
         )
 
     async def _shared_details(
-        self, item: OwnThing, shared: set[ScannedPart], recalls_of: Callable[[Life], list[Json]]
+        self,
+        item: OwnThing,
+        shared: set[ScannedPart],
+        recalls_of: Callable[[ItemState], list[Json]],
     ) -> Json:
         life, notes = item.life, item.notes
         product = life.product

@@ -8,21 +8,21 @@ from typing import Final
 import msgspec
 
 from passby.ledger.item_provenance import CheckedHistory, ThingHistory, thing_head
-from passby.node.features.items.inventory import BY_PERSON, OwnThing, OwnThings
+from passby.node.features.items.inventory import BY_PERSON, Inventory, OwnThing
 from passby.node.features.items.requests import NewThing
 from passby.node.features.items.standards.item_draft import ThingDraft, ThingNotes
 from passby.node.features.items.standards.scanned_code import read_minted_code
-from passby.node.parsing.json_value import Json, plain
+from passby.node.parsing.json_value import Json, to_jsonable
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import Happened, Life, LifeStep, is_signed
+from passby.protocol.item_events import ItemEventKind, ItemState, LifeStep, is_signed
 from passby.protocol.product_description import Detail, Product
 
 _HEX_FIELDS: Final = ("maker", "thing", "code")
 """Fields that are bytes in the binary encoding and hex strings in JSON."""
 
 
-async def whole_thing(things: OwnThings, thing: OwnThing) -> Json:
+async def whole_thing(things: Inventory, thing: OwnThing) -> Json:
     """Return an item's JSON with all its events and the times at which heads were published."""
     return {
         **thing_json(thing),
@@ -80,7 +80,7 @@ def _merge_fields(fields: Json, changes: Json) -> Json:
 
 def happened_so(
     kind: str, before: Product | None, product: Json, told: Json
-) -> tuple[Happened, Product | Detail]:
+) -> tuple[ItemEventKind, Product | Detail]:
     """Validate an event that the user submitted and return its kind and payload.
 
     For a "described" event, the payload is `before` with the changes in `product`. For other kinds,
@@ -90,12 +90,12 @@ def happened_so(
         UsageError: the kind is unknown or reserved for the node, or the fields are invalid.
     """
     try:
-        event_kind = Happened(kind)
+        event_kind = ItemEventKind(kind)
     except ValueError as error:
         raise UsageError(_("This cannot be read: {error}.", error=error)) from None
     if event_kind not in BY_PERSON:
         raise UsageError("That is written down by the node itself.")
-    if event_kind is Happened.DESCRIBED:
+    if event_kind is ItemEventKind.DESCRIBED:
         return event_kind, product_of(_product_fields(before), product)
     return event_kind, detail_of(told)
 
@@ -131,11 +131,11 @@ def _product_fields(product: Product | None) -> Json:
     return {} if product is None else msgspec.to_builtins(product, builtin_types=(bytes,))
 
 
-def life_json(life: Life) -> Json:
+def life_json(life: ItemState) -> Json:
     """Return the JSON for an item's current state: id, description, quantity and status."""
     return {
         "id": life.thing.hex(),
-        "product": plain(_product_fields(life.product)) if life.product else None,
+        "product": to_jsonable(_product_fields(life.product)) if life.product else None,
         "amount": life.amount,
         "whole": life.whole,
         "owners": life.owners,
@@ -165,7 +165,9 @@ def events_of(steps: Sequence[LifeStep]) -> list[Json]:
         ):
             signer = payload.signed.by.hex()
         payload_json = (
-            None if payload is None else plain(msgspec.to_builtins(payload, builtin_types=(bytes,)))
+            None
+            if payload is None
+            else to_jsonable(msgspec.to_builtins(payload, builtin_types=(bytes,)))
         )
         if isinstance(payload_json, dict):
             payload_json.pop("signed", None)

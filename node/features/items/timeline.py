@@ -69,7 +69,7 @@ class Moment(NamedTuple):
     Attributes:
         title, when, detail: the event's heading, relative time and details, as text.
         amount: the quantity after the event, printed on the container. "" if none is drawn.
-        vessel, level: the container drawing and its fill level. See `KeptThing`.
+        vessel, level: the container drawing and its fill level. See `ItemView`.
         sign: the name of the event's icon, or "" if the item's picture is enough.
         mood: "good", "bad" or "", which selects the icon's colour.
         is_shown: whether the item itself is drawn, which is the case if there is no icon.
@@ -255,7 +255,7 @@ class OfferHistory(NamedTuple):
     warning: str = ""
     short: str = ""
     life: LifeView | None = None
-    thing: KeptThing | None = None
+    thing: ItemView | None = None
     facts: tuple[Fact, ...] = ()
     cautions: Sequence[Caution] = ()
     levels: Sequence[str] = ()
@@ -319,13 +319,13 @@ The generic picture is a parcel with a bow, which would suggest a gift, so a pla
 """
 
 
-class KeptThing(NamedTuple):
+class ItemView(NamedTuple):
     """The view model of an inventory item, as shown in lists and on its page.
 
     Attributes:
         id: the item's id, in hex.
         path: the URL path of the item's page.
-        picture, sketch, photos: the item's images, as for an offer. See `ThingView`.
+        picture, sketch, photos: the item's images, as for an offer. See `ListingCard`.
         vessel: the container drawing that shows the fill level: "bottle" or "jar". It is "" if the
             item has a photo or is not measured in ml or grams.
         level: the fill level, in per cent.
@@ -366,7 +366,7 @@ class KeptThing(NamedTuple):
         return False
 
 
-def kept_thing(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> KeptThing:
+def kept_thing(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> ItemView:
     """Build the view model of an item from its API JSON."""
     product, notes = thing["product"] or {}, thing.get("notes") or {}
     looks = looks_of(product, notes.get("pictures", ()))
@@ -374,7 +374,7 @@ def kept_thing(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> KeptThing:
     ends_ms, unit = thing["best_before_ms"], unit_of(thing)
     name = product.get("name") or _("Something")
     left = left_of(thing)
-    return KeptThing(
+    return ItemView(
         id=thing["id"],
         name=name,
         path=f"/at-home/{thing['id']}",

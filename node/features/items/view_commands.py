@@ -12,7 +12,7 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
-from passby.node.cli.options import limit_option
+from passby.node.cli.option_parsers import limit_option
 from passby.node.cli.resolve import which
 from passby.node.features.items.provenance_text import cautions
 from passby.node.features.items.terminal_output import (
@@ -179,12 +179,14 @@ def before_asking(session: Session, lot: str, *, anyway: bool) -> None:
         # Anyone can list a duplicate, which must not block scripts. They can read the listing's
         # `warning` field instead.
         report["rivals"] = []
-    heed(session, report, _("Do you want it all the same?"), anyway=anyway)
+    confirm_warnings(session, report, _("Do you want it all the same?"), anyway=anyway)
     for line in level_lines(report):
         session.note(line)
 
 
-def heed(session: Session, found: dict[str, Any], question: str, *, anyway: bool) -> None:
+def confirm_warnings(
+    session: Session, found: dict[str, Any], question: str, *, anyway: bool
+) -> None:
     """Print an item's warnings, and prompt with `question` if any is serious.
 
     `anyway` skips the prompt. The command is aborted if the user declines.

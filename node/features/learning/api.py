@@ -45,10 +45,10 @@ class LearningFeature(NodeFeature):
     """Feature that forecasts local demand, suggests prices and recommends offers to the user."""
 
     def __init__(self, node: Service) -> None:
-        from passby.node.features.learning.components import Parts
+        from passby.node.features.learning.components import LearningComponents
 
         self._node, self._config = node, node.config
-        self._parts = Parts(node)
+        self._parts = LearningComponents(node)
 
     @route("GET /v1/learned")
     async def report(self) -> Learnt:

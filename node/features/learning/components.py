@@ -22,13 +22,13 @@ from passby.node.api.service import Service
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.features.items.api import ItemsFeature
-from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.learning import train
-from passby.node.features.learning.depletion_forecast import Supplies
+from passby.node.features.learning.depletion_forecast import DepletionForecaster
 from passby.node.features.learning.location_prediction import NextPlaces
 from passby.node.features.learning.market_history import DAY_MS
 from passby.node.features.learning.price_planning import Chances
-from passby.node.features.learning.recommendations import Hints, HomeHabits, Suits, Together
+from passby.node.features.learning.recommendations import Hints, HomeHabits, Recommender, Suits
 from passby.node.features.learning.report_text import kind_words, reason_words
 from passby.node.features.learning.responses import Reasons
 from passby.node.features.learning.search_counts import OwnSearches, SearchPool
@@ -37,7 +37,7 @@ from passby.node.features.sensors.api import SensorsFeature
 from passby.node.home.data_directory import Home
 from passby.node.market.name_classifier import NameClassifier
 from passby.node.market.offer_entries import first_id
-from passby.node.notifications.from_events import thing_called
+from passby.node.notifications.from_events import quoted_title
 from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shortened
 from passby.node.parsing.import_files import DAMAGED_ZIP
 from passby.node.parsing.times import local_zone
@@ -47,7 +47,7 @@ from passby.protocol.i18n import Catalogue, use_catalogue
 from passby.protocol.i18n import gettext as _
 
 
-class Parts:
+class LearningComponents:
     """Creates the components of the learning feature and registers their callbacks and tasks."""
 
     def __init__(self, service: Service) -> None:
@@ -74,9 +74,11 @@ class Parts:
             clock,
             node.peer_identities.of,
         )
-        self.supplies = supplies = Supplies(items_feature.things, sensors_feature.sensors, clock)
+        self.supplies = supplies = DepletionForecaster(
+            items_feature.things, sensors_feature.sensors, clock
+        )
         items_feature.lasts = sensors_feature.drafts.lasts = supplies.lasts
-        supplies.on_found(sensors_feature.drafts.look)
+        supplies.on_found(sensors_feature.drafts.reevaluate)
         OfferHints(
             node,
             service.notices,
@@ -108,7 +110,7 @@ HINT_FRESH_MS: Final = 24 * 3600 * 1000
 class KindsAtHome:
     """Callable that returns the product types in the user's inventory, cached until it changes."""
 
-    def __init__(self, things: OwnThings, meanings: NameClassifier) -> None:
+    def __init__(self, things: Inventory, meanings: NameClassifier) -> None:
         self._things = things
         self._classifier = meanings
         self._kinds: frozenset[str] | None = None
@@ -183,7 +185,7 @@ class OfferHints:
             text = _(
                 "{who} offers {thing}. {why}",
                 who=self._node.names.shown(lot.author),
-                thing=thing_called(self._node, lot.id),
+                thing=quoted_title(self._node, lot.id),
                 why=reason_words(reasons),
             )
         self._book.add(
@@ -235,7 +237,7 @@ class Learner:
         self.learned = _UNTRAINED
         self._demand: Mapping[str, KindDemand] = {}
         self._prices: Mapping[tuple[str, str], KindPrice] = {}
-        self._together: Together | None = None
+        self._together: Recommender | None = None
         self._names: list[str] = []
         self._kind_indexes: dict[str, int] = {}
         self._habits = HomeHabits()
@@ -311,7 +313,7 @@ class Learner:
         self._demand = {demand.kind: demand for demand in learned.demand}
         self._prices = {(price.kind, price.coin): price for price in learned.prices}
         self._together = (
-            Together(np.arange(len(names)), weights) if _is_used(learned, "advice") else None
+            Recommender(np.arange(len(names)), weights) if _is_used(learned, "advice") else None
         )
         self._kind_indexes, self._names, self._habits = numbers, list(numbers), habits
         self.learned = learned

@@ -12,12 +12,12 @@ import trio
 
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
-from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.learning.market_history import DAY_MS
-from passby.node.features.sensors.registry import SensorNow, Sensors
+from passby.node.features.sensors.registry import Sensors, SensorStatus
 from passby.node.features.sensors.rule_conditions import AMOUNTS, RunsOut
 from passby.protocol.errors import LocalError
-from passby.protocol.item_events import BEGINNINGS, LEAVING, ONWARD, Happened, LifeStep
+from passby.protocol.item_events import BEGINNINGS, LEAVING, ONWARD, ItemEventKind, LifeStep
 
 SUPPLIES_EVERY_S: Final = 6 * 3600
 """Seconds between updates of the depletion forecasts. Supplies last for days, so this is enough."""
@@ -124,7 +124,7 @@ _SENSOR_HISTORY_DAYS: Final = 180
 _LEVEL_QUANTITIES: Final = frozenset({"level", "fuel", *AMOUNTS.values()})
 
 
-class Supplies:
+class DepletionForecaster:
     """Maintains forecasts of when each item in the inventory will run out.
 
     Args:
@@ -133,7 +133,7 @@ class Supplies:
         clock: returns the current time in Unix milliseconds.
     """
 
-    def __init__(self, things: OwnThings, sensors: Sensors, clock: Clock) -> None:
+    def __init__(self, things: Inventory, sensors: Sensors, clock: Clock) -> None:
         self._things = things
         self._sensors = sensors
         self._clock = clock
@@ -184,7 +184,7 @@ class Supplies:
         for callback in self.on_found:
             callback()
 
-    async def _sensor_levels(self, sensor: SensorNow, now_ms: int) -> list[Level]:
+    async def _sensor_levels(self, sensor: SensorStatus, now_ms: int) -> list[Level]:
         series = await self._sensors.series(
             sensor.name, now_ms - _SENSOR_HISTORY_DAYS * DAY_MS, now_ms
         )
@@ -208,7 +208,7 @@ def written_levels(steps: Iterable[LifeStep]) -> list[Level]:
             remaining = event.amount
         elif event.kind in LEAVING:
             remaining -= event.amount
-        elif event.kind is Happened.MERGED:
+        elif event.kind is ItemEventKind.MERGED:
             remaining += event.amount
         else:
             continue

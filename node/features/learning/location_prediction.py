@@ -16,7 +16,7 @@ from passby.geo.cells import cell_at, parent_at
 from passby.geo.route_corridor import Fix
 from passby.node.clock import Clock
 from passby.node.features.learning.model_selection import chosen
-from passby.node.features.learning.trained_models import JudgedModel
+from passby.node.features.learning.trained_models import ModelEvaluation
 from passby.node.features.sensors.registry import Sensors
 from passby.protocol.errors import LocalError
 
@@ -71,7 +71,7 @@ _PREDICTORS: Final[Mapping[str, tuple[_ContextKey, bool]]] = {
 }
 
 
-class Whereabouts:
+class LocationModel:
     """Online mixture model that predicts the user's next cell from their hourly locations."""
 
     def __init__(self) -> None:
@@ -150,9 +150,9 @@ class NextPlaces:
         self._sensors = sensors
         self._clock = clock
         self._zone = zone
-        self._model = Whereabouts()
+        self._model = LocationModel()
         self._last: Stay | None = None
-        self.judged = JudgedModel("ways", "log loss", {}, "", 0)
+        self.judged = ModelEvaluation("ways", "log loss", {}, "", 0)
 
     async def run(self) -> None:
         """Retrain the location model every `PLACES_EVERY_S` seconds, until cancelled."""
@@ -203,14 +203,14 @@ def stays_of(track: list[Fix], zone: tzinfo) -> list[Stay]:
     ]
 
 
-def judged_places(stays: list[Stay]) -> tuple[JudgedModel, Whereabouts]:
+def judged_places(stays: list[Stay]) -> tuple[ModelEvaluation, LocationModel]:
     """Train the location model on hourly locations, and return its evaluation and the model.
 
     The model is scored by log loss on the last two fifths of the days, predicting each location
     before learning from it. It is compared with two baselines. One predicts that the user stays put
     as often as they have so far. The other predicts each cell by its overall frequency.
     """
-    model, visits, stay_and_move_counts = Whereabouts(), Counter[int](), [1, 1]
+    model, visits, stay_and_move_counts = LocationModel(), Counter[int](), [1, 1]
     days = sorted({stay.hour // 24 for stay in stays})
     losses: dict[str, list[float]] = {MODEL: [], LAST: [], COMMONEST: []}
     model.learn(stays[:1])
@@ -232,12 +232,12 @@ def judged_places(stays: list[Stay]) -> tuple[JudgedModel, Whereabouts]:
         visits[stay.cell] += 1
         stay_and_move_counts[stay.cell != previous.cell] += 1
     if not losses[MODEL]:
-        return JudgedModel("ways", "log loss", {}, "", 0), model
+        return ModelEvaluation("ways", "log loss", {}, "", 0), model
     results = {name: round(float(np.mean(values)), 3) for name, values in losses.items()}
     best_baseline = min((LAST, COMMONEST), key=results.__getitem__)
     gains = np.array(losses[best_baseline]) - np.array(losses[MODEL])
     used = chosen(MODEL, best_baseline, gains)
-    return JudgedModel("ways", "log loss", results, used, len(gains)), model
+    return ModelEvaluation("ways", "log loss", results, used, len(gains)), model
 
 
 def _log_loss(probability: float) -> float:

@@ -50,7 +50,7 @@ COLUMNS: Final = np.dtype(
 - `lot`: the first 8 bytes of the listing's ID. For a proposal, this is the offer it refers to.
 - `price`: minor currency units per base unit, or NaN if unknown.
 - `person`, `kind`, `coin`: indexes into `History.people`, `History.kinds` and `History.coins`.
-- `deed`: the `MarketDeed` value.
+- `deed`: the `MarketEventType` value.
 
 A proposal whose offer is not in the table has a `cell` of 0, and a `kind` and `coin` of -1.
 """
@@ -70,7 +70,7 @@ A year in a busy area has many more distinct names than this.
 _FORMAT: Final = 3
 
 
-class MarketDeed(IntEnum):
+class MarketEventType(IntEnum):
     """The type of an event in the market history."""
 
     OFFERED = 1
@@ -147,7 +147,7 @@ class History:
         earlier = self.rows[: np.searchsorted(self.rows["at_ms"], at_ms)]
         return type(self)(earlier, self.kinds, self.coins, self.people, self.read_to, self.version)
 
-    def of(self, *deeds: MarketDeed) -> NDArray[Any]:
+    def of(self, *deeds: MarketEventType) -> NDArray[Any]:
         return self.rows[np.isin(self.rows["deed"], deeds)]
 
     def read(self, chains: ReadChains, kind_of: KindOf) -> int:
@@ -221,11 +221,13 @@ class History:
 
     def _link_proposals(self) -> None:
         """Fill in each proposal's product type, cell and price from the offer that it refers to."""
-        offers = np.flatnonzero(self.rows["deed"] == MarketDeed.OFFERED)
+        offers = np.flatnonzero(self.rows["deed"] == MarketEventType.OFFERED)
         if not len(offers):
             return
         offers = offers[np.argsort(self.rows["lot"][offers], kind="stable")]
-        proposals = np.flatnonzero((self.rows["deed"] == MarketDeed.TOOK) & (self.rows["kind"] < 0))
+        proposals = np.flatnonzero(
+            (self.rows["deed"] == MarketEventType.TOOK) & (self.rows["kind"] < 0)
+        )
         lots = self.rows["lot"][proposals]
         offer_rows = offers[
             np.minimum(np.searchsorted(self.rows["lot"][offers], lots), len(offers) - 1)
@@ -340,10 +342,10 @@ def coin_of(currency: str, unit: str, *, is_lent: bool = False) -> str:
     return f"{currency}/{unit}/lent" if is_lent else f"{currency}/{unit}"
 
 
-_TOOK: Final = int(MarketDeed.TOOK)
+_TOOK: Final = int(MarketEventType.TOOK)
 _LISTING_TYPES: Final[Mapping[int, tuple[int, Side]]] = {
-    EntryType.OFFER: (int(MarketDeed.OFFERED), Side.OFFER),
-    EntryType.REQUEST: (int(MarketDeed.ASKED), Side.REQUEST),
+    EntryType.OFFER: (int(MarketEventType.OFFERED), Side.OFFER),
+    EntryType.REQUEST: (int(MarketEventType.ASKED), Side.REQUEST),
 }
 
 

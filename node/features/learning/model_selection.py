@@ -21,7 +21,7 @@ from numpy.typing import NDArray
 #
 # A forecaster takes the observed counts, of shape (days, kinds), and returns the expected counts,
 # of shape (days + 1, kinds). Row t may depend only on the days before t, so the last row is the
-# forecast for the next day. `check_blind` verifies this.
+# forecast for the next day. `check_no_lookahead` verifies this.
 #
 # The model factors demand into components that change at different speeds: the total level (weeks),
 # each product type's share of it (months), and the weekday pattern (months). A rare product type
@@ -367,7 +367,7 @@ class Comparison:
     better_by: float
 
 
-def check_blind(forecaster: Forecaster, counts: Counts) -> Counts:
+def check_no_lookahead(forecaster: Forecaster, counts: Counts) -> Counts:
     """Run a forecaster, check that it does not look ahead, and return its forecasts.
 
     At a few sample days, the forecast must stay the same when the data from that day onwards is
@@ -386,7 +386,7 @@ def check_blind(forecaster: Forecaster, counts: Counts) -> Counts:
 
 def scored(forecaster: Forecaster, counts: Counts) -> Score:
     """Return a forecaster's deviance and bias on the days after the warm-up period."""
-    expected = check_blind(forecaster, counts)
+    expected = check_no_lookahead(forecaster, counts)
     start = int(len(counts) * WARM_UP)
     observed, mean = counts[start:], expected[start:-1]
     daily = poisson_deviance(observed, mean).mean(axis=1)

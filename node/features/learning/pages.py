@@ -76,7 +76,7 @@ async def wanted(visit: RequestContext) -> Response:
 async def again(visit: RequestContext) -> Response:
     """Retrain the models now and redirect to the demand page."""
     await visit.node.feature(LearningFeature).learn()
-    return visit.go("/wanted")
+    return visit.redirect("/wanted")
 
 
 def _request_count_label(number: int) -> str:

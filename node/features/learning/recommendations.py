@@ -93,7 +93,7 @@ class HomeHabits:
         return self._last_day
 
     def suits(
-        self, kind: int, day: float, together: Together | None, has: Collection[int] = ()
+        self, kind: int, day: float, together: Recommender | None, has: Collection[int] = ()
     ) -> Suits:
         """Score a product type by the household's habits or, if it is new, by the recommender.
 
@@ -195,7 +195,7 @@ class SuggestedKind:
 
 
 @dataclass(frozen=True, slots=True)
-class Together:
+class Recommender:
     """The trained recommender: a matrix of how strongly each product type predicts another.
 
     Attributes:
@@ -250,7 +250,7 @@ class Together:
 Numbers = Sequence[int] | NDArray[np.integer[Any]]
 
 
-def learn_together(people: Numbers, kinds: Numbers) -> Together:
+def learn_together(people: Numbers, kinds: Numbers) -> Recommender:
     """Train the recommender on a chronological list of (person, product type) requests.
 
     Args:
@@ -258,10 +258,10 @@ def learn_together(people: Numbers, kinds: Numbers) -> Together:
         kinds: the index (from 0) of the product type of each request. Same length as `people`.
     """
     if not len(people):
-        return Together(np.empty(0, np.int64), np.empty((0, 0), np.float32))
+        return Recommender(np.empty(0, np.int64), np.empty((0, 0), np.float32))
     known_kinds, table = _request_matrix(np.asarray(people, np.int64), np.asarray(kinds, np.int64))
     if not len(table):
-        return Together(known_kinds, np.zeros((len(known_kinds), len(known_kinds)), np.float32))
+        return Recommender(known_kinds, np.zeros((len(known_kinds), len(known_kinds)), np.float32))
     gram = table @ table.T
     gram[np.diag_indices(len(table))] += _RIDGE_PER_PERSON * len(table)
     solved = _solve(gram, table.copy())
@@ -271,7 +271,7 @@ def learn_together(people: Numbers, kinds: Numbers) -> Together:
     solved /= 1 - np.einsum("ij,ij->j", table, solved)
     weights: Table = table.T @ solved
     np.fill_diagonal(weights, 0)
-    return Together(known_kinds, weights)
+    return Recommender(known_kinds, weights)
 
 
 def _request_matrix(

@@ -59,7 +59,7 @@ _CATEGORY_LENGTH_MAX: Final = 64
 
 
 @dataclass(frozen=True, slots=True)
-class HomeSearches:
+class SearchReport:
     """One node's search report: its noised search counts per category for one season."""
 
     author: bytes
@@ -79,7 +79,7 @@ def encode_searches(key: SigningKey, season: int, counts: Mapping[str, int]) -> 
     return key.sign(packed) + packed
 
 
-def parse_searches(data: bytes) -> HomeSearches:
+def parse_searches(data: bytes) -> SearchReport:
     """Parse a peer's search report and verify its signature.
 
     Raises:
@@ -102,7 +102,7 @@ def parse_searches(data: bytes) -> HomeSearches:
         raise RemoteError(Code.BAD_FIELD, "categories out of order")
     if not verify(author, data):
         raise RemoteError(Code.BAD_SIGNATURE, "searches that nobody has signed")
-    return HomeSearches(author, season, counts)
+    return SearchReport(author, season, counts)
 
 
 def _parse_count(pair: Value) -> tuple[str, int]:

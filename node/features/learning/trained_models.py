@@ -19,7 +19,7 @@ from passby.node.features.learning.market_history import (
     DAY_MS,
     LEARN_DAYS,
     History,
-    MarketDeed,
+    MarketEventType,
 )
 from passby.node.features.learning.model_selection import (
     GUESSES,
@@ -31,7 +31,7 @@ from passby.node.features.learning.model_selection import (
     spread_factors,
 )
 from passby.node.features.learning.price_planning import PastSales, places
-from passby.node.features.learning.recommendations import Together, learn_together, popular
+from passby.node.features.learning.recommendations import Recommender, learn_together, popular
 
 DEMAND_KINDS_MAX: Final = 500
 """Maximum number of product types to forecast, taking the most requested.
@@ -121,7 +121,7 @@ class KindPrice(msgspec.Struct, frozen=True):
     people: int
 
 
-class JudgedModel(msgspec.Struct, frozen=True):
+class ModelEvaluation(msgspec.Struct, frozen=True):
     """The evaluation of a model against its baselines on one prediction task.
 
     Attributes:
@@ -168,11 +168,13 @@ class Learned(msgspec.Struct, frozen=True):
     cells: dict[int, int] = {}
     prices: list[KindPrice] = []
     chances: list[list[float]] = []
-    judged: list[JudgedModel] = []
+    judged: list[ModelEvaluation] = []
     own: list[OwnDeed] = []
 
 
-def learn(history: History, now_ms: int, own: Collection[bytes] = ()) -> tuple[Learned, Together]:
+def learn(
+    history: History, now_ms: int, own: Collection[bytes] = ()
+) -> tuple[Learned, Recommender]:
     """Train and evaluate all market models, and return the results and the recommender.
 
     Args:
@@ -221,7 +223,7 @@ def _deduplicate_requests(rows: NDArray[Any], now_ms: int) -> NDArray[Any]:
 
     At most `ASKED_A_DAY_MAX` events are kept per person and day.
     """
-    requests: NDArray[Any] = rows[(rows["kind"] >= 0) & (rows["deed"] != MarketDeed.OFFERED)]
+    requests: NDArray[Any] = rows[(rows["kind"] >= 0) & (rows["deed"] != MarketEventType.OFFERED)]
     requests = requests[[name for name, _ in _REQUEST_COLUMNS]].astype(_REQUEST_COLUMNS)
     day = (now_ms - 1 - requests["at_ms"]) // DAY_MS
     person_day = requests["person"].astype(np.int64) * (LEARN_DAYS + 1) + day
@@ -258,9 +260,9 @@ def _own_events(
 
 def _demand(
     asked: NDArray[Any], names: Sequence[str], now_ms: int
-) -> tuple[list[KindDemand], JudgedModel]:
+) -> tuple[list[KindDemand], ModelEvaluation]:
     if not len(asked):
-        return [], JudgedModel("demand", "deviance", {}, "", 0)
+        return [], ModelEvaluation("demand", "deviance", {}, "", 0)
     request_counts = np.bincount(asked["kind"], minlength=len(names))
     kinds = np.argsort(-request_counts, kind="stable")[:DEMAND_KINDS_MAX]
     pairs = np.unique(asked["person"].astype(np.int64) * len(names) + asked["kind"])
@@ -272,7 +274,7 @@ def _demand(
     counts = daily(asked, kinds, now_ms)
     comparison = judged(_MODEL, expected_demand, GUESSES, counts)
     results = {name: round(score.deviance, 4) for name, score in comparison.scores.items()}
-    evaluation = JudgedModel("demand", "deviance", results, comparison.used or "", len(counts))
+    evaluation = ModelEvaluation("demand", "deviance", results, comparison.used or "", len(counts))
     if not len(kinds) or not len(counts):
         return [], evaluation
     forecaster = (
@@ -344,17 +346,17 @@ def _requests_by_cell(requests: NDArray[Any], now_ms: int) -> dict[int, int]:
 # --- Recommendations ---
 
 
-def _train_recommender(requests: NDArray[Any]) -> tuple[Together, JudgedModel]:
+def _train_recommender(requests: NDArray[Any]) -> tuple[Recommender, ModelEvaluation]:
     """Train the recommender, and test it against the popularity baseline on the newest data."""
     recalls = _recalls(*np.split(requests, [int(len(requests) * (1 - _TEST_FRACTION))]))
     recommender = learn_together(requests["person"], requests["kind"])
     if not recalls:
-        return recommender, JudgedModel("advice", "recall", {}, "", 0)
+        return recommender, ModelEvaluation("advice", "recall", {}, "", 0)
     model, popularity = np.mean(recalls, axis=0).round(4).tolist()
     results = {_MODEL: model, _POPULAR: popularity}
     gains = np.array([model_recall - baseline_recall for model_recall, baseline_recall in recalls])
     used = chosen(_MODEL, _POPULAR, gains)
-    return recommender, JudgedModel("advice", "recall", results, used, len(recalls))
+    return recommender, ModelEvaluation("advice", "recall", results, used, len(recalls))
 
 
 def _recalls(early: NDArray[Any], late: NDArray[Any]) -> list[tuple[float, float]]:
@@ -393,7 +395,9 @@ def _prices(
     Free offers are ignored. So is any (kind, coin) pair with fewer than `PRICES_MIN` offers.
     """
     priced = rows[
-        (rows["deed"] == MarketDeed.OFFERED) & (rows["price"] > 0) & ~np.isin(rows["person"], mine)
+        (rows["deed"] == MarketEventType.OFFERED)
+        & (rows["price"] > 0)
+        & ~np.isin(rows["person"], mine)
     ]
     priced = priced[np.lexsort((priced["coin"], priced["kind"]))]
     boundaries = np.flatnonzero((np.diff(priced["kind"]) != 0) | (np.diff(priced["coin"]) != 0))
@@ -426,12 +430,12 @@ def _quartiles(prices: NDArray[Any], weights: NDArray[np.float64]) -> list[float
 
 def _train_sale_model(
     history: History, medians: dict[tuple[int, int], float], now_ms: int
-) -> tuple[NDArray[np.float64], JudgedModel]:
+) -> tuple[NDArray[np.float64], ModelEvaluation]:
     """Estimate and evaluate the daily sale probability by price and days left.
 
     An offer counts as sold on the day of its first proposal.
     """
-    offers = history.of(MarketDeed.OFFERED)
+    offers = history.of(MarketEventType.OFFERED)
     offers = offers[_newest_per_owner(offers["person"], OFFERS_EACH_MAX)][-PRICE_LOTS_MAX:]
     # Encode each (kind, coin) pair as one integer.
     offer_keys = offers["kind"].astype(np.int64) * COINS_MAX + offers["coin"]
@@ -450,7 +454,7 @@ def _train_sale_model(
     share = (
         offers["price"] / median_prices[order][position[has_median]] if len(offers) else np.empty(0)
     )
-    sold_at_ms = _first_proposal_times(offers["lot"], history.of(MarketDeed.TOOK))
+    sold_at_ms = _first_proposal_times(offers["lot"], history.of(MarketEventType.TOOK))
     is_sold = sold_at_ms > 0
     until_ms = np.where(is_sold, sold_at_ms, np.minimum(offers["until_ms"], now_ms))
     lifetime_days = np.clip((offers["until_ms"] - offers["at_ms"]) // DAY_MS + 1, 1, LEARN_DAYS)
@@ -488,10 +492,10 @@ def _evaluate_sale_model(
     days_left: NDArray[Any],
     shares: NDArray[Any],
     sold: NDArray[np.bool_],
-) -> JudgedModel:
+) -> ModelEvaluation:
     """Compare the sale model with a constant probability by log loss on the held-out days."""
     if not len(training_sold) or not len(sold):
-        return JudgedModel("price", "log loss", {}, "", len(sold))
+        return ModelEvaluation("price", "log loss", {}, "", len(sold))
 
     def log_loss(probability: NDArray[np.float64]) -> NDArray[np.float64]:
         clipped = np.clip(probability, _PROBABILITY_MARGIN, 1 - _PROBABILITY_MARGIN)
@@ -502,6 +506,6 @@ def _evaluate_sale_model(
         log_loss(np.full(len(sold), training_sold.mean())),
     )
     results = {_MODEL: round(float(model.mean()), 4), _CONSTANT: round(float(baseline.mean()), 4)}
-    return JudgedModel(
+    return ModelEvaluation(
         "price", "log loss", results, chosen(_MODEL, _CONSTANT, baseline - model), len(sold)
     )

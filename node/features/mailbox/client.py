@@ -17,10 +17,10 @@ from typing import Final
 import trio
 
 from passby.ledger.entry_drafts import Draft
-from passby.ledger.lot_views import updates_of
+from passby.ledger.open_lots import updates_of
 from passby.node.callbacks import Callbacks
 from passby.node.features.mailbox.server import MAIL_PROTOCOL
-from passby.node.messages.delivery import MailboxErrand, NamedMailboxes
+from passby.node.messages.delivery import MailboxOperation, NamedMailboxes
 from passby.node.messages.messenger import Messenger
 from passby.node.messages.retention_limits import MAIL_ASK_AGAIN_S, MAIL_BOX_MAX, TALK_WAITING_MAX
 from passby.node.messages.trade_encryption import TradeEncryption
@@ -105,7 +105,7 @@ class MailboxClient(NamedMailboxes):
         self._sealing = sealing
         self._joining = joining
         self._key = key
-        self._receive = talk.hear
+        self._receive = talk.receive
         talk.post = self.post
         self._fetching = trio.CancelScope()
         self._wakeup = trio.Event()
@@ -226,7 +226,7 @@ class MailboxClient(NamedMailboxes):
                 "Make a new device: `passby init --for`.",
             )
         draft = Draft(EntryType.MAILBOX, refs=(history[-1].entry.id,), payload=payload)
-        await self._chains.say(lambda _at_ms: [draft])
+        await self._chains.append(lambda _at_ms: [draft])
 
     # --- fetching our messages -------------------------------------------------------
 
@@ -304,7 +304,7 @@ class MailboxClient(NamedMailboxes):
 
     # --- depositing messages for others ----------------------------------------------
 
-    async def post(self, message: Message, errand: MailboxErrand) -> MailStatus:
+    async def post(self, message: Message, errand: MailboxOperation) -> MailStatus:
         """Deposit, check on or withdraw a message at its recipient's mailbox.
 
         A status query within `MAIL_ASK_AGAIN_S` seconds of the last HELD response returns HELD
@@ -325,7 +325,7 @@ class MailboxClient(NamedMailboxes):
             return MailStatus.NOT_SERVED
         now_s = trio.current_time()
         last_query_s = self._asked_s.get(message.id, -MAIL_ASK_AGAIN_S)
-        if errand is MailboxErrand.ASK and now_s - last_query_s < MAIL_ASK_AGAIN_S:
+        if errand is MailboxOperation.ASK and now_s - last_query_s < MAIL_ASK_AGAIN_S:
             return MailStatus.HELD
         sealed = _strip_length_prefix(seal_message(message, box_key, self._drawn_for(message)))
         was_connected = mailbox.peer in self._network.peers()
@@ -343,16 +343,16 @@ class MailboxClient(NamedMailboxes):
             return MailStatus.NOT_NOW
 
     async def _run_errand(
-        self, errand: MailboxErrand, peer: PeerId, message: Message, sealed: bytes
+        self, errand: MailboxOperation, peer: PeerId, message: Message, sealed: bytes
     ) -> MailStatus:
         async def send_request(request: bytes) -> MailStatus:
             response = await ask(self._network, peer, MAIL_PROTOCOL, request, ANSWER_MAX)
             return parse_answer(response, message.receipt)
 
-        if errand is MailboxErrand.TAKE_BACK:
+        if errand is MailboxOperation.TAKE_BACK:
             return await send_request(encode_back(message.to, mail_id(message.to, sealed)))
         status = MailStatus.UNKNOWN
-        if errand is MailboxErrand.ASK:
+        if errand is MailboxOperation.ASK:
             status = await send_request(encode_ask(message.to, mail_id(message.to, sealed)))
         if status is MailStatus.UNKNOWN:
             status = await send_request(encode_put(message.to, sealed))

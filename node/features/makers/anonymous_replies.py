@@ -21,14 +21,14 @@ import msgspec
 import trio
 
 from passby.node.clock import Clock
-from passby.node.features.items.persistent_maps import KeptMaps
+from passby.node.features.items.persistent_maps import PersistentMaps
 from passby.node.features.makers.notice_replication import (
     PEERS_METERED_MAX,
+    NoticeReplicator,
     NoticeSet,
     Passed,
-    Spreading,
 )
-from passby.node.features.makers.owner_counts import Counting
+from passby.node.features.makers.owner_counts import OwnerCounter
 from passby.node.network.interface import Network, PeerId
 from passby.node.network.token_bucket import Buckets
 from passby.node.storage.chains import Chains
@@ -84,13 +84,13 @@ class _QueuedMail(msgspec.Struct, frozen=True):
     not_to: tuple[str, ...] = ()
 
 
-class WayBack:
+class AnswerRouter:
     """Store-and-forward router for answers to maker notices and for makers' replies.
 
     It handles both this node's own messages and those that it relays for other nodes.
     """
 
-    def __init__(self, notices: NoticeSet, kept: KeptMaps, clock: Clock) -> None:
+    def __init__(self, notices: NoticeSet, kept: PersistentMaps, clock: Clock) -> None:
         self._notices = notices
         self._store = kept
         self._clock = clock
@@ -145,7 +145,7 @@ class WayBack:
         await self._store.save()
         self._wakeup.set()
 
-    async def run(self, spreading: Spreading) -> None:
+    async def run(self, spreading: NoticeReplicator) -> None:
         """Forward the queued answers and replies until cancelled."""
         while True:
             self._wakeup = trio.Event()
@@ -157,7 +157,7 @@ class WayBack:
                 await self._wakeup.wait()
 
     async def _try_forward(
-        self, spreading: Spreading, key: bytes, queued: _QueuedMail, busy_peers: set[PeerId]
+        self, spreading: NoticeReplicator, key: bytes, queued: _QueuedMail, busy_peers: set[PeerId]
     ) -> None:
         """Try to forward one queued message, or drop it if it has expired.
 
@@ -173,7 +173,7 @@ class WayBack:
             if peer in busy_peers:
                 continue
             try:
-                status = await spreading.say(peer, mail)
+                status = await spreading.send(peer, mail)
             except RemoteError as error:
                 log.debug("%s does not take an answer: %s", peer, error)
                 status = NoticeStatus.NOT_NOW
@@ -225,11 +225,11 @@ class MakerNotices:
         """Handler for an owner's answer to a notice that this node published."""
         self.take_reply: Callable[[ReplyMail, PeerId], Awaitable[NoticeStatus]] = _no_route
         """Handler for a maker's reply to an answer that this node sent."""
-        self.kept = kept = KeptMaps(path)
+        self.kept = kept = PersistentMaps(path)
         self.held = NoticeSet(kept, chains.now_ms, lambda notice: is_trusted(notice.author))
-        self.counting = Counting(self.held, kept, chains.draw)
-        self.way_back = WayBack(self.held, kept, chains.now_ms)
-        self.spreading = Spreading(network, self.held, kept, self._receive)
+        self.counting = OwnerCounter(self.held, kept, chains.draw)
+        self.way_back = AnswerRouter(self.held, kept, chains.now_ms)
+        self.spreading = NoticeReplicator(network, self.held, kept, self._receive)
         self._rate_limit = Buckets[PeerId](MAIL_PEER_PER_S, MAIL_PEER_BURST, PEERS_METERED_MAX)
 
     async def run(self) -> None:

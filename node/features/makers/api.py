@@ -19,7 +19,7 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from passby.node.api.service import Service
     from passby.node.features.items.inventory import OwnThing
-    from passby.node.features.makers.notice_matching import Concern
+    from passby.node.features.makers.notice_matching import NoticeMatch
     from passby.node.features.makers.owner_answers import GivenAnswer
     from passby.node.parsing.json_value import Json
     from passby.node.participant import Participant
@@ -114,7 +114,7 @@ class MakersFeature(NodeFeature):
         names = (notice.said.maker for notice in self._makers.notices if notice.author == author)
         return {"maker": author.hex(), "maker_name": next(names, None)}
 
-    def _concern_json(self, concern: Concern) -> Json:
+    def _concern_json(self, concern: NoticeMatch) -> Json:
         notice = concern.notice
         return {
             **_notice_json(notice),
@@ -329,7 +329,7 @@ def _mint_json(mint: Record) -> Json:
     import msgspec
 
     from passby.node.features.items.standards.scanned_code import minted_product
-    from passby.node.parsing.json_value import plain
+    from passby.node.parsing.json_value import to_jsonable
     from passby.protocol.entry import encode_record
 
     product = minted_product(mint)
@@ -337,6 +337,6 @@ def _mint_json(mint: Record) -> Json:
         "id": mint.entry.id.hex(),
         "at_ms": mint.entry.at_ms,
         "count": mint.entry.body.facts[1],
-        "product": plain(msgspec.to_builtins(product, builtin_types=(bytes,))),
+        "product": to_jsonable(msgspec.to_builtins(product, builtin_types=(bytes,))),
         "record": encode_record(mint).hex(),
     }

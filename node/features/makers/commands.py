@@ -12,7 +12,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import EXISTING_FILE, FILE, unreadable, writing
 from passby.node.cli.framework import CommandGroup, F, Session, clean
-from passby.node.cli.options import amount_option, moment_option, typed_gtin
+from passby.node.cli.option_parsers import amount_option, moment_option, typed_gtin
 from passby.node.features.makers.api import MakersFeature
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import UsageError
@@ -283,7 +283,7 @@ def _write_codes(mint: dict[str, Any], path: Path) -> None:
     import csv
 
     from passby.node.features.items.standards.scanned_code import minted_codes
-    from passby.node.parsing.spreadsheet import text_cell
+    from passby.node.parsing.csv_escaping import text_cell
     from passby.protocol.entry import read_record
 
     record, _ = read_record(bytes.fromhex(mint["record"]), 0)

@@ -15,7 +15,7 @@ import trio
 
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
-from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.makers.notice_replication import NoticeSet
 from passby.protocol.maker_notice import NoticeFit, NoticeKind, SignedNotice, fits
 from passby.protocol.product_description import Product
@@ -41,7 +41,7 @@ Each check takes a few microseconds.
 """
 
 
-class Concern(NamedTuple):
+class NoticeMatch(NamedTuple):
     """A maker notice together with the user's items to which it applies.
 
     Attributes:
@@ -57,12 +57,12 @@ class Concern(NamedTuple):
     is_makers_word: bool
 
 
-class Concerned:
+class NoticeMatcher:
     """Matches maker notices against the user's inventory and reports the matches."""
 
     def __init__(
         self,
-        things: OwnThings,
+        things: Inventory,
         notices: NoticeSet,
         clock: Clock,
         is_trusted: Callable[[bytes], bool],
@@ -77,12 +77,14 @@ class Concerned:
         self._new_notices: list[SignedNotice] = []
         self._changed: dict[int, OwnThing] = {}
         self._wakeup = trio.Event()
-        self.on_concerned = Callbacks[Callable[[Concern], None]]()
+        self.on_concerned = Callbacks[Callable[[NoticeMatch], None]]()
         """Callbacks for each notice that applies to the user's items, unless its maker is muted.
 
         The same notice may be reported more than once.
         """
-        self.on_looked = Callbacks[Callable[[Sequence[SignedNotice], Sequence[Concern]], None]]()
+        self.on_looked = Callbacks[
+            Callable[[Sequence[SignedNotice], Sequence[NoticeMatch]], None]
+        ]()
         """Callbacks for each batch of newly received notices and the matches found among them."""
         things.on_changed(self._on_item_changed)
         notices.on_new(self._see_notices)
@@ -131,13 +133,13 @@ class Concerned:
             for callback in self.on_looked:
                 callback(new_notices, concerns)
 
-    def _emit_concerns(self, concerns: Iterable[Concern]) -> None:
+    def _emit_concerns(self, concerns: Iterable[NoticeMatch]) -> None:
         for concern in concerns:
             if not self._is_muted(concern.notice.author):
                 for callback in self.on_concerned:
                     callback(concern)
 
-    async def every(self) -> list[Concern]:
+    async def every(self) -> list[NoticeMatch]:
         """Return the credible notices that apply to the user's items, most urgent first.
 
         A notice is credible if it comes from an affected item's own maker, or if `is_heard` accepts
@@ -146,13 +148,13 @@ class Concerned:
         """
         return await self.find(self._notices, self._inventory.every())
 
-    async def about(self, thing: OwnThing) -> list[Concern]:
+    async def about(self, thing: OwnThing) -> list[NoticeMatch]:
         """Return the notices that apply to one item, most urgent first, as `every` does."""
         return await self.find(self._notices, [thing])
 
     async def find(
         self, notices: Iterable[SignedNotice], things: Iterable[OwnThing]
-    ) -> list[Concern]:
+    ) -> list[NoticeMatch]:
         index = _NoticeIndex(notices)
         items_by_notice: dict[bytes, dict[bytes, tuple[OwnThing, NoticeFit]]] = defaultdict(dict)
         notices_by_id: dict[bytes, SignedNotice] = {}
@@ -176,7 +178,7 @@ class Concerned:
                     notices_by_id[notice.id] = notice
         self._makers = frozenset(makers)
         concerns = [
-            Concern(
+            NoticeMatch(
                 notices_by_id[key],
                 items,
                 _any_names_maker(notices_by_id[key].makers, items.values()),

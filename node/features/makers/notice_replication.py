@@ -22,7 +22,7 @@ import trio
 
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
-from passby.node.features.items.persistent_maps import KeptMaps
+from passby.node.features.items.persistent_maps import PersistentMaps
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.rpc import ask, read_framed
@@ -115,7 +115,7 @@ class NoticeSet:
     """
 
     def __init__(
-        self, kept: KeptMaps, clock: Clock, is_known: Callable[[SignedNotice], bool]
+        self, kept: PersistentMaps, clock: Clock, is_known: Callable[[SignedNotice], bool]
     ) -> None:
         self._clock = clock
         self.is_known = is_known
@@ -163,8 +163,8 @@ class NoticeSet:
         """Store notices whose signatures the caller has verified.
 
         Notices that have expired or are dated in the future are skipped. Returns the notices that
-        are new and survived replacement and eviction. They are not durable until `KeptMaps.save`
-        has run, so call `tell` only after that.
+        are new and survived replacement and eviction. They are not durable until
+        `PersistentMaps.save` has run, so call `tell` only after that.
         """
         now_ms, added = self._clock(), []
         for notice in notices:
@@ -244,14 +244,16 @@ def _short(notice: bytes) -> bytes:
     return notice[:NOTICE_SHORT_ID]
 
 
-class Spreading:
+class NoticeReplicator:
     """Client and server of the notices protocol, which exchanges maker notices with peers.
 
     It also transports answers, replies and count reports, and passes incoming ones to the `take`
     handler.
     """
 
-    def __init__(self, network: Network, notices: NoticeSet, kept: KeptMaps, take: Taker) -> None:
+    def __init__(
+        self, network: Network, notices: NoticeSet, kept: PersistentMaps, take: Taker
+    ) -> None:
         self._network = network
         self._notices = notices
         self._kept = kept
@@ -359,12 +361,12 @@ class Spreading:
             )
             if not batch:
                 break
-            if await self.say(peer, NoticesTold(tuple(batch))) is not NoticeStatus.TAKEN:
+            if await self.send(peer, NoticesTold(tuple(batch))) is not NoticeStatus.TAKEN:
                 return False
             self._note(peer, batch)
         return True
 
-    async def say(self, peer: PeerId, message: NoticeMessage) -> NoticeStatus:
+    async def send(self, peer: PeerId, message: NoticeMessage) -> NoticeStatus:
         """Send a message of the notices protocol to a peer and return the response status.
 
         Raises:
@@ -427,6 +429,9 @@ class Spreading:
             return b""
         self._note(peer, batch)
         return response
+
+    # Deprecated alias.
+    say = send
 
 
 def _first_batch(notices: Iterable[SignedNotice]) -> Iterator[SignedNotice]:

@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import Final
 
 from passby.node.clock import Clock
-from passby.node.features.makers.notice_matching import Concern
+from passby.node.features.makers.notice_matching import NoticeMatch
 from passby.node.features.makers.owner_answers import GivenAnswer
 from passby.node.features.makers.owner_contact import MakerContact
 from passby.node.notifications.notice_store import Kind, Notice, NoticeStore, notice_id, shortened
@@ -43,7 +43,7 @@ def tell_of_makers(
     The notifications are translated into `language` and added to the store `book`.
     """
 
-    def on_concern(concern: Concern) -> None:
+    def on_concern(concern: NoticeMatch) -> None:
         with use_catalogue(language):
             tell_concern(book, concern, clock())
 
@@ -55,7 +55,7 @@ def tell_of_makers(
     makers.answers.on_reply(on_reply)
 
 
-def tell_concern(book: NoticeStore, concern: Concern, now_ms: int) -> None:
+def tell_concern(book: NoticeStore, concern: NoticeMatch, now_ms: int) -> None:
     """Add a user notification for a maker notice that applies to the user's items.
 
     Items that an earlier notification covered are skipped, so the user is notified again only for

@@ -24,7 +24,7 @@ from passby.protocol.maker_notice import (
     MAIL_ID,
     AnswerMail,
     NoticeStatus,
-    OwnerWords,
+    OwnerMessage,
     ReplyMail,
     SignedNotice,
     are_signed,
@@ -72,7 +72,7 @@ class GivenAnswer(msgspec.Struct, frozen=True):
     replies: tuple[MakerReply, ...] = ()
 
 
-class GotAnswer(msgspec.Struct, frozen=True):
+class ReceivedAnswer(msgspec.Struct, frozen=True):
     """An answer that this node received as a maker, with the replies sent to it.
 
     The sender is known only by `name`, the pseudonym for their item. `box` is the key for
@@ -99,7 +99,7 @@ class Answers:
         store = carried.kept
         self._sent = store.map("given", GivenAnswer, ANSWERS_MAX)
         """The answers that the user has sent, keyed by notice ID followed by item ID."""
-        self._received = store.map("got", GotAnswer, ANSWERS_GOT_MAX)
+        self._received = store.map("got", ReceivedAnswer, ANSWERS_GOT_MAX)
         """The answers received as a maker, keyed by answer ID."""
         self._pseudonyms = {answer.notice + answer.name for _, answer in self._received.items()}
         """Notice ID followed by pseudonym for each received answer, to accept only one per item."""
@@ -154,11 +154,11 @@ class Answers:
 
     # --- as a maker --------------------------------------------------------------------------
 
-    def got(self, notice: bytes) -> dict[bytes, GotAnswer]:
+    def got(self, notice: bytes) -> dict[bytes, ReceivedAnswer]:
         """Return the answers received for one of this node's notices, by ID, oldest first."""
         return {key: answer for key, answer in self._received.items() if answer.notice == notice}
 
-    async def reply(self, answer: bytes, text: str) -> GotAnswer:
+    async def reply(self, answer: bytes, text: str) -> ReceivedAnswer:
         """Encrypt and queue the maker's reply to an owner's answer, and return the updated answer.
 
         The reply is durable on return and is forwarded in the background.
@@ -177,14 +177,16 @@ class Answers:
             raise RefusedError("Nobody knows the way to this owner any more.")
         clean_text = _clean_text(text)
         mail = ReplyMail(
-            self._chains.draw(MAIL_ID), answer, self._encrypt(OwnerWords(clean_text), received.box)
+            self._chains.draw(MAIL_ID),
+            answer,
+            self._encrypt(OwnerMessage(clean_text), received.box),
         )
         received = msgspec.structs.replace(received, replies=(*received.replies, clean_text))
         self._received.put(answer, received)
         await self._maker_notices.carry(mail, OWN)
         return received
 
-    def _encrypt(self, content: OwnerWords, recipient_key: bytes) -> bytes:
+    def _encrypt(self, content: OwnerMessage, recipient_key: bytes) -> bytes:
         try:
             return seal_words(content, recipient_key, self._chains.draw)
         except ValueError:
@@ -216,7 +218,7 @@ class Answers:
             self._way_back.note(mail.id, came_from)
             self._received.put(
                 mail.id,
-                GotAnswer(mail.notice, content.key, content.box, content.text, self._clock()),
+                ReceivedAnswer(mail.notice, content.key, content.box, content.text, self._clock()),
             )
             await self._maker_notices.kept.save()
         return NoticeStatus.TAKEN
@@ -241,7 +243,7 @@ class Answers:
                 callback(key[:32], answer)
         return NoticeStatus.TAKEN
 
-    def _decrypt(self, sealed: bytes, thing: bytes) -> OwnerWords | None:
+    def _decrypt(self, sealed: bytes, thing: bytes) -> OwnerMessage | None:
         """Decrypt an answer or reply with the key for `thing`, or return None if that fails.
 
         Callers still acknowledge an unreadable message. The peer that delivered it cannot see its

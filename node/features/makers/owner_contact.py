@@ -16,9 +16,9 @@ import msgspec
 
 from passby.ledger.entry_drafts import Draft
 from passby.ledger.reader_sqlite import SqliteReader
-from passby.node.features.items.inventory import THINGS_MAX, OwnThings
+from passby.node.features.items.inventory import THINGS_MAX, Inventory
 from passby.node.features.makers.anonymous_replies import OWN, MakerNotices
-from passby.node.features.makers.notice_matching import Concern, Concerned
+from passby.node.features.makers.notice_matching import NoticeMatch, NoticeMatcher
 from passby.node.features.makers.owner_answers import Answers
 from passby.node.features.makers.serial_numbers import Minting
 from passby.node.participant import Participant
@@ -67,7 +67,7 @@ class MakerContact:
     It serves the user both as a maker and as an owner of makers' products.
     """
 
-    def __init__(self, home: Participant, things: OwnThings) -> None:
+    def __init__(self, home: Participant, things: Inventory) -> None:
         self._chains = home.chains
         self._blocking = home.blocking
         self._clock = home.chains.now_ms
@@ -77,7 +77,7 @@ class MakerContact:
         self._last_counted_ms = store.map("counted", int, THINGS_MAX)
         """When each item last counted in an owner count, in Unix milliseconds by item ID."""
         self.notices, self.counting = maker_notices.held, maker_notices.counting
-        self.concerned = Concerned(
+        self.concerned = NoticeMatcher(
             things, self.notices, self._clock, home.circle.has, self.is_silent
         )
         self.minting = Minting(home.chains, things, store)
@@ -118,7 +118,7 @@ class MakerContact:
         if not now_ms < until_ms <= now_ms + MAKER_NOTICE_LASTS_MAX_S * 1000:
             raise UsageError("A notice holds for at most five years, from now on.")
         draft = Draft(EntryType.MAKER_NOTICE, tuple(replaces), (until_ms,), payload)
-        (record,) = await self._chains.say(lambda _at_ms: [draft])
+        (record,) = await self._chains.append(lambda _at_ms: [draft])
         notice = signed_notice(record)
         await self._maker_notices.spreading.add([notice], OWN)
         return notice
@@ -164,7 +164,7 @@ class MakerContact:
         return notice.author == self._chains.author or self.concerned.is_heard(notice)
 
     def _contribute_counts(
-        self, new_notices: Sequence[SignedNotice], concerns: Sequence[Concern]
+        self, new_notices: Sequence[SignedNotice], concerns: Sequence[NoticeMatch]
     ) -> None:
         """Contribute to the owner counts of newly received notices (see `owner_counts`).
 

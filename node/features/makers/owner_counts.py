@@ -20,11 +20,11 @@ from typing import Final
 import msgspec
 import trio
 
-from passby.node.features.items.persistent_maps import KeptMaps
+from passby.node.features.items.persistent_maps import PersistentMaps
 from passby.node.features.makers.notice_replication import (
     NOTICES_OF_MAKER_MAX,
+    NoticeReplicator,
     NoticeSet,
-    Spreading,
 )
 from passby.protocol.errors import RemoteError
 from passby.protocol.limits import COUNT_HOMES_MAX, COUNT_NOISE_MAX
@@ -96,10 +96,12 @@ def noise(draw: Callable[[int], bytes], epsilon: float = COUNT_EPSILON) -> int:
     return geometric() - geometric()
 
 
-class Counting:
+class OwnerCounter:
     """Sums the noisy owner counts for each maker notice and forwards them towards the maker."""
 
-    def __init__(self, notices: NoticeSet, kept: KeptMaps, draw: Callable[[int], bytes]) -> None:
+    def __init__(
+        self, notices: NoticeSet, kept: PersistentMaps, draw: Callable[[int], bytes]
+    ) -> None:
         self._notices = notices
         self._random_bytes = draw
         self._totals = kept.map("counts", HomesCounted, NOTICES_OF_MAKER_MAX)
@@ -145,7 +147,7 @@ class Counting:
             self._gathered.popitem(last=False)
         self._wakeup.set()
 
-    async def run(self, spreading: Spreading) -> None:
+    async def run(self, spreading: NoticeReplicator) -> None:
         """Periodically forward the collected sums to the upstream peers, until cancelled."""
         while True:
             if not self._gathered and not self._sent:
@@ -167,7 +169,7 @@ class Counting:
             for report in list(self._sent.values()):
                 await self._send_report(spreading, report)
 
-    async def _send_report(self, spreading: Spreading, report: CountReport) -> None:
+    async def _send_report(self, spreading: NoticeReplicator, report: CountReport) -> None:
         """Send a count report to the notice's upstream peer, if that peer is connected.
 
         An unacknowledged report is later resent with the same ID, so the receiver counts it once.
@@ -177,7 +179,7 @@ class Counting:
             del self._sent[report.id]
         elif upstream in spreading.neighbours():
             try:
-                status = await spreading.say(upstream, report)
+                status = await spreading.send(upstream, report)
             except RemoteError as error:
                 log.debug("%s takes no count: %s", upstream, error)
                 return

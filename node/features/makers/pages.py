@@ -28,7 +28,7 @@ _ICONS: Final = {
 _SAFE_LINK: Final = "https://"
 
 
-class MakerWord(NamedTuple):
+class MakerNoticeView(NamedTuple):
     """View model of one maker notice for one item.
 
     Attributes:
@@ -98,7 +98,7 @@ async def _open_recall_rows(visit: RequestContext) -> list[HomeRow]:
     return rows
 
 
-def _word(visit: RequestContext, notice: dict[str, Any], about: dict[str, Any]) -> MakerWord:
+def _word(visit: RequestContext, notice: dict[str, Any], about: dict[str, Any]) -> MakerNoticeView:
     maker, answer, link = notice["maker_name"], about["answer"], notice["link"] or ""
     titles = {
         "recall": _("{maker} recalls it", maker=maker)
@@ -113,7 +113,7 @@ def _word(visit: RequestContext, notice: dict[str, Any], about: dict[str, Any]) 
     if not about["is_makers_word"]:
         doubt = _("Only {maker} says so: nothing proves who made it.", maker=maker)
     is_recall = notice["kind"] == "recall"
-    return MakerWord(
+    return MakerNoticeView(
         id=notice["id"],
         maker=notice["maker"],
         maker_name=maker,
@@ -137,14 +137,14 @@ async def answer(visit: RequestContext) -> Response:
     notice = visit.form.get("notice", "-")
     body = {"thing": visit.part("id"), "text": visit.form.get("answer", "")}
     await visit.do(visit.node.feature(MakersFeature).answer, notice, **body)
-    return visit.go(f"/at-home/{visit.part('id')}?done=answered")
+    return visit.redirect(f"/at-home/{visit.part('id')}?done=answered")
 
 
 async def mute(visit: RequestContext) -> Response:
     """Handle the form that mutes or unmutes a maker."""
     body = {"maker": visit.form.get("maker", ""), "muted": "again" not in visit.form}
     await visit.do(visit.node.feature(MakersFeature).mute, **body)
-    return visit.go(f"/at-home/{visit.part('id')}?done=noted")
+    return visit.redirect(f"/at-home/{visit.part('id')}?done=noted")
 
 
 PATHS: Final[list[Path]] = [

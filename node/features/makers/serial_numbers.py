@@ -15,8 +15,8 @@ import trio
 
 from passby.ledger.entry_drafts import Draft
 from passby.ledger.item_provenance import SerialTree, serial_leaf
-from passby.node.features.items.inventory import OwnThing, OwnThings
-from passby.node.features.items.persistent_maps import KeptMaps
+from passby.node.features.items.inventory import Inventory, OwnThing
+from passby.node.features.items.persistent_maps import PersistentMaps
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.node.features.items.standards.scanned_code import code_length, minted_product
 from passby.node.storage.chains import Chains
@@ -64,7 +64,7 @@ class _SerialList(msgspec.Struct, frozen=True):
 class Minting:
     """Registers batches of serial numbers (mints) and adds their items to the inventory."""
 
-    def __init__(self, chains: Chains, things: OwnThings, kept: KeptMaps) -> None:
+    def __init__(self, chains: Chains, things: Inventory, kept: PersistentMaps) -> None:
         self._chains = chains
         self._inventory = things
         self._store = kept
@@ -97,7 +97,7 @@ class Minting:
         self._serial_lists.put(root, serial_list)
         await self._store.save()
         draft = Draft(EntryType.MINT, facts=(root, len(serials)), payload=payload)
-        (record,) = await self._chains.say(lambda _at_ms: [draft])
+        (record,) = await self._chains.append(lambda _at_ms: [draft])
         self._serial_lists.put(root, msgspec.structs.replace(serial_list, mint=record.entry.id))
         await self._store.try_save()
         return Mint(record, minted_product(record), serials)

@@ -9,7 +9,7 @@ from passby.node.feature import NodeFeature, route
 if TYPE_CHECKING:
     from passby.node.api.service import Service
     from passby.node.features.photo_recognition.responses import LikeThings, ModelState, PhotoNames
-    from passby.node.features.photo_recognition.suggestions import Looks
+    from passby.node.features.photo_recognition.suggestions import PhotoRecogniser
 
 
 class PhotoRecognitionFeature(NodeFeature):
@@ -19,7 +19,7 @@ class PhotoRecognitionFeature(NodeFeature):
         from passby.node.features.photo_recognition.model_manager import PhotoModel
 
         self._node, self._model = node, PhotoModel(node.home)
-        self._recogniser: Looks | None = None
+        self._recogniser: PhotoRecogniser | None = None
         node.tasks["fetching the model for photos"] = self._model.run
 
     @route("GET /v1/photo-model")
@@ -52,8 +52,8 @@ class PhotoRecognitionFeature(NodeFeature):
         """
         return await self._get_recogniser().mine(id)
 
-    def _get_recogniser(self) -> Looks:
-        from passby.node.features.photo_recognition.suggestions import Looks
+    def _get_recogniser(self) -> PhotoRecogniser:
+        from passby.node.features.photo_recognition.suggestions import PhotoRecogniser
 
-        self._recogniser = self._recogniser or Looks(self._node, self._model)
+        self._recogniser = self._recogniser or PhotoRecogniser(self._node, self._model)
         return self._recogniser

@@ -11,7 +11,7 @@ from starlette.responses import HTMLResponse, Response
 from passby.node.features.photo_recognition.api import PhotoRecognitionFeature
 from passby.node.features.photo_recognition.responses import PhotoName
 from passby.node.web import formatting
-from passby.node.web.form_preview import understood
+from passby.node.web.form_preview import preview_form
 from passby.node.web.lot_view import with_stars
 from passby.node.web.request_context import Path, RequestContext, Slots, shown_error, with_photos
 from passby.protocol.errors import LocalError, UsageError
@@ -22,7 +22,7 @@ _MATCHES_SHOWN: Final = 6
 
 
 _TRAILING_NUMBER: Final = re.compile(r"(?<= )[0-9][0-9.,]*$")
-"""Matches a number at the end of a description, which `understood` treats as part of the name.
+"""Matches a number at the end of a description, which `preview_form` treats as part of the name.
 
 The number may be a price or a quantity, and the multi-item form has no preview in which the user
 would notice the mistake before publishing.
@@ -69,13 +69,13 @@ async def hand_in(visit: RequestContext) -> Response:
     """Accept an uploaded photo and redirect to the search results for it."""
     if not (picture := _first_picture(visit)):
         raise visit.refused_photo or UsageError(_("Choose a photo first."))
-    return visit.go(f"/photo?picture={picture}")
+    return visit.redirect(f"/photo?picture={picture}")
 
 
 async def want(visit: RequestContext) -> Response:
     """Start downloading the photo model, or delete it, and redirect to the photo page."""
     await visit.node.feature(PhotoRecognitionFeature).want(wanted="wanted" in visit.form)
-    return visit.go("/photo")
+    return visit.redirect("/photo")
 
 
 @with_photos
@@ -102,7 +102,7 @@ async def offer_all(visit: RequestContext) -> Response:
             and key.replace("what", "take") in visit.form
             and description.strip()
         ):
-            parsed = await understood(
+            parsed = await preview_form(
                 visit, {"what": description, "pictures": _first_picture(visit)}, "offer"
             )
             if parsed.lot is None or parsed.faults or parsed.every_s:
@@ -119,11 +119,11 @@ async def offer_all(visit: RequestContext) -> Response:
     if not lots:
         raise UsageError(_("Tick what you want to offer."))
     for is_dry_run in (True, False):
-        call = visit.ask if is_dry_run else visit.do
+        call = visit.call if is_dry_run else visit.do
         for result in (await call(visit.node.lots.add, lots=lots, dry_run=is_dry_run))["results"]:
             if error := result.get("error"):
                 raise UsageError(error["message"], error["hint"])
-    return visit.go("/things")
+    return visit.redirect("/things")
 
 
 def _first_picture(visit: RequestContext) -> str:
@@ -155,7 +155,7 @@ async def _suggestion_view(visit: RequestContext, suggestion: PhotoName) -> dict
     amount.
     """
     name, price = suggestion["name"], suggestion["price"]
-    lot = (await understood(visit, {"what": name}, "offer")).lot
+    lot = (await preview_form(visit, {"what": name}, "offer")).lot
     escaped = name.replace('"', "\N{DOUBLE PRIME}")  # an inner quote would end the quoting
     form_text = name if lot is not None and lot["name"] == name else f'"{escaped}"'
     return {**suggestion, "what": form_text, "price": formatting.money(**price) if price else ""}

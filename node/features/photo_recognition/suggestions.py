@@ -40,7 +40,7 @@ QUARTERS: Final = tuple((x, y, x + 0.55, y + 0.55) for y in (0, 0.45) for x in (
 """The four slightly overlapping regions of a photo that are searched for separate items."""
 
 
-class Looks:
+class PhotoRecogniser:
     """Recognises the items in uploaded photos, each identified by its `POST /v1/pictures` ID."""
 
     def __init__(self, node: Service, model: PhotoModel) -> None:

@@ -128,7 +128,7 @@ async def share(visit: RequestContext) -> Response:
             _("Ask whoever runs it for an address that begins with https."),
         )
     await visit.do(sharing.share, visit.part("id"), on=is_on)
-    return visit.go(f"/thing/{visit.part('id')}?done={'shared' if is_on else 'unshared'}")
+    return visit.redirect(f"/thing/{visit.part('id')}?done={'shared' if is_on else 'unshared'}")
 
 
 async def _share_link_slot(visit: RequestContext, lot: Json, *, is_on_offer: bool) -> Markup:

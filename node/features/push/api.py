@@ -12,7 +12,12 @@ from msgspec import Meta
 
 from passby.node.api.admin import shown_pass
 from passby.node.feature import NodeFeature, route
-from passby.node.features.push.subscriptions import Phones, PushAddress, something_waits, tell_topic
+from passby.node.features.push.subscriptions import (
+    PushAddress,
+    PushSender,
+    something_waits,
+    tell_topic,
+)
 from passby.node.home.data_directory import Home
 from passby.node.i18n.catalogue import catalogue
 from passby.node.notifications.notifier import NotificationChannel
@@ -32,7 +37,7 @@ class PushFeature(NodeFeature):
     def __init__(self, node: Service) -> None:
         self._sessions = node.passes
         path, clock = Home(node.home).phones_path, node.participant.clock
-        self._phones = phones = Phones(path, node.passes, node.config, clock, node.pushes)
+        self._phones = phones = PushSender(path, node.passes, node.config, clock, node.pushes)
         node.passes.on_take_back(phones.forget)
         self.tell_by(node.teller, phones)
         node.tasks["telling phones later"] = lambda: phones.run(
@@ -40,7 +45,7 @@ class PushFeature(NodeFeature):
         )
 
     @staticmethod
-    def tell_by(teller: Notifier, phones: Phones) -> None:
+    def tell_by(teller: Notifier, phones: PushSender) -> None:
         """Register the Web Push ("phones") and ntfy channels with the notifier."""
         phones.on_told_later = lambda: teller.faults.pop("phones", None)
         teller.by["phones"] = NotificationChannel(

@@ -30,13 +30,13 @@ async def tell(visit: RequestContext) -> Response:
     endpoint, *keys = (visit.form.get(name, "") for name in ("endpoint", "p256dh", "auth"))
     address = PushAddress(endpoint, BrowserKeys(*keys))
     await visit.node.feature(PushFeature).tell(visit.holder.id, address, current_language())
-    return visit.go("/")
+    return visit.redirect("/")
 
 
 async def hush(visit: RequestContext) -> Response:
     """Unsubscribe this browser from Web Push notifications."""
     await visit.node.feature(PushFeature).tell(visit.holder.id)
-    return visit.go("/")
+    return visit.redirect("/")
 
 
 async def worker(visit: RequestContext) -> Response:

@@ -25,7 +25,7 @@ from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.home.config import Config
 from passby.node.i18n.catalogue import catalogue
-from passby.node.network.http_client import HttpResponse, find_place, tell_place
+from passby.node.network.http_client import HttpResponse, http_post, resolve_endpoint
 from passby.node.notifications.notifier import QUIET_LOOK_S
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -99,9 +99,9 @@ def post(
 ) -> HttpResponse:
     """POST a message to an allowed Web Push endpoint and return the response. Blocks."""
     origin = service_of(endpoint, added)
-    target = find_place(origin, at_home=origin in added)
+    target = resolve_endpoint(origin, at_home=origin in added)
     path = endpoint.removeprefix(origin) or "/"
-    return tell_place(target, path, headers, body, within_s=PUSH_WITHIN_S)
+    return http_post(target, path, headers, body, within_s=PUSH_WITHIN_S)
 
 
 def result_of(answer: HttpResponse) -> PushResult:
@@ -237,10 +237,10 @@ async def tell_topic(topic: str, text: str) -> str | None:
     def publish() -> int:
         server, _, name = topic.rpartition("/")
         # The user configured this URL, so it may point into the LAN.
-        target = find_place(server, at_home=True)
+        target = resolve_endpoint(server, at_home=True)
         headers = {"Title": "passby"}
         body = text.encode()
-        return tell_place(target, f"/{name}", headers, body, within_s=PUSH_WITHIN_S).status
+        return http_post(target, f"/{name}", headers, body, within_s=PUSH_WITHIN_S).status
 
     try:
         status = await trio.to_thread.run_sync(publish, abandon_on_cancel=True)
@@ -261,7 +261,7 @@ _LOCAL_CONTACT: Final = "https://localhost"
 """VAPID contact to use when the web UI has no public HTTPS host name."""
 
 
-class ToldPhone(msgspec.Struct, frozen=True, omit_defaults=True):
+class PushSubscription(msgspec.Struct, frozen=True, omit_defaults=True):
     """A browser that is subscribed to Web Push, with its retry state.
 
     Attributes:
@@ -281,7 +281,7 @@ class ToldPhone(msgspec.Struct, frozen=True, omit_defaults=True):
 
 class _StoredSubscriptions(msgspec.Struct, frozen=True):
     key: str = ""
-    phones: tuple[ToldPhone, ...] = ()
+    phones: tuple[PushSubscription, ...] = ()
 
 
 def something_waits() -> str:
@@ -289,7 +289,7 @@ def something_waits() -> str:
     return _("Something waits for you")
 
 
-class Phones:
+class PushSender:
     """Stores a node's Web Push subscriptions and sends notifications to them, with retries."""
 
     def __init__(
@@ -320,7 +320,7 @@ class Phones:
             self._file.write(msgspec.structs.replace(stored, key=key.private))
         return key.public
 
-    def all(self) -> tuple[ToldPhone, ...]:
+    def all(self) -> tuple[PushSubscription, ...]:
         """Return the subscriptions whose browser sessions are still valid."""
         valid_ids = {browser_session.id for browser_session in self._sessions.all()}
         return tuple(phone for phone in self._file.read().phones if phone.holder in valid_ids)
@@ -340,7 +340,7 @@ class Phones:
             for phone in self.all()
             if phone.holder != holder and phone.address.endpoint != address.endpoint
         )
-        self._save((*others, ToldPhone(holder, address, language)))
+        self._save((*others, PushSubscription(holder, address, language)))
 
     def can_tell(self, address: PushAddress) -> bool:
         """Return whether the subscription's push service accepts messages from this node.
@@ -394,12 +394,12 @@ class Phones:
             if len(cleared) < len(overdue):
                 await trio.sleep(QUIET_LOOK_S)  # saving failed, so wait for disk space
 
-    async def _notify_all(self, phones: list[ToldPhone]) -> None:
+    async def _notify_all(self, phones: list[PushSubscription]) -> None:
         async with trio.open_nursery() as nursery:
             for phone in phones:
                 nursery.start_soon(self._notify, phone)
 
-    async def _notify(self, phone: ToldPhone) -> None:
+    async def _notify(self, phone: PushSubscription) -> None:
         with use_catalogue(catalogue(phone.language)):
             payload = msgspec.json.encode({"text": something_waits()})
         response: HttpResponse | None = None
@@ -430,7 +430,7 @@ class Phones:
         self._results[result] += 1
         log.info("a phone was told: %s", result)
 
-    async def _post(self, phone: ToldPhone, body: bytes) -> HttpResponse:
+    async def _post(self, phone: PushSubscription, body: bytes) -> HttpResponse:
         added = self._config().push_services
         key, endpoint = ServerKey.of(self._file.read().key), phone.address.endpoint
         headers = headers_of(key, service_of(endpoint, added), self._contact(), self._clock())
@@ -445,7 +445,7 @@ class Phones:
         is_named = origin.scheme == "https" and ":" not in (origin.hostname or ":")
         return f"https://{origin.hostname}" if is_named else _LOCAL_CONTACT
 
-    def _schedule_retry(self, phone: ToldPhone, response: HttpResponse | None) -> str:
+    def _schedule_retry(self, phone: PushSubscription, response: HttpResponse | None) -> str:
         """Schedule a retry and return "later", or return "given_up" after PUSH_TRIES_MAX tries.
 
         The delay is the response's `Retry-After` if it has one, and otherwise grows exponentially.
@@ -460,7 +460,7 @@ class Phones:
         self._retry_scheduled.set()
         return "later"
 
-    def _update(self, phone: ToldPhone, *, is_gone: bool = False, **changed: int) -> bool:
+    def _update(self, phone: PushSubscription, *, is_gone: bool = False, **changed: int) -> bool:
         """Update or remove a subscription, and return whether the change could be saved.
 
         Has no effect if the browser has subscribed with a new address in the meantime.
@@ -478,5 +478,5 @@ class Phones:
             return False
         return True
 
-    def _save(self, phones: tuple[ToldPhone, ...]) -> None:
+    def _save(self, phones: tuple[PushSubscription, ...]) -> None:
         self._file.write(msgspec.structs.replace(self._file.read(), phones=phones))

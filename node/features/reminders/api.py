@@ -122,12 +122,12 @@ class Reminders:
 
         while True:
             self._added = trio.Event()
-            next_ms = self.look()
+            next_ms = self.deliver_due()
             wait_s = LOOK_S if next_ms is None else (next_ms - self._clock()) / 1000
             with trio.move_on_after(max(0.1, min(wait_s, LOOK_S))):
                 await self._added.wait()
 
-    def look(self) -> int | None:
+    def deliver_due(self) -> int | None:
         """Deliver and delete the due reminders. Return when the next is due, or None.
 
         A crash between the two steps causes no duplicate, because notifications are deduplicated by
@@ -148,3 +148,6 @@ class Reminders:
                 )
             )
         return min((reminder.at_ms for reminder in self.held()), default=None)
+
+    # Deprecated alias.
+    look = deliver_due

@@ -9,7 +9,7 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, clean
-from passby.node.cli.options import moment_option
+from passby.node.cli.option_parsers import moment_option
 from passby.node.features.reminders.api import RemindersFeature
 from passby.node.parsing.times import from_ms, local_zone, to_ms
 from passby.protocol.errors import UsageError

@@ -36,7 +36,7 @@ class RidesFeature(NodeFeature):
 
         self._lots, self._node = node.shown, node.participant
         chains, market, clock = self._node.chains, self._node.market, self._node.clock
-        published_cell, emit = self._node.location_privacy.cell, self._node.events.tell
+        published_cell, emit = self._node.location_privacy.cell, self._node.events.emit
         self._listings = RideListings(chains, market.home, clock, published_cell)
         self.rides = rides = Rides(Home(node.home).rides_path, market, chains.author, clock)
         rides.know_places(self._node.quotes.places)
@@ -172,7 +172,7 @@ class RidesFeature(NodeFeature):
         """
         from passby.geo.cells import cell_text
         from passby.geo.places.reverse_geocode import place_near
-        from passby.ledger.lot_views import said_in
+        from passby.ledger.open_lots import said_in
         from passby.node.api.lots import shown_window
         from passby.protocol.payloads import Offer
 

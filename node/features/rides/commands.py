@@ -14,7 +14,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import EXISTING_FILE
 from passby.node.cli.framework import Session, clean, command
-from passby.node.cli.options import amount_option, limit_option
+from passby.node.cli.option_parsers import amount_option, limit_option
 from passby.node.cli.render_lots import named, price_of, taking
 from passby.node.cli.resolve import which
 from passby.node.features.rides.api import RidesFeature

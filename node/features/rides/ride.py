@@ -17,7 +17,7 @@ from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
     from passby.geo.book_lots import BookLot
-    from passby.geo.route_corridor import Way
+    from passby.geo.route_corridor import Route
 
 
 RIDE_PLACES_MAX: Final = 16
@@ -106,7 +106,7 @@ class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
         """Return the travel speed in km/h, falling back to the vehicle's default."""
         return SPEED_KM_H[self.vehicle] if self.speed_km_h is None else self.speed_km_h
 
-    def way(self) -> Way:
+    def way(self) -> Route:
         """Compute the points of the route, each with the earliest time at which it is passed.
 
         Raises:
@@ -138,7 +138,7 @@ class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
             )
         return planned(self.places, self.depart_ms, self.speed())
 
-    def slack_ms(self, way: Way) -> int:
+    def slack_ms(self, way: Route) -> int:
         """Return how many milliseconds the departure can slip and still meet `until_ms`."""
         return max(0, self.until_ms - int(way.at_ms[-1])) if self.until_ms else 0
 

@@ -13,7 +13,7 @@ from typing import Any, Final
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session
 from passby.node.cli.lot_input import lot_of, read_words, until_clear
-from passby.node.cli.options import amount_option, place_option, span_option
+from passby.node.cli.option_parsers import amount_option, place_option, span_option
 from passby.node.features.rides.ride import WAY_FIXES_MAX
 from passby.node.features.rides.tracks import next_way, read_trips, thinned
 from passby.node.parsing.prices import show_money

@@ -106,7 +106,7 @@ class RideListings:
         """
         if not drafts:
             return []
-        records = await self._chains.say(lambda _at_ms: drafts)
+        records = await self._chains.append(lambda _at_ms: drafts)
         return [record.entry.id.hex() for record in records]
 
     async def take_back(self, ride: Ride) -> int:

@@ -26,7 +26,7 @@ from passby.geo.route_corridor import (
     LIKELY,
     Fix,
     Meeting,
-    Way,
+    Route,
     farthest_m,
     meeting,
     meeting_at,
@@ -39,7 +39,7 @@ from passby.node.features.rides.ride import Ride
 from passby.node.home.atomic_files import PrivateFile, PrivateList
 from passby.node.market.limits import EXPIRE_EVERY_S
 from passby.node.market.market import Market
-from passby.node.trade.quotes import MeetingPlace
+from passby.node.trade.price_negotiation import MeetingPlace
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Window
@@ -114,7 +114,7 @@ class Rides:
         self._market = market
         self._own_author = me
         self._clock = clock
-        self._ways: dict[str, Way] = {}
+        self._ways: dict[str, Route] = {}
         """Cache of each route's points by route ID, because they are slow to compute."""
         self.on_topics = Callbacks[Callable[[frozenset[int]], None]]()
         """Callbacks that receive the topic cells along all routes whenever that set changes."""
@@ -202,7 +202,7 @@ class Rides:
 
         By default, the result replaces the commutes from earlier recordings. With `more`, the trips
         are combined with the earlier trips and commutes, and no trip counts twice. Without `more`,
-        an empty `trips` also deletes the commutes that `learn_more` has learnt.
+        an empty `trips` also deletes the commutes that `learn_from_positions` has learnt.
         """
         stored = self._current()
         earlier_trips = (
@@ -245,7 +245,7 @@ class Rides:
         # A track with more than two points is already a full one.
         return commute if len(commute.track) > 2 else next(matches, commute)
 
-    def learn_more(self, trips: Sequence[Sequence[Fix]], kept_ms: int) -> None:
+    def learn_from_positions(self, trips: Sequence[Sequence[Fix]], kept_ms: int) -> None:
         """Learn commutes from automatically received trips, in addition to the known commutes.
 
         A known commute keeps its track and departure time until the track is half of `kept_ms` old,
@@ -418,7 +418,7 @@ class Rides:
             encounter = msgspec.structs.replace(encounter, passing_ms=passing_ms)
         return Stop(ride, lot, encounter, amount, place is not None)
 
-    def _way(self, ride: Ride) -> Way:
+    def _way(self, ride: Ride) -> Route:
         way = self._ways.get(ride.id)
         if way is None:
             way = ride.way()
@@ -442,3 +442,6 @@ class Rides:
             self._topics = topics
             for callback in self.on_topics:
                 callback(topics)
+
+    # Deprecated alias.
+    learn_more = learn_from_positions

@@ -70,7 +70,7 @@ def _csv_trips(path: Path, data: bytes) -> Trips:
         return table_trips(data.decode())
     except UnicodeDecodeError:
         raise no_track(path, "it is no text") from None
-    except WaylessTableError as error:
+    except InvalidTrackTableError as error:
         raise no_track(path, error.reason) from None
 
 
@@ -199,7 +199,7 @@ class _Columns(NamedTuple):
     is_utc: bool
 
 
-class WaylessTableError(ValueError):
+class InvalidTrackTableError(ValueError):
     """A CSV table cannot be parsed as a GPS track. `reason` says why."""
 
     def __init__(self, reason: str) -> None:
@@ -214,7 +214,7 @@ def table_trips(text: str) -> dict[str, list[TrackPoint]]:
     points form one trip named "".
 
     Raises:
-        WaylessTableError: the text is not CSV, a column is missing, or a row has an invalid
+        InvalidTrackTableError: the text is not CSV, a column is missing, or a row has an invalid
             position or time.
     """
     columns, delimiter, start = _find_header(text)
@@ -244,9 +244,9 @@ def table_trips(text: str) -> dict[str, list[TrackPoint]]:
             at_ms = ms_of(time_text, month_first=month_first, tz=UTC if columns.is_utc else None)
             trips.setdefault(name, []).append(fix_of(*_parse_position(columns, north, east), at_ms))
     except csv.Error:
-        raise WaylessTableError("it is no CSV") from None
+        raise InvalidTrackTableError("it is no CSV") from None
     except (ValueError, TypeError, OverflowError, IndexError):
-        raise WaylessTableError(f"line {line} tells no place and time") from None
+        raise InvalidTrackTableError(f"line {line} tells no place and time") from None
     return trips
 
 
@@ -278,7 +278,7 @@ def _find_header(text: str) -> tuple[_Columns, str, int]:
     Returns the column indexes, the delimiter, and the number of rows before the first data row.
 
     Raises:
-        WaylessTableError: a required column is missing.
+        InvalidTrackTableError: a required column is missing.
     """
     head = text[:_HEAD_CHARS]
     missing: list[str] = []
@@ -294,7 +294,7 @@ def _find_header(text: str) -> tuple[_Columns, str, int]:
             continue
     # Report the missing column of the row that came closest to being a header.
     missing_column = max(missing, key=_ORDER.index, default="lat")
-    raise WaylessTableError(f"the column {missing_column!r} is missing")
+    raise InvalidTrackTableError(f"the column {missing_column!r} is missing")
 
 
 _HEAD_CHARS: Final = 1 << 16

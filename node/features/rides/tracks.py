@@ -39,7 +39,7 @@ def read_trips(path: Path) -> dict[str, list[TrackPoint]]:
     return trips_in(path)
 
 
-def parted(trips: Iterable[list[TrackPoint]]) -> list[list[TrackPoint]]:
+def split_trips(trips: Iterable[list[TrackPoint]]) -> list[list[TrackPoint]]:
     """Split recordings into separate trips at every stop of at least `TRIP_GAP_MS`.
 
     A stop is a period spent within `STAY_M` of one point, whether or not points were recorded
@@ -99,7 +99,7 @@ def ways(trips: Iterable[list[TrackPoint]], most: int) -> list[list[TrackPoint]]
     """
     distinct = {
         (trip[0], trip[-1]): trip
-        for trip in parted(trips)
+        for trip in split_trips(trips)
         if any(_distance_m(trip[0], fix) > STAY_M for fix in trip)
     }
     points_per_trip = max(2, most // max(1, len(distinct)))
@@ -144,7 +144,7 @@ def moving(before: TrackPoint, now: TrackPoint) -> tuple[float, float] | None:
     return math.degrees(math.atan2(east_m, north_m)) % 360, distance_m / elapsed_ms * 3600
 
 
-def laid(
+def shift_track(
     fixes: Sequence[TrackPoint], start: tuple[float, float], depart_ms: int
 ) -> list[TrackPoint]:
     """Shift a track so that it begins at `start` (latitude, longitude) at `depart_ms`.

@@ -5,8 +5,8 @@
     this node   QUOTE     offers the goods to a winner once bidding has closed
 
 A winner then proposes a trade at the quoted price, which this node accepts automatically
-(`node/trade/quotes.py`). `geo.auction` decides which bids get a place. Bids are never written to
-the ledger. Queues exist only in memory, so buyers bid again after a restart.
+(`node/trade/price_negotiation.py`). `geo.auction` decides which bids get a place. Bids are never
+written to the ledger. Queues exist only in memory, so buyers bid again after a restart.
 """
 
 from __future__ import annotations
@@ -18,15 +18,15 @@ from typing import Final, NamedTuple, assert_never
 
 import trio
 
-from passby.geo.auction import Invited, Lapsed, QueueAnswer, QueueKeeper, Told, amounts_of
+from passby.geo.auction import Auctioneer, BidStatus, Invited, Lapsed, QueueAnswer, amounts_of
 from passby.node.clock import Clock
 from passby.node.market.find_lots import is_swapped_only
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import offer_of
-from passby.node.trade.auto_accept import Rules
+from passby.node.trade.automation_rules import Rules
+from passby.node.trade.price_negotiation import Quotes
 from passby.node.trade.proposal_checks import check_amount
-from passby.node.trade.quotes import Quotes
 from passby.protocol.direct_messages import Message, MessageKind, QueueTotals, Seek
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
@@ -59,7 +59,7 @@ class _Auction(NamedTuple):
 
     record: Record
     offer: Offer
-    counter: QueueKeeper
+    counter: Auctioneer
     most: dict[bytes, int]
     """The total price that each bidder has bid, by device key."""
 
@@ -157,7 +157,7 @@ class Auctions:
             worth = seek.total_minor - self._price_of(queued, seek.amount) + 1
             self._send_responses(queued, queued.counter.bid(bidder, seek.amount, worth, now_ms))
         else:
-            self._send_responses(queued, [Told(bidder, held=False, floors={})])
+            self._send_responses(queued, [BidStatus(bidder, held=False, floors={})])
         self._wakeup.set()
 
     def _auction_for(self, message: Message) -> _Auction | None:
@@ -172,7 +172,7 @@ class Auctions:
         offer, minutes = rule
         until_ms = record.entry.body.facts[1]
         now_ms = self._clock()
-        keeper = QueueKeeper(
+        keeper = Auctioneer(
             stock.remaining,
             max(record.entry.at_ms + minutes * 60_000, now_ms + QUEUE_REOPENS_S * 1000),
             until_ms if isinstance(until_ms, int) else now_ms,
@@ -217,13 +217,13 @@ class Auctions:
     def _send_response(self, queued: _Auction, answer: QueueAnswer) -> None:
         lot = queued.record.entry.id
         match answer:
-            case Told(bidder, has_place, floors):
+            case BidStatus(bidder, has_place, floors):
                 totals = [
                     (amount, min(self._price_of(queued, amount) + floor, AMOUNT_MAX))
                     for amount, floor in sorted(floors.items())
                 ]
                 body = QueueTotals(has_place, tuple(totals[-FLOORS_MAX:]), queued.counter.closes_ms)
-                self._messenger.say(bidder, MessageKind.FLOORS, lot, body)
+                self._messenger.send(bidder, MessageKind.FLOORS, lot, body)
             case Invited(bidder, bid, until_ms):
                 amount = bid.needs[0]
                 asking_total = self._price_of(queued, amount)

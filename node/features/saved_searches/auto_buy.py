@@ -24,21 +24,21 @@ from typing import Final, NamedTuple
 import msgspec
 import trio
 
-from passby.geo.auction import STEP, Seeker, amounts_of
+from passby.geo.auction import STEP, BiddingStrategy, amounts_of
 from passby.geo.book_lots import BookLot
 from passby.geo.lexicon.classify import SURE
 from passby.geo.match import Match
-from passby.ledger.fulltext_sqlite import speaks_of
-from passby.ledger.lot_views import said_in
+from passby.ledger.fulltext_sqlite import contains_words
+from passby.ledger.open_lots import said_in
 from passby.node.features.saved_searches.watcher import Wish, Wishes
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.corrupt_files import check_decided
 from passby.node.participant import Participant
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import terms_in
-from passby.node.trade.auto_accept import TakeRule
+from passby.node.trade.automation_rules import TakeRule
 from passby.node.trade.limits import NODE_ANSWERS_WITHIN_S, TAKES_A_DAY_MAX
-from passby.node.trade.terms_check import Seen, as_seen
+from passby.node.trade.terms_check import DisplayedTerms, as_seen
 from passby.protocol.direct_messages import Message, MessageKind, QueueTotals, Quote, Seek
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.limits import AMOUNT_MAX
@@ -72,7 +72,7 @@ class _BuyingWish(NamedTuple):
 
     wish: Wish
     rule: TakeRule
-    seeker: Seeker
+    seeker: BiddingStrategy
     matches: dict[bytes, Match]
     bids: dict[bytes, tuple[Seek, int]]
 
@@ -153,7 +153,7 @@ class AutoBuy:
     def _find_lots(self, wish: Wish, rule: TakeRule) -> _BuyingWish:
         """Return a saved search's updated bidding state, with the offers that it may bid on."""
         previous = self._buying.get(wish.id)
-        seeker = Seeker(0) if previous is None else previous.seeker
+        seeker = BiddingStrategy(0) if previous is None else previous.seeker
         trades = [trade for bought, trade in self._bought.all() if bought.wish == wish.id]
         days = wish.buys_every_days
         since_ms = self._clock() - days * _DAY_MS if days else 0
@@ -201,7 +201,7 @@ class AutoBuy:
         name = wish.listed.name
         numbers = " ".join(word for word in name.split() if any(map(str.isdigit, word)))
         is_sure = self._wishes.meanings.same(name, listing.name) >= SURE
-        return is_sure and speaks_of(f"{listing.name} {listing.brand or ''}", numbers)
+        return is_sure and contains_words(f"{listing.name} {listing.brand or ''}", numbers)
 
     # --- bidding ---------------------------------------------------------------------
 
@@ -258,7 +258,7 @@ class AutoBuy:
 
     def _send_bid(self, seller: bytes, lot: bytes, seek: Seek) -> None:
         try:
-            self._messenger.say(seller, MessageKind.SEEK, lot, seek)
+            self._messenger.send(seller, MessageKind.SEEK, lot, seek)
         except LocalError as error:
             log.info("a bid cannot be made: %s", error)
 
@@ -266,7 +266,7 @@ class AutoBuy:
 
     async def _propose_for_won(self, buying: _BuyingWish) -> None:
         """Propose trades for the offers that this search has won or that have no auction."""
-        quotes = {quote.about: quote.body for quote in self._quotes.standing()}
+        quotes = {quote.about: quote.body for quote in self._quotes.unexpired()}
         for lot, (seek, _) in [*buying.bids.items()]:
             match, quote = buying.matches.get(lot), quotes.get(lot)
             if match is None or seek.amount > buying.seeker.wanted:
@@ -307,7 +307,7 @@ class AutoBuy:
                 amount,
                 respond_within_s=NODE_ANSWERS_WITHIN_S,
                 quoted_minor=quoted_minor,
-                check=as_seen([Seen(amount=amount, total_minor=total)]),
+                check=as_seen([DisplayedTerms(amount=amount, total_minor=total)]),
             )
         except RefusedError as error:
             log.info("a saved wish cannot buy this: %s", error)

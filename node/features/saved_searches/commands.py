@@ -11,7 +11,7 @@ from typing import Any
 import click
 
 from passby.node.cli import formatting
-from passby.node.cli.aliases import CommandSuggestionError, or_list, words_end
+from passby.node.cli.command_suggestions import CommandSuggestionError, or_list, words_end
 from passby.node.cli.framework import TYPED, CommandGroup, Session, clean
 from passby.node.cli.lot_input import ANY, lot_of
 from passby.node.cli.lots import wanted_options

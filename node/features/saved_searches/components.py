@@ -15,7 +15,7 @@ from passby.node.features.saved_searches.garage import Garage
 from passby.node.features.saved_searches.watcher import Wish, Wishes
 from passby.node.home.data_directory import Home
 from passby.node.market.offer_entries import first_id
-from passby.node.notifications.from_events import thing_called
+from passby.node.notifications.from_events import quoted_title
 from passby.node.notifications.notice_store import Notice, notice_id, shortened
 from passby.node.parsing.json_value import Json
 from passby.protocol.errors import RefusedError
@@ -30,7 +30,7 @@ class WishParts:
         self._lots, self._notices = service.shown, service.notices
         self._language = service.spoken
         self._node = node = service.participant
-        home, emit = Home(service.home), node.events.tell
+        home, emit = Home(service.home), node.events.emit
         self.garage = garage = Garage(home.garage_path)
         self.wishes = wishes = Wishes(home.wishes_path, node.market, node.chains.author, node.clock)
         wishes.on_fulfilled(lambda wish, match: emit(wish_matched(wish.id, match)))
@@ -78,7 +78,7 @@ class WishParts:
             text = _(
                 "{who} offers {thing}, which fits your wish.",
                 who=node.names.shown(lot.author),
-                thing=thing_called(node, lot.id),
+                thing=quoted_title(node, lot.id),
             )
         original_id, now_ms = first_id(node.chains, lot.id), node.clock()
         notification_id = notice_id("wish", wish.id, original_id)

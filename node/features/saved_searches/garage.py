@@ -34,7 +34,7 @@ _NAME_MAX: Final = 64
 _LAST_YEAR: Final = 2099
 
 
-class Thing(msgspec.Struct, frozen=True):
+class GarageItem(msgspec.Struct, frozen=True):
     """A vehicle or device in the user's garage, such as "VW Golf 2009"."""
 
     id: Annotated[str, Meta(max_length=12)]
@@ -84,8 +84,10 @@ class Garage:
     """The user's private list of vehicles and devices, used to find compatible products."""
 
     def __init__(self, path: Path | None) -> None:
-        empty: tuple[Thing, ...] = ()
-        self._file: PrivateFile[tuple[Thing, ...]] = PrivateFile(path, tuple[Thing, ...], empty)
+        empty: tuple[GarageItem, ...] = ()
+        self._file: PrivateFile[tuple[GarageItem, ...]] = PrivateFile(
+            path, tuple[GarageItem, ...], empty
+        )
         self._kept = PrivateList(
             self._file.read,
             self._file.write,
@@ -95,11 +97,11 @@ class Garage:
             show="passby garage list",
         )
 
-    def held(self) -> tuple[Thing, ...]:
+    def held(self) -> tuple[GarageItem, ...]:
         """Return all items in the garage, oldest first."""
         return self._file.read()
 
-    def add(self, name: str) -> Thing:
+    def add(self, name: str) -> GarageItem:
         """Add an item to the garage and return it, or return the existing item of that name."""
         normalised = " ".join(unicodedata.normalize("NFC", name).split())
         if not any(not _YEAR.fullmatch(word) for word in words_of(normalised)):
@@ -112,9 +114,9 @@ class Garage:
         for item in self.held():
             if words_of(item.name) == words_of(normalised):
                 return item
-        return self._kept.keep(Thing(secrets.token_hex(4), normalised))
+        return self._kept.keep(GarageItem(secrets.token_hex(4), normalised))
 
-    def drop(self, thing_id: str) -> Thing:
+    def drop(self, thing_id: str) -> GarageItem:
         """Remove and return the garage item with this id or id prefix."""
         return self._kept.drop(thing_id)
 

@@ -19,7 +19,7 @@ from passby.protocol.i18n import gettext as _
 async def forget(visit: RequestContext) -> Response:
     """Handle the form that deletes a saved search."""
     await visit.node.feature(SavedSearchesFeature).drop(visit.part("id"))
-    return visit.go("/things")
+    return visit.redirect("/things")
 
 
 async def _found(visit: RequestContext) -> list[HomeRow]:

@@ -14,7 +14,7 @@ from typing import Annotated, Final
 import msgspec
 from msgspec import Meta
 
-from passby.geo.book_lots import BookLot, Side, in_book
+from passby.geo.book_lots import BookLot, Side, to_book_lot
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.geo.match import Match, fit
 from passby.node.callbacks import Callbacks
@@ -111,7 +111,7 @@ class Wishes:
         until_ms = AT_MS_MAX if listed.until_ms is None else listed.until_ms
         identity = hashlib.blake2b(wish.id.encode(), digest_size=32, person=b"passby wish").digest()
         kind = self.meanings.kind(request)
-        lot = in_book(identity, self._own_key, now_ms, until_ms, request.amount, request, kind)
+        lot = to_book_lot(identity, self._own_key, now_ms, until_ms, request.amount, request, kind)
         if len(self._lots) >= WISHES_MAX:
             self._lots.clear()
         self._lots[wish.id] = lot

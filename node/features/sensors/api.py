@@ -18,10 +18,10 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
-    from passby.node.features.sensors.registry import SensorNow
+    from passby.node.features.sensors.registry import SensorStatus
     from passby.node.features.sensors.rule_drafts import RuleDraft
     from passby.node.features.sensors.sources import SourceNow
-    from passby.node.market.inventory_rules import WhenRule
+    from passby.node.market.inventory_rules import InventoryRule
     from passby.node.parsing.json_value import Json
 
 _DAY_MS: Final = 24 * 3_600_000
@@ -76,7 +76,7 @@ class SensorsFeature(NodeFeature):
             thing: the hex ID of the item that the sensor measures, or "" for none.
             key: the hex public key with which the device signs its readings, or "" for none.
         """
-        from passby.node.features.sensors.registry import SensorSaid
+        from passby.node.features.sensors.registry import SensorSettings
 
         discovered = next(
             (candidate for candidate in self.sensors.found() if candidate.sensor == sensor), None
@@ -101,7 +101,9 @@ class SensorsFeature(NodeFeature):
         if existing is not None:
             item_id = existing.said.thing if thing is None else item_id
             signer = existing.said.key if key is None else signer
-        settings = SensorSaid(title=title or sensor, quantity=quantity, thing=item_id, key=signer)
+        settings = SensorSettings(
+            title=title or sensor, quantity=quantity, thing=item_id, key=signer
+        )
         return self._sensor_json(await self.sensors.listen(sensor, settings))
 
     @route("GET /v1/sensors/{id}")
@@ -175,7 +177,7 @@ class SensorsFeature(NodeFeature):
         from passby.node.market.inventory_rules import READY
 
         rules = self._node.participant.rules
-        active, error = rules.all().when, rules.wrong()
+        active, error = rules.all().when, rules.error()
         item = self._inventory.find(thing) if thing else None
         return {
             "rules": [
@@ -193,7 +195,7 @@ class SensorsFeature(NodeFeature):
         from passby.node.features.sensors.rule_parser import add_when
 
         rule = add_when(self._rules_path, words, self._node.config().currency)
-        self.drafts.look()
+        self.drafts.reevaluate()
         return rule_json(rule)
 
     @route("POST /v1/rules/{id}/remove")
@@ -205,7 +207,7 @@ class SensorsFeature(NodeFeature):
         self.drafts.drop(rule)
         return rule_json(rule)
 
-    def _find_sensor(self, number: str) -> SensorNow:
+    def _find_sensor(self, number: str) -> SensorStatus:
         match = next(
             (sensor for sensor in self.sensors.every() if str(sensor.number) == number), None
         )
@@ -215,7 +217,7 @@ class SensorsFeature(NodeFeature):
             )
         return match
 
-    def _sensor_json(self, sensor: SensorNow) -> Json:
+    def _sensor_json(self, sensor: SensorStatus) -> Json:
         from passby.node.features.sensors.quantities import QUANTITIES
 
         thing = self._inventory.get(sensor.said.thing) if sensor.said.thing else None
@@ -262,13 +264,13 @@ def draft_json(draft: RuleDraft) -> Json:
     }
 
 
-def rule_json(rule: WhenRule) -> Json:
+def rule_json(rule: InventoryRule) -> Json:
     """Serialise an inventory rule for an API response. The `rule` field is its TOML text."""
-    from passby.node.features.sensors.rule_parser import as_toml, ready_name, rule_words
+    from passby.node.features.sensors.rule_parser import as_toml, builtin_name, rule_words
 
     return {
         "id": rule.id,
-        "name": ready_name(rule) or None,
+        "name": builtin_name(rule) or None,
         "words": rule_words(rule),
         "rule": as_toml(rule).strip(),
     }

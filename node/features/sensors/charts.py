@@ -42,7 +42,7 @@ class PictureDay(NamedTuple):
     high: str
 
 
-class BandPicture(NamedTuple):
+class BandChart(NamedTuple):
     """The geometry of an SVG chart of a sensor's readings over time.
 
     Attributes:
@@ -80,7 +80,7 @@ class ShownSensor(NamedTuple):
     held_back: str
     thing: str
     path: str
-    picture: BandPicture | None
+    picture: BandChart | None
 
 
 async def sensors_of(visit: RequestContext, thing: dict[str, Any]) -> list[ShownSensor]:
@@ -164,7 +164,7 @@ def measured_in(unit: str) -> Iterator[tuple[str, str]]:
 
 def band_picture(
     series: Sequence[dict[str, Any]], quantity: str, now_ms: int, zone: tzinfo
-) -> BandPicture | None:
+) -> BandChart | None:
     """Compute the chart of a sensor's last `DAYS` days, or None if there are no readings.
 
     Args:
@@ -201,7 +201,7 @@ def band_picture(
         day if _LABEL_HALF_WIDTH < day.x < _WIDTH - _LABEL_HALF_WIDTH else day._replace(short="")
         for day in placed
     ]
-    return BandPicture(band, line, x(last["at_ms"]), y(last["last"]), labelled)
+    return BandChart(band, line, x(last["at_ms"]), y(last["last"]), labelled)
 
 
 def _path(points: Sequence[tuple[int, int]]) -> str:

@@ -36,7 +36,7 @@ Phones sometimes derive their location from the wrong network.
 """
 
 
-class LearntWays:
+class CommuteLearner:
     """Learns the user's commutes from position sensors and passes them to the route planner."""
 
     def __init__(self, sensors: Sensors, rides: Rides) -> None:
@@ -70,7 +70,7 @@ class LearntWays:
         if fingerprint == self._last_fingerprint:
             return
         trips = await trio.to_thread.run_sync(_distinct_trips, tracks)
-        self._rides.learn_more(trips, WAY_KEPT_S * 1000)
+        self._rides.learn_from_positions(trips, WAY_KEPT_S * 1000)
         self._last_fingerprint = fingerprint
 
 

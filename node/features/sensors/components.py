@@ -10,9 +10,9 @@ from importlib.metadata import version
 from passby.node.api.service import Service
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.rides.api import RidesFeature
-from passby.node.features.sensors.commute_learning import LearntWays
-from passby.node.features.sensors.home_assistant import ShownThings
-from passby.node.features.sensors.mqtt_topics import Topics
+from passby.node.features.sensors.commute_learning import CommuteLearner
+from passby.node.features.sensors.home_assistant import HomeAssistantPublisher
+from passby.node.features.sensors.mqtt_message_parser import MessageParser
 from passby.node.features.sensors.registry import Sensors
 from passby.node.features.sensors.rule_drafts import RuleDraft, RuleDrafts
 from passby.node.features.sensors.sources import SensorSources
@@ -26,7 +26,7 @@ from passby.protocol.i18n import use_catalogue
 from passby.protocol.units import Unit
 
 
-def make_parts(service: Service) -> tuple[Sensors, SensorSources, RuleDrafts, LearntWays]:
+def make_parts(service: Service) -> tuple[Sensors, SensorSources, RuleDrafts, CommuteLearner]:
     """Create the sensor registry, sources, rule engine and commute learner for a node.
 
     Their background tasks, callbacks and cleanup are registered with `service`.
@@ -38,11 +38,11 @@ def make_parts(service: Service) -> tuple[Sensors, SensorSources, RuleDrafts, Le
     sources = SensorSources(
         home.path / "sources.json",
         sensors,
-        Topics(zone),
+        MessageParser(zone),
         node.clock,
         f"passby-{name}",
         zone,
-        ShownThings(name, f"passby: {config.name}", version("passby"), things, sensors),
+        HomeAssistantPublisher(name, f"passby: {config.name}", version("passby"), things, sensors),
         service.spoken,
     )
     drafts = RuleDrafts(
@@ -55,7 +55,7 @@ def make_parts(service: Service) -> tuple[Sensors, SensorSources, RuleDrafts, Le
         lambda request: _is_answered(node, request),
         service.spoken,
     )
-    ways = LearntWays(sensors, service.feature(RidesFeature).rides)
+    ways = CommuteLearner(sensors, service.feature(RidesFeature).rides)
     language = service.spoken
 
     def notify_user(draft: RuleDraft) -> None:

@@ -11,7 +11,7 @@ import msgspec
 from passby.node.features.sensors.reading_types import (
     SENSOR_NAME_MAX,
     UNIT_MAX,
-    FoundSensor,
+    DiscoveredSensor,
     NoReading,
     SensorReading,
 )
@@ -27,7 +27,7 @@ from passby.node.features.sensors.value_parsing import fields_in, number_in
 _NUMERIC_TYPES: Final = frozenset({"integer", "float", "boolean"})
 
 
-class Described(NamedTuple):
+class HomieProperty(NamedTuple):
     """The metadata that a Homie device publishes about one of its properties."""
 
     topic: str
@@ -35,14 +35,16 @@ class Described(NamedTuple):
     unit: str = ""
     datatype: str = ""
 
-    def found(self) -> FoundSensor | None:
+    def found(self) -> DiscoveredSensor | None:
         """Return the property as a discovered sensor, or None unless it is numeric or boolean.
 
         A property whose data type is not known yet counts as numeric.
         """
         if self.datatype and self.datatype not in _NUMERIC_TYPES:
             return None
-        return FoundSensor(sensor=self.topic[:200], name=self.name or self.topic, unit=self.unit)
+        return DiscoveredSensor(
+            sensor=self.topic[:200], name=self.name or self.topic, unit=self.unit
+        )
 
 
 def is_value(topic: str) -> bool:
@@ -52,7 +54,7 @@ def is_value(topic: str) -> bool:
     return len(parts) == expected_parts and not any(part.startswith("$") for part in parts)
 
 
-def described(topic: str, said: Any) -> Iterator[Described]:
+def described(topic: str, said: Any) -> Iterator[HomieProperty]:
     """Yield the properties in a Homie 5 `$description` message, given its parsed JSON."""
     device = topic.rpartition("/")[0]
     nodes = said.get("nodes") if isinstance(said, Mapping) else None
@@ -60,7 +62,7 @@ def described(topic: str, said: Any) -> Iterator[Described]:
         properties = node.get("properties") if isinstance(node, Mapping) else None
         for name, details in properties.items() if isinstance(properties, Mapping) else ():
             if isinstance(details, Mapping):
-                yield Described(
+                yield HomieProperty(
                     f"{device}/{node_id}/{name}",
                     str(details.get("name") or name)[:SENSOR_NAME_MAX],
                     str(details.get("unit") or "")[:UNIT_MAX],
@@ -68,13 +70,13 @@ def described(topic: str, said: Any) -> Iterator[Described]:
                 )
 
 
-def attribute(known: Described | None, topic: str, value: str) -> Described:
+def attribute(known: HomieProperty | None, topic: str, value: str) -> HomieProperty:
     """Return a Homie 4 property's metadata, updated with one attribute such as `$unit`.
 
     `known` is the metadata collected so far, if any. Unsupported attributes are ignored.
     """
     property_topic, _, name = topic.rpartition("/")
-    metadata = known or Described(property_topic)
+    metadata = known or HomieProperty(property_topic)
     field = name.removeprefix("$")
     max_length = {"name": SENSOR_NAME_MAX, "unit": UNIT_MAX, "datatype": UNIT_MAX}.get(field)
     return metadata if max_length is None else metadata._replace(**{field: value[:max_length]})

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from passby.node.features.sensors.data_limits import POSITIONS_KEPT_S, RAW_KEPT_S
-from passby.node.features.sensors.mqtt_topics import Told, Topics
+from passby.node.features.sensors.mqtt_message_parser import MessageParser, Told
 from passby.node.features.sensors.obd_logs import CarLog, log_titles
 from passby.node.features.sensors.reading_types import SensorReading
 
@@ -132,7 +132,7 @@ class FollowedFiles:
         zone: the time zone for times that have none.
     """
 
-    def __init__(self, path: Path, topics: Topics, zone: tzinfo) -> None:
+    def __init__(self, path: Path, topics: MessageParser, zone: tzinfo) -> None:
         self._path = path
         self._parser = topics
         self._zone = zone

@@ -15,7 +15,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
 
 if TYPE_CHECKING:
-    from passby.node.market.inventory_rules import WhenRule
+    from passby.node.market.inventory_rules import InventoryRule
 
 
 rule_command = CommandGroup("rule", help="Say what to do when something runs low or spoils.")
@@ -73,12 +73,12 @@ def _missing_item_hint(session: Session, added: dict[str, Any]) -> list[str]:
 @click.argument("words", nargs=-1, required=True)
 def rule_remove(session: Session, *, words: tuple[str, ...]) -> None:
     """Remove a rule, by its name or by words in it."""
-    from passby.node.features.sensors.rule_parser import ready_name
-    from passby.node.trade.auto_accept import read_rules
+    from passby.node.features.sensors.rule_parser import builtin_name
+    from passby.node.trade.automation_rules import read_rules
 
     text, path = folded(" ".join(words)), session.home.rules_path
     rules = read_rules(path).when
-    matches = [rule for rule in rules if text in (ready_name(rule), rule.id)]
+    matches = [rule for rule in rules if text in (builtin_name(rule), rule.id)]
     matches = matches or [rule for rule in rules if text in folded(_rule_text(rule))]
     if len(matches) != 1:
         raise UsageError(
@@ -97,7 +97,7 @@ def rule_remove(session: Session, *, words: tuple[str, ...]) -> None:
 def rule_list(session: Session) -> None:
     """Show your rules, and what they propose."""
     from passby.node.market.inventory_rules import READY
-    from passby.node.trade.auto_accept import read_rules
+    from passby.node.trade.automation_rules import read_rules
 
     rules = read_rules(session.home.rules_path).when
     drafts = session.get("/v1/drafts")["drafts"]
@@ -202,7 +202,7 @@ def _draft_line(draft: dict[str, Any]) -> str:
     return f"{draft['id']}  {action}{amount_text} ({state}). {clean(explanation)}"
 
 
-def _rule_text(rule: WhenRule) -> str:
+def _rule_text(rule: InventoryRule) -> str:
     from passby.node.features.sensors.rule_parser import rule_words
 
     return clean(rule_words(rule))

@@ -39,7 +39,7 @@ async def rules(visit: RequestContext) -> Response:
 async def add(visit: RequestContext) -> Response:
     """Handle the form that adds an inventory rule written as a sentence."""
     await visit.node.feature(SensorsFeature).add_rule(visit.form.get("words", ""))
-    return visit.go("/rules?done=added#own")
+    return visit.redirect("/rules?done=added#own")
 
 
 async def switch(visit: RequestContext) -> Response:
@@ -53,13 +53,13 @@ async def switch(visit: RequestContext) -> Response:
         await visit.node.feature(SensorsFeature).add_rule(name)
     elif rule["on"]:
         await visit.node.feature(SensorsFeature).remove_rule(rule["id"])
-    return visit.go(f"/rules#{name}")
+    return visit.redirect(f"/rules#{name}")
 
 
 async def remove(visit: RequestContext) -> Response:
     """Handle the form that removes an inventory rule."""
     await visit.node.feature(SensorsFeature).remove_rule(visit.part("id"))
-    return visit.go("/rules?done=removed#own")
+    return visit.redirect("/rules?done=removed#own")
 
 
 async def answer(visit: RequestContext) -> Response:
@@ -68,8 +68,8 @@ async def answer(visit: RequestContext) -> Response:
     draft = await visit.do(visit.node.feature(SensorsFeature).answer, visit.part("id"), step)
     if step == "agree" and draft["entry"]:
         done = "asked" if draft["then"] == "ask" else "up"
-        return visit.go(f"/thing/{draft['entry']}?done={done}")
-    return visit.go("/")
+        return visit.redirect(f"/thing/{draft['entry']}?done={done}")
+    return visit.redirect("/")
 
 
 async def least(visit: RequestContext) -> Response:
@@ -83,7 +83,7 @@ async def least(visit: RequestContext) -> Response:
     unit, minimum = unit_of(thing), 0
     if typed:
         name = (thing["product"] or {}).get("name") or "-"
-        parsed = await visit.ask(visit.node.understood.lot, words=name, amount=typed)
+        parsed = await visit.call(visit.node.understood.lot, words=name, amount=typed)
         lot = parsed["lot"] or {}
         if parsed.get("faults", {}).get("amount") or lot.get("unit") != unit:
             hint = _("Write it like this: 3, a dozen, 200 ml")
@@ -92,7 +92,7 @@ async def least(visit: RequestContext) -> Response:
     await visit.do(items_feature.note, visit.part("id"), notes={"least": minimum})
     if minimum:
         await visit.node.feature(SensorsFeature).add_rule(_MINIMUM_STOCK_RULE)
-    return visit.go(f"/at-home/{visit.part('id')}?done=noted")
+    return visit.redirect(f"/at-home/{visit.part('id')}?done=noted")
 
 
 async def proposed(visit: RequestContext) -> list[HomeRow]:

@@ -151,7 +151,7 @@ class Doubt(StrEnum):
         }[self]
 
 
-class Known(NamedTuple):
+class SensorState(NamedTuple):
     """The state of a sensor against which its next reading is checked. `after` updates it.
 
     Attributes:
@@ -169,8 +169,13 @@ class Known(NamedTuple):
     doubted: float | None = None
 
 
-def doubt_of(
-    known: Known, quantity: str, value: float | None, at_ms: int, counter: int | None, now_ms: int
+def check_reading(
+    known: SensorState,
+    quantity: str,
+    value: float | None,
+    at_ms: int,
+    counter: int | None,
+    now_ms: int,
 ) -> Doubt | None:
     """Check a reading for plausibility. Return the reason to reject it, or None to accept it.
 
@@ -200,7 +205,7 @@ def doubt_of(
     return None
 
 
-def _is_jump(known: Known, rate: float, value: float, at_ms: int) -> bool:
+def _is_jump(known: SensorState, rate: float, value: float, at_ms: int) -> bool:
     """Return whether a value changed implausibly fast and does not confirm an earlier jump."""
     assert known.value is not None
     hours = (at_ms - known.at_ms) / 3.6e6
@@ -211,9 +216,9 @@ def _is_jump(known: Known, rate: float, value: float, at_ms: int) -> bool:
 
 
 def after(
-    known: Known, value: float, at_ms: int, counter: int | None, doubt: Doubt | None
-) -> Known:
-    """Return a sensor's state after a reading, given the result of `doubt_of` for it."""
+    known: SensorState, value: float, at_ms: int, counter: int | None, doubt: Doubt | None
+) -> SensorState:
+    """Return a sensor's state after a reading, given the result of `check_reading` for it."""
     if doubt is Doubt.JUMP:
         return known._replace(doubted=value)
     if doubt is not None and doubt is not Doubt.FROZEN:
@@ -222,4 +227,4 @@ def after(
     if at_ms <= known.at_ms:
         return known._replace(counter=counter)
     is_unchanged = value == known.value
-    return Known(at_ms, value, counter, known.since_ms if is_unchanged else at_ms)
+    return SensorState(at_ms, value, counter, known.since_ms if is_unchanged else at_ms)

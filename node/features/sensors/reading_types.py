@@ -69,7 +69,7 @@ class PositionFix(msgspec.Struct, frozen=True, kw_only=True):
 Measured: TypeAlias = SensorReading | PositionFix
 
 
-class FoundSensor(msgspec.Struct, frozen=True, kw_only=True):
+class DiscoveredSensor(msgspec.Struct, frozen=True, kw_only=True):
     """A sensor that a source has discovered, but that the user has not registered yet.
 
     `device` is the source's name for the device that has the sensor, such as "workshop shelf".

@@ -44,15 +44,15 @@ from passby.node.features.sensors.data_limits import (
 from passby.node.features.sensors.quantities import (
     QUANTITIES,
     Doubt,
-    Known,
+    SensorState,
     after,
+    check_reading,
     converted,
-    doubt_of,
     quantity_of,
 )
 from passby.node.features.sensors.reading_types import (
     SENSOR_NAME_MAX,
-    FoundSensor,
+    DiscoveredSensor,
     PositionFix,
     SensorReading,
 )
@@ -83,10 +83,10 @@ FIX_WITHIN_M: Final = 300
 """Largest accuracy radius, in metres, of a position that is stored for learning commutes."""
 
 _PRUNE_EVERY_S: Final = 3600
-_Named = TypeVar("_Named", SensorReading, FoundSensor)
+_Named = TypeVar("_Named", SensorReading, DiscoveredSensor)
 
 
-class SensorSaid(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
+class SensorSettings(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
     """The stored settings of a registered sensor, given by the user or by its source.
 
     Attributes:
@@ -104,7 +104,7 @@ class SensorSaid(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
     own_id: str = ""
 
 
-class SensorNow(NamedTuple):
+class SensorStatus(NamedTuple):
     """A snapshot of a registered sensor with its current value.
 
     Attributes:
@@ -118,7 +118,7 @@ class SensorNow(NamedTuple):
 
     name: str
     number: int
-    said: SensorSaid
+    said: SensorSettings
     value: float | None
     at_ms: int
     doubt: Doubt | None
@@ -127,10 +127,10 @@ class SensorNow(NamedTuple):
     steady_ms: int = 0
 
 
-def _decode_settings(raw: bytes) -> SensorSaid | None:
+def _decode_settings(raw: bytes) -> SensorSettings | None:
     """Decode a sensor's stored settings, or return None if they are corrupt."""
     try:
-        return msgspec.msgpack.decode(raw, type=SensorSaid)
+        return msgspec.msgpack.decode(raw, type=SensorSettings)
     except (msgspec.DecodeError, UnicodeDecodeError):
         return None
 
@@ -156,7 +156,9 @@ class _LiveSensor:
 
     __slots__ = ("came_ms", "doubt", "known", "number", "recent", "said")
 
-    def __init__(self, number: int, said: SensorSaid, known: Known, doubt: Doubt | None) -> None:
+    def __init__(
+        self, number: int, said: SensorSettings, known: SensorState, doubt: Doubt | None
+    ) -> None:
         self.number = number
         self.said = said
         self.known = known
@@ -169,11 +171,13 @@ class _LiveSensor:
         self.recent: deque[tuple[int, float]] = deque(maxlen=STEADY_MAX)
         """Recent accepted (time, value) pairs for the median filter, if the quantity may jump."""
 
-    def state(self) -> tuple[Known, Doubt | None, list[tuple[int, float]], int]:
+    def state(self) -> tuple[SensorState, Doubt | None, list[tuple[int, float]], int]:
         """Return a snapshot of the fields that readings change, for `put_back`."""
         return self.known, self.doubt, list(self.recent), self.came_ms
 
-    def put_back(self, state: tuple[Known, Doubt | None, list[tuple[int, float]], int]) -> None:
+    def put_back(
+        self, state: tuple[SensorState, Doubt | None, list[tuple[int, float]], int]
+    ) -> None:
         """Roll back to a snapshot after readings failed to be stored. They will be redelivered."""
         self.known, self.doubt, recent, self.came_ms = state
         self.recent = deque(recent, maxlen=STEADY_MAX)
@@ -210,18 +214,18 @@ class Sensors:
         }
         """Sensor names by stable ID. A sensor keeps the name under which it was first registered.
         """
-        self._discovered: OrderedDict[str, FoundSensor] = OrderedDict()
+        self._discovered: OrderedDict[str, DiscoveredSensor] = OrderedDict()
         self._last_unregistered: dict[str, SensorReading] = {}
         """The last reading of each unregistered sensor, which is stored if the user registers it.
         """
-        self.on_value = Callbacks[Callable[[SensorNow], None]]()
+        self.on_value = Callbacks[Callable[[SensorStatus], None]]()
         """Callbacks for each registered sensor that has a new reading, accepted or rejected."""
 
-    def _load_sensor(self, number: int, settings: SensorSaid) -> _LiveSensor:
+    def _load_sensor(self, number: int, settings: SensorSettings) -> _LiveSensor:
         latest = self._store.last(number, 100)
         # A stuck sensor still reports the last known value, however long it has been stuck.
         accepted = next((row for row in latest if row.doubt in (None, Doubt.FROZEN)), None)
-        known = Known() if accepted is None else Known(accepted.at_ms, accepted.value)
+        known = SensorState() if accepted is None else SensorState(accepted.at_ms, accepted.value)
         since_ms = known.at_ms
         if known.value is not None and QUANTITIES[settings.quantity].is_alive:
             since_ms = self._store.same_since(number, known.value)
@@ -265,7 +269,7 @@ class Sensors:
         self._last_unregistered.pop(report.sensor, None)
         return msgspec.structs.replace(report, sensor=name)
 
-    def find(self, sensors: Iterable[FoundSensor]) -> None:
+    def find(self, sensors: Iterable[DiscoveredSensor]) -> None:
         """Record sensors that a source has discovered, so that the user can register them."""
         for discovered in map(self._with_registered_name, sensors):
             previous = self._discovered.get(discovered.sensor)
@@ -384,7 +388,7 @@ class Sensors:
             )
         else:
             quantity = reading.quantity or quantity_of(reading.unit)
-            discovered = FoundSensor(
+            discovered = DiscoveredSensor(
                 sensor=reading.sensor,
                 name=reading.name or called(reading.sensor),
                 quantity=quantity if quantity in QUANTITIES else "",
@@ -407,7 +411,7 @@ class Sensors:
         if state.known.at_ms > now_ms + AHEAD_MAX_S * 1000:
             # This machine's clock was wrong earlier. Reset, or every new reading would look older
             # than the last.
-            state.known = Known(counter=state.known.counter)
+            state.known = SensorState(counter=state.known.counter)
             state.recent.clear()
             state.came_ms = 0
         value = converted(reading.value, reading.unit, quantity)
@@ -425,7 +429,7 @@ class Sensors:
             if state.known.value is None and value is not None:
                 state.known = after(state.known, value, at_ms, reading.counter, None)
             return None
-        doubt = doubt_of(state.known, quantity, value, at_ms, reading.counter, now_ms)
+        doubt = check_reading(state.known, quantity, value, at_ms, reading.counter, now_ms)
         if state.said.key is not None and reading.signed_by != state.said.key:
             doubt = Doubt.UNSIGNED
         stored_value = reading.value if value is None else value
@@ -437,7 +441,7 @@ class Sensors:
 
     # --- registration ------------------------------------------------------------------------
 
-    def found(self) -> Iterator[FoundSensor]:
+    def found(self) -> Iterator[DiscoveredSensor]:
         """Yield the discovered sensors that are not registered, newest first."""
         newest_first = reversed(self._discovered.values())
         return (
@@ -446,7 +450,7 @@ class Sensors:
             if sensor.sensor not in self._registered and sensor.own_id not in self._names_by_id
         )
 
-    async def listen(self, sensor: str, said: SensorSaid) -> SensorNow:
+    async def listen(self, sensor: str, said: SensorSettings) -> SensorStatus:
         """Register a sensor or update its settings, and return its current state.
 
         The last reading seen before registration is stored at once. Changing the quantity erases
@@ -475,10 +479,12 @@ class Sensors:
             state.recent.clear()  # shown for now, but excluded from later medians
         return self._snapshot(sensor, state)
 
-    async def _save_settings(self, sensor: str, settings: SensorSaid) -> _LiveSensor:
+    async def _save_settings(self, sensor: str, settings: SensorSettings) -> _LiveSensor:
         encoded = msgspec.msgpack.encode(settings)
-        number = await self._with_store(lambda: self._store.say(sensor, encoded))
-        state = self._registered.setdefault(sensor, _LiveSensor(number, settings, Known(), None))
+        number = await self._with_store(lambda: self._store.save_sensor(sensor, encoded))
+        state = self._registered.setdefault(
+            sensor, _LiveSensor(number, settings, SensorState(), None)
+        )
         state.said = settings
         if settings.own_id:
             self._names_by_id[settings.own_id] = sensor
@@ -493,10 +499,10 @@ class Sensors:
 
     # --- queries -------------------------------------------------------------------------------
 
-    def every(self) -> Iterator[SensorNow]:
+    def every(self) -> Iterator[SensorStatus]:
         return (self._snapshot(name, state) for name, state in list(self._registered.items()))
 
-    def now(self, sensor: str) -> SensorNow:
+    def now(self, sensor: str) -> SensorStatus:
         return self._snapshot(sensor, self._of(sensor))
 
     async def series(self, sensor: str, from_ms: int, to_ms: int) -> list[Sum]:
@@ -540,7 +546,7 @@ class Sensors:
             )
         return state
 
-    def _snapshot(self, name: str, state: _LiveSensor) -> SensorNow:
+    def _snapshot(self, name: str, state: _LiveSensor) -> SensorStatus:
         known = state.known
         # A value dated far in the future stems from a time when this machine's clock was wrong.
         is_stale = not -AHEAD_MAX_S * 1000 <= self._clock() - known.at_ms <= STALE_S * 1000
@@ -551,4 +557,4 @@ class Sensors:
             (at_ms for at_ms, value in state.recent if value == steady), default=known.at_ms
         )
         latest = known.value, known.at_ms, state.doubt
-        return SensorNow(name, state.number, state.said, *latest, is_stale, steady, steady_ms)
+        return SensorStatus(name, state.number, state.said, *latest, is_stale, steady, steady_ms)

@@ -13,16 +13,16 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.node.features.items.inventory import OwnThing
 from passby.node.features.sensors.quantities import QUANTITIES, written_unit
-from passby.node.features.sensors.registry import SensorNow
-from passby.node.market.inventory_rules import WhenRule, below_in, kilometres_in
+from passby.node.features.sensors.registry import SensorStatus
+from passby.node.market.inventory_rules import InventoryRule, below_in, kilometres_in
 from passby.node.market.offer_entries import Lister
 from passby.node.parsing.amounts import TypedAmount, parse_amount, show_amount
 from passby.node.parsing.prices import parse_price
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.payloads import Offer
 from passby.protocol.text_folding import folded
 from passby.protocol.units import Unit
@@ -69,10 +69,10 @@ class LeftNow(NamedTuple):
 
     amount: int
     whole: int
-    sensor: SensorNow | None
+    sensor: SensorStatus | None
 
 
-def left_now(thing: OwnThing, sensors: list[SensorNow]) -> LeftNow:
+def left_now(thing: OwnThing, sensors: list[SensorStatus]) -> LeftNow:
     """Return an item's remaining stock, from a sensor if possible, else from the inventory.
 
     Sensors with a current value are preferred to those with a stale one.
@@ -90,9 +90,9 @@ def left_now(thing: OwnThing, sensors: list[SensorNow]) -> LeftNow:
 
 
 def judge_rule(
-    rule: WhenRule,
+    rule: InventoryRule,
     thing: OwnThing,
-    sensors: list[SensorNow],
+    sensors: list[SensorStatus],
     used_ms: int,
     now_ms: int,
     also: tuple[int, int] = (0, 0),
@@ -113,7 +113,7 @@ def judge_rule(
         has_fired: whether the rule has already fired, in which case hysteresis applies.
     """
     reasons: list[str] = []
-    deciding_sensor: SensorNow | None = None
+    deciding_sensor: SensorStatus | None = None
     if rule.below is not None:
         left = _add_stock(left_now(thing, sensors), also)
         if not _is_below(rule.below, left, thing, has_fired=has_fired):
@@ -158,7 +158,7 @@ def judge_rule(
 
 
 def _time_reasons(
-    rule: WhenRule, thing: OwnThing, used_ms: int, now_ms: int, lasts: RunsOut | None
+    rule: InventoryRule, thing: OwnThing, used_ms: int, now_ms: int, lasts: RunsOut | None
 ) -> list[str] | None:
     """Evaluate a rule's expiry, run-out, opened and idle conditions.
 
@@ -205,7 +205,7 @@ def _add_stock(left: LeftNow, others: tuple[int, int]) -> LeftNow:
     return left._replace(amount=left.amount + others[0], whole=left.whole + others[1])
 
 
-def _unreliable_reason(sensor: SensorNow | None) -> str:
+def _unreliable_reason(sensor: SensorStatus | None) -> str:
     """Return why a sensor's value is unreliable (rejected or stale), or "" if it is fine."""
     if sensor is None:
         return ""
@@ -264,7 +264,7 @@ A user who has done without the item for longer does not need it.
 # Where to get an item if no neighbour has it: the maker's offer, or the maker's website.
 
 
-class MakerWay(NamedTuple):
+class MakerSuggestion(NamedTuple):
     """A suggestion to get an item from its maker, after no neighbour answered a request.
 
     Attributes:
@@ -278,12 +278,12 @@ class MakerWay(NamedTuple):
     link: str = ""
 
 
-def maker_way(thing: OwnThing, node: Lister) -> MakerWay:
+def maker_way(thing: OwnThing, node: Lister) -> MakerSuggestion:
     """Suggest where to get more of an item from its maker: an offer, a link or the brand."""
     product = thing.life.product
     no_answer_text = _("No neighbour has answered for three days.")
     if product is None:
-        return MakerWay(no_answer_text)
+        return MakerSuggestion(no_answer_text)
     maker = product.brand or _("Its maker")
     for lot in node.market.offers.by(product.maker) if product.maker else ():
         payload = said_in(node.chains.reader.record(lot.id))
@@ -292,13 +292,15 @@ def maker_way(thing: OwnThing, node: Lister) -> MakerWay:
         is_same = folded(payload.name) == folded(product.name)
         if is_same or (product.gtin and payload.gtin == product.gtin):
             suggestion = _("{maker} offers it on this market.", maker=maker)
-            return MakerWay(f"{no_answer_text} {suggestion}", offer=lot.id.hex())
+            return MakerSuggestion(f"{no_answer_text} {suggestion}", offer=lot.id.hex())
     if product.link and product.link.startswith("https://"):
         suggestion = _("{maker} has a page about it.", maker=maker)
-        return MakerWay(f"{no_answer_text} {suggestion}", link=product.link)
+        return MakerSuggestion(f"{no_answer_text} {suggestion}", link=product.link)
     if product.brand:
-        return MakerWay(f"{no_answer_text} {_('It is made by {maker}.', maker=product.brand)}")
-    return MakerWay(no_answer_text)
+        return MakerSuggestion(
+            f"{no_answer_text} {_('It is made by {maker}.', maker=product.brand)}"
+        )
+    return MakerSuggestion(no_answer_text)
 
 
 # Stock is summed over items of the same product, so a spare bottle prevents a request.
@@ -313,7 +315,7 @@ class SameThings:
     """
 
     def __init__(
-        self, things: Iterable[OwnThing], sensors: Mapping[bytes | None, list[SensorNow]]
+        self, things: Iterable[OwnThing], sensors: Mapping[bytes | None, list[SensorStatus]]
     ) -> None:
         self._sensors = sensors
         self._amount, self._whole = Counter[str](), Counter[str]()
@@ -328,10 +330,12 @@ class SameThings:
         return self._amount[key] - left.amount, self._whole[key] - left.whole
 
 
-def is_missed(thing: OwnThing, now_ms: int) -> bool:
+def was_recently_used_up(thing: OwnThing, now_ms: int) -> bool:
     """Return whether an item was used up within the last `USED_UP_MS` milliseconds."""
     life = thing.life
-    return life.last is Happened.USED and not life.amount and now_ms - life.last_ms < USED_UP_MS
+    return (
+        life.last is ItemEventKind.USED and not life.amount and now_ms - life.last_ms < USED_UP_MS
+    )
 
 
 def alike(thing: OwnThing) -> str:
@@ -341,7 +345,7 @@ def alike(thing: OwnThing) -> str:
 
 
 def lot_of(
-    rule: WhenRule, thing: OwnThing, sensors: list[SensorNow], currency: str
+    rule: InventoryRule, thing: OwnThing, sensors: list[SensorStatus], currency: str
 ) -> dict[str, Any] | None:
     """Build the listing that a rule drafts for an item, in the JSON form of the API.
 
@@ -389,7 +393,9 @@ def lot_of(
     }
 
 
-def _listing_price(rule: WhenRule, thing: OwnThing, amount: int, currency: str) -> dict[str, Any]:
+def _listing_price(
+    rule: InventoryRule, thing: OwnThing, amount: int, currency: str
+) -> dict[str, Any]:
     """Return the price for a rule's listing.
 
     This is the rule's own price if it has one. Otherwise an offer costs half of what the user paid

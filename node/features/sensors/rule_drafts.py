@@ -30,23 +30,23 @@ import msgspec
 import trio
 
 from passby.geo.book_lots import Side
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.node.callbacks import Callbacks
-from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.sensors.data_limits import RULES_LOOK_S
-from passby.node.features.sensors.registry import SensorNow, Sensors
+from passby.node.features.sensors.registry import Sensors, SensorStatus
 from passby.node.features.sensors.rule_conditions import (
     RunsOut,
     SameThings,
     Verdict,
     alike,
-    is_missed,
     judge_rule,
     lot_of,
     maker_way,
+    was_recently_used_up,
 )
 from passby.node.home.atomic_files import PrivateFile
-from passby.node.market.inventory_rules import WhenRule
+from passby.node.market.inventory_rules import InventoryRule
 from passby.node.market.listing import close, draft_of, read_listed
 from passby.node.market.offer_entries import Lister
 from passby.node.parsing.json_value import HexText
@@ -141,7 +141,7 @@ class _DraftsFile(msgspec.Struct, frozen=True, omit_defaults=True):
 class _RuleInputs(NamedTuple):
     """Inputs for evaluating rules: the sensors by item ID, and the total stock per product."""
 
-    measured: Mapping[bytes | None, list[SensorNow]]
+    measured: Mapping[bytes | None, list[SensorStatus]]
     same: SameThings
 
 
@@ -162,9 +162,9 @@ class RuleDrafts:
         self,
         path: Path | None,
         node: Lister,
-        things: OwnThings,
+        things: Inventory,
         sensors: Sensors,
-        rules: Callable[[], Sequence[WhenRule]],
+        rules: Callable[[], Sequence[InventoryRule]],
         currency: str,
         is_answered: Callable[[bytes], bool] = lambda _request: False,
         language: Catalogue | None = None,
@@ -191,7 +191,7 @@ class RuleDrafts:
         things.on_changed(lambda thing: self._mark_dirty(thing.id))
         sensors.on_value(lambda status: self._mark_dirty(status.said.thing))
 
-    def look(self) -> None:
+    def reevaluate(self) -> None:
         """Schedule an evaluation of all items, after a rule change or a decision by the user."""
         self._due = None
         self._wakeup.set()
@@ -225,7 +225,9 @@ class RuleDrafts:
             for draft in drafts
         ]
 
-    def _refresh(self, draft: RuleDraft, rule: WhenRule | None, inputs: _RuleInputs) -> RuleDraft:
+    def _refresh(
+        self, draft: RuleDraft, rule: InventoryRule | None, inputs: _RuleInputs
+    ) -> RuleDraft:
         thing = self._inventory.get(bytes.fromhex(draft.thing))
         if rule is None or thing is None or not (thing.is_here or rule.then == "ask"):
             return self._keep(msgspec.structs.replace(draft, state="no"))
@@ -311,13 +313,13 @@ class RuleDrafts:
                 self._suggest_maker(draft, now_ms)
 
     def _gather_inputs(self, things: list[OwnThing]) -> _RuleInputs:
-        measured: dict[bytes | None, list[SensorNow]] = {}
+        measured: dict[bytes | None, list[SensorStatus]] = {}
         for sensor in self._sensors.every():
             measured.setdefault(sensor.said.thing, []).append(sensor)
         return _RuleInputs(measured, SameThings(things, measured))
 
     def _evaluate(
-        self, rule: WhenRule, thing: OwnThing, inputs: _RuleInputs, *, has_fired: bool
+        self, rule: InventoryRule, thing: OwnThing, inputs: _RuleInputs, *, has_fired: bool
     ) -> Verdict:
         return judge_rule(
             rule,
@@ -339,7 +341,7 @@ class RuleDrafts:
         if changed is not None:
             names = {alike(item) for item in map(self._inventory.get, changed) if item is not None}
             things = (item for item in things if alike(item) in names)
-        return [item for item in things if item.is_here or is_missed(item, now_ms)]
+        return [item for item in things if item.is_here or was_recently_used_up(item, now_ms)]
 
     def _suggest_maker(self, draft: RuleDraft, now_ms: int) -> None:
         """Create one reminder that suggests the maker if a request is unanswered for days."""
@@ -368,7 +370,7 @@ class RuleDrafts:
         for callback in self.on_draft:
             callback(reminder)
 
-    def is_about(self, rule: WhenRule, thing: OwnThing) -> bool:
+    def is_about(self, rule: InventoryRule, thing: OwnThing) -> bool:
         """Return whether a rule applies to an item, by the item's name or its product type.
 
         A rule that names no item applies to every item that has a product description.
@@ -381,7 +383,7 @@ class RuleDrafts:
         meanings = self._node.market.meanings
         return meanings.is_surely_in(product.name, product.category or "", rule.thing)
 
-    def _is_duplicate(self, rule: WhenRule, thing: OwnThing) -> bool:
+    def _is_duplicate(self, rule: InventoryRule, thing: OwnThing) -> bool:
         """Return whether an open draft or a live request already covers this name and action."""
         market, name = self._node.market, thing.life.product.name if thing.life.product else ""
         return any(
@@ -395,7 +397,7 @@ class RuleDrafts:
             if (draft.name, draft.then) == (name, rule.then) and draft.lot is not None
         )
 
-    async def _fire(self, rule: WhenRule, thing: OwnThing, key: str, reason: str) -> RuleDraft:
+    async def _fire(self, rule: InventoryRule, thing: OwnThing, key: str, reason: str) -> RuleDraft:
         now_ms = self._node.clock()
         product = thing.life.product
         assert product is not None
@@ -421,7 +423,7 @@ class RuleDrafts:
             callback(draft)
         return draft
 
-    def _may_act_unattended(self, rule: WhenRule, draft: RuleDraft) -> bool:
+    def _may_act_unattended(self, rule: InventoryRule, draft: RuleDraft) -> bool:
         """Return whether a rule may publish a draft without approval, within its 30-day limits.
 
         The same automatic action by other rules on the same item also counts towards the limits,
@@ -459,7 +461,7 @@ class RuleDrafts:
             RefusedError: there is no such open draft, or its condition has cleared.
         """
         self._find(draft_id, "open")
-        self.look()
+        self.reevaluate()
         draft = next(candidate for candidate in self.proposed() if candidate.id == draft_id)
         if draft.state != "open":
             raise RefusedError(_("That is no longer needed, so nothing was done."))
@@ -468,10 +470,10 @@ class RuleDrafts:
         return await self._publish(draft, alone=False)
 
     def refuse(self, draft_id: str) -> RuleDraft:
-        self.look()
+        self.reevaluate()
         return self._keep(msgspec.structs.replace(self._find(draft_id, "open"), state="no"))
 
-    def drop(self, rule: WhenRule) -> None:
+    def drop(self, rule: InventoryRule) -> None:
         """Reject all open drafts of a rule that has been removed."""
         for draft in list(self.every()):
             if draft.state == "open" and draft.key.startswith(rule.id):
@@ -506,7 +508,7 @@ class RuleDrafts:
                 node.clock(),
                 node.location_privacy.cell,
             )
-            (record,) = await node.say([entry_draft])
+            (record,) = await node.append_drafts([entry_draft])
         entry = record.entry.id.hex()
         return self._keep(msgspec.structs.replace(draft, state="done", alone=alone, entry=entry))
 
@@ -557,6 +559,9 @@ class RuleDrafts:
         self._file.write(_DraftsFile(tuple(drafts), keys))
         return draft
 
+    # Deprecated alias.
+    look = reevaluate
+
 
 def _name_matches(term: str, name: str) -> bool:
     """Return whether a search term starts or ends a word in an item's name.
@@ -569,7 +574,7 @@ def _name_matches(term: str, name: str) -> bool:
     return bool(starts_word or ends_word)
 
 
-def _key(rule: WhenRule, thing: OwnThing) -> str:
+def _key(rule: InventoryRule, thing: OwnThing) -> str:
     """Return the key for a rule and item pair: the rule's ID plus a hash of the item's ID."""
     return rule.id + hashlib.blake2b(thing.id, digest_size=_KEY_BYTES).hexdigest()
 

@@ -18,12 +18,12 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from passby.node.home.atomic_files import replace_private, unwritable
-from passby.node.market.inventory_rules import READY, WhenRule, check_when, condition_in
+from passby.node.market.inventory_rules import READY, InventoryRule, check_when, condition_in
 from passby.node.parsing.amounts import AmbiguousMeasure, parse_amount, show_amount
 from passby.node.parsing.prices import parse_price
 from passby.node.parsing.quantity_phrase import take_amount
 from passby.node.parsing.table_loader import words
-from passby.node.trade.auto_accept import parse_rules, read_rules
+from passby.node.trade.automation_rules import parse_rules, read_rules
 from passby.node.trade.limits import RULES_MAX
 from passby.protocol.errors import ConfigError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -72,7 +72,7 @@ _FILLER: Final = words("""
 """Filler words that are stripped from around an amount or an item name."""
 
 
-def read_when(text: str, currency: str) -> WhenRule:
+def read_when(text: str, currency: str) -> InventoryRule:
     """Parse a sentence into a validated inventory rule.
 
     Args:
@@ -101,7 +101,7 @@ def read_when(text: str, currency: str) -> WhenRule:
         )
         if unattended is not None:
             fields |= {"alone": True, **({"per_month": unattended[1]} if unattended[1] else {})}
-        rule = WhenRule(**fields)
+        rule = InventoryRule(**fields)
         check_when(rule, currency)
         return rule
     raise first_error or UsageError(
@@ -127,7 +127,7 @@ def _is_action(text: str) -> bool:
 
 
 class _Action(NamedTuple):
-    """The parsed action of a rule: its `WhenRule` fields, and the item name if it has one."""
+    """The parsed action of a rule: its `InventoryRule` fields, and the item name if it has one."""
 
     fields: dict[str, Any]
     thing: str = ""
@@ -207,7 +207,7 @@ def _item_fields(watched: str | None, action_item: str, action: str) -> dict[str
     )
 
 
-def as_toml(rule: WhenRule) -> str:
+def as_toml(rule: InventoryRule) -> str:
     """Serialise a rule as a `[[when]]` table for rules.toml."""
     fields = {**msgspec.to_builtins(rule), "then": rule.then}
     # JSON strings, numbers and booleans are also valid TOML.
@@ -218,14 +218,14 @@ def as_toml(rule: WhenRule) -> str:
 # Describing a rule as a sentence for the user. Built-in rules have their own wording.
 
 
-def ready_name(rule: WhenRule) -> str:
+def builtin_name(rule: InventoryRule) -> str:
     """Return the name of the built-in rule that equals `rule`, or "" for a custom rule."""
     return next((name for name, ready in READY.items() if ready == rule), "")
 
 
-def rule_words(rule: WhenRule) -> str:
+def rule_words(rule: InventoryRule) -> str:
     """Describe a rule in a translated sentence, quoting the user's own values verbatim."""
-    if name := ready_name(rule):
+    if name := builtin_name(rule):
         return _builtin_description(name)
     condition, *other_conditions = _describe_conditions(rule)
     for other in other_conditions:
@@ -260,7 +260,7 @@ def _builtin_description(name: str) -> str:
     }[name]
 
 
-def _describe_conditions(rule: WhenRule) -> Iterator[str]:
+def _describe_conditions(rule: InventoryRule) -> Iterator[str]:
     if rule.below is not None:
         yield _("is under {amount}", amount=rule.below)
     if rule.under_least:
@@ -285,7 +285,7 @@ def _describe_conditions(rule: WhenRule) -> Iterator[str]:
         )
 
 
-def _describe_action(rule: WhenRule) -> str:
+def _describe_action(rule: InventoryRule) -> str:
     """Describe a rule's action as a translated phrase, such as "give it away"."""
     amount, price = rule.amount, rule.price
     if rule.wanted is not None:
@@ -314,7 +314,7 @@ def _describe_action(rule: WhenRule) -> str:
 _WHEN_HEADER: Final = re.compile(r"\s*\[\[\s*when\s*\]\]")
 
 
-def add_when(path: Path, words: str, currency: str) -> WhenRule:
+def add_when(path: Path, words: str, currency: str) -> InventoryRule:
     """Append an inventory rule to rules.toml, unless it is already there, and return it.
 
     Args:
@@ -332,7 +332,7 @@ def add_when(path: Path, words: str, currency: str) -> WhenRule:
     return rule
 
 
-def remove_when(path: Path, rule_id: str) -> WhenRule:
+def remove_when(path: Path, rule_id: str) -> InventoryRule:
     """Remove the inventory rule with this ID from rules.toml, and return it.
 
     Raises:
@@ -365,7 +365,7 @@ def _read_text(path: Path) -> str:
     return in_utf_8(path.read_bytes()).decode().replace("\r\n", "\n")
 
 
-def _write_checked(path: Path, text: str, expected: tuple[WhenRule, ...]) -> None:
+def _write_checked(path: Path, text: str, expected: tuple[InventoryRule, ...]) -> None:
     """Write rules.toml, but only if the new text parses to exactly the expected rules.
 
     An error in the file would disable all rules.

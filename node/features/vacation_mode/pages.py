@@ -46,13 +46,13 @@ async def go(visit: RequestContext) -> Response:
     text = visit.form.get("for") or visit.form.get("when", "").strip()
     times = {} if text == "open" else _parse_period(visit, text)
     await visit.do(visit.node.feature(VacationModeFeature).go, **times)
-    return visit.go("/away")
+    return visit.redirect("/away")
 
 
 async def back(visit: RequestContext) -> Response:
     """Handle the form that ends vacation mode and restores the offers."""
     await visit.do(visit.node.feature(VacationModeFeature).back)
-    return visit.go("/away?done=back")
+    return visit.redirect("/away?done=back")
 
 
 def _parse_period(visit: RequestContext, text: str) -> dict[str, int]:

@@ -39,9 +39,9 @@ from passby.node.clock import machine_clock
 from passby.node.lab.bench.event_loop_monitor import holds
 from passby.node.lab.bench.harness import as_ms, follow, memory_mib, p99
 from passby.node.lab.bench.ledger import workload
-from passby.node.lab.bench.restart import CENTRE, listed_records, put_in
+from passby.node.lab.bench.restart import CENTRE, bulk_ingest, listed_records
 from passby.node.lab.bench.web_latency import UP_WITHIN_S, Browser, everyday_names
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.protocol.limits import RUN_MAX
 
 LOTS: Final = 100_000
@@ -69,21 +69,23 @@ def run(progress: Callable[[str], None]) -> dict[str, Any]:
         folder, now_ms = Path(name), machine_clock()
         cell = cell_text(cell_at(*CENTRE))
         node, neighbour = (
-            Household(folder / name, name, cell, port, now_ms)
+            LocalNode(folder / name, name, cell, port, now_ms)
             for name, port in zip(("ada", "ben"), free_ports(2), strict=True)
         )
         progress(f"{LOTS:,} offers of {LISTERS} neighbours")
         products = [(None, name) for name in everyday_names()]
-        put_in(node.home.database_path, listed_records(LOTS, now_ms, products, LOTS // LISTERS))
+        bulk_ingest(
+            node.home.database_path, listed_records(LOTS, now_ms, products, LOTS // LISTERS)
+        )
         peer_records = workload(ENTRIES, run=RUN_MAX, authors=AUTHORS)
-        put_in(neighbour.home.database_path, iter(peer_records))
+        bulk_ingest(neighbour.home.database_path, iter(peer_records))
         for household in (node, neighbour):
             follow(household, sorted({record.entry.author for record in peer_records}), now_ms)
         return measured(node, neighbour, progress)
 
 
 def measured(
-    node: Household, neighbour: Household, progress: Callable[[str], None]
+    node: LocalNode, neighbour: LocalNode, progress: Callable[[str], None]
 ) -> dict[str, Any]:
     """Start both nodes, run every load phase against `node` and return the results.
 
@@ -124,7 +126,7 @@ def measured(
 
 
 def _measure_during(
-    work: Callable[[], object], node: Household, stall_log: Path, readers: int
+    work: Callable[[], object], node: LocalNode, stall_log: Path, readers: int
 ) -> Any:
     """Call `work` while `readers` threads query the node, and return latency statistics."""
     finished, response_counts, latencies = threading.Event(), [0] * readers, list[float]()
@@ -171,7 +173,7 @@ def _measure_during(
     }
 
 
-def _api_get(node: Household, path: str) -> None:
+def _api_get(node: LocalNode, path: str) -> None:
     """Send a GET request as the CLI does, on a new connection to the node's Unix socket."""
     with socket.socket(socket.AF_UNIX) as connection:
         connection.connect(str(node.home.reachable_socket()))
@@ -203,7 +205,7 @@ def _write_rows(path: Path) -> Path:
     return path
 
 
-def _run_command(node: Household, *arguments: str) -> None:
+def _run_command(node: LocalNode, *arguments: str) -> None:
     """Run a passby command on the node, terminating it if it takes over `WITHIN_S` seconds."""
     home = ("--home", str(node.home.path))
     process = subprocess.Popen(  # noqa: S603  # our own interpreter and module
@@ -219,7 +221,7 @@ def _run_command(node: Household, *arguments: str) -> None:
         process.wait()
 
 
-def _sync_from(node: Household, neighbour: Household) -> None:
+def _sync_from(node: LocalNode, neighbour: LocalNode) -> None:
     """Connect to `neighbour` and wait up to `WITHIN_S` seconds for its entries to sync."""
     deadline_s = time.monotonic() + WITHIN_S
     initial_entries = node.get("/v1/status")["entries"]

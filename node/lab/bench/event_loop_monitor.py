@@ -3,7 +3,7 @@
 Usage: `python -m passby.node.lab.bench.event_loop_monitor FILE COMMAND ...`
 
 Each trio task step that takes at least `HELD_MIN_S` seconds is appended to FILE as one line, a
-`Hold` encoded as JSON.
+`LoopStall` encoded as JSON.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _SAMPLE_INTERVAL_S: Final = 0.005
 _SHOWN_FRAMES: Final = 3
 
 
-class Hold(msgspec.Struct, frozen=True):
+class LoopStall(msgspec.Struct, frozen=True):
     """A trio task step that blocked the event loop for at least `HELD_MIN_S` seconds.
 
     Attributes:
@@ -69,7 +69,7 @@ class _LoopMonitor(trio.abc.Instrument):
         if took_s >= HELD_MIN_S:
             top_stacks = self._samples.most_common(1)
             culprit = top_stacks[0][0] if top_stacks else task.name
-            hold = Hold(self._began_s, took_s, time.thread_time() - self._cpu_s, culprit)
+            hold = LoopStall(self._began_s, took_s, time.thread_time() - self._cpu_s, culprit)
             self._notes.write(msgspec.json.encode(hold) + b"\n")
         self._samples.clear()
 
@@ -93,12 +93,12 @@ def _passby_frames(frame: FrameType | None) -> Iterator[str]:
         frame = frame.f_back
 
 
-def holds(path: Path, since_s: float) -> list[Hold]:
+def holds(path: Path, since_s: float) -> list[LoopStall]:
     """Return the event loop stalls logged in `path` that began at or after `since_s`.
 
     `since_s` is a value of `time.monotonic`.
     """
-    logged = [msgspec.json.decode(line, type=Hold) for line in path.read_bytes().splitlines()]
+    logged = [msgspec.json.decode(line, type=LoopStall) for line in path.read_bytes().splitlines()]
     return [hold for hold in logged if hold.began_s >= since_s]
 
 

@@ -33,9 +33,9 @@ from passby.geo.cells import cell_at, cell_text
 from passby.node.clock import machine_clock
 from passby.node.daemon.memory_tuning import GIVE_BACK_EVERY_S
 from passby.node.lab.bench.harness import LOT, Progress, children, follow, rollup_mib
-from passby.node.lab.bench.restart import CENTRE, listed_records, put_in
+from passby.node.lab.bench.restart import CENTRE, bulk_ingest, listed_records
 from passby.node.lab.bench.web_latency import UP_WITHIN_S, Browser, everyday_names
-from passby.node.lab.demo.local_cluster import POLL_S, Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import POLL_S, LocalNode, free_ports, wait_for
 from passby.node.web.pages import PATHS
 
 STARTS: Final = 5
@@ -51,7 +51,7 @@ def run(progress: Progress) -> dict[str, Any]:
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         cell, now_ms = cell_text(cell_at(*CENTRE)), machine_clock()
         ada, ben = (
-            Household(Path(folder) / name, name, cell, port, now_ms)
+            LocalNode(Path(folder) / name, name, cell, port, now_ms)
             for name, port in zip(("ada", "ben"), free_ports(2), strict=True)
         )
         try:
@@ -70,7 +70,7 @@ def run(progress: Progress) -> dict[str, Any]:
             progress(f"a busy day: {LOTS:,} offers")
             products = [(None, name) for name in everyday_names()]
             records = list(listed_records(LOTS, now_ms, products, LISTED))
-            put_in(ben.home.database_path, iter(records))
+            bulk_ingest(ben.home.database_path, iter(records))
             ada.stop()
             for node in (ada, ben):
                 follow(node, {record.entry.body.author for record in records}, now_ms)
@@ -97,7 +97,7 @@ def _median_run_s(*arguments: str) -> float:
     return round(statistics.median(times), 2)
 
 
-def _restart_s(node: Household) -> float:
+def _restart_s(node: LocalNode) -> float:
     node.stop()
     started = time.perf_counter()
     node.start()
@@ -105,7 +105,7 @@ def _restart_s(node: Household) -> float:
     return time.perf_counter() - started
 
 
-def _show_pages(node: Household) -> None:
+def _show_pages(node: LocalNode) -> None:
     browser = Browser(node)
     for method, path, _ in PATHS:
         if method == "GET" and "{" not in path:
@@ -113,14 +113,14 @@ def _show_pages(node: Household) -> None:
     browser.get("/near?q=ladder")
 
 
-def _busy_day(node: Household, neighbour: Household) -> None:
+def _busy_day(node: LocalNode, neighbour: LocalNode) -> None:
     node.post("/v1/join", {"address": neighbour.address})
     wait_for("all offers", lambda: node.get("/v1/status")["lots_open"] >= LOTS, UP_WITHIN_S)
     _show_pages(node)
     node.post("/v1/learned")
 
 
-def _idle_memory(node: Household, neighbour: Household) -> dict[str, float]:
+def _idle_memory(node: LocalNode, neighbour: LocalNode) -> dict[str, float]:
     neighbour.stop()
     time.sleep(REST_S)
     return {
@@ -129,7 +129,7 @@ def _idle_memory(node: Household, neighbour: Household) -> dict[str, float]:
     }
 
 
-def _total_memory_mib(node: Household, field: str) -> float:
+def _total_memory_mib(node: LocalNode, field: str) -> float:
     pid = node.pid
     return round(
         sum(rollup_mib(process_id, field) for process_id in (pid, *children(pid))) if pid else 0, 1

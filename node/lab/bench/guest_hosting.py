@@ -26,7 +26,7 @@ from passby.node.features.guest_hosting.guest_store import Guests, guest_config
 from passby.node.features.guest_hosting.limits import memory_of
 from passby.node.home.config import Config, with_value
 from passby.node.lab.bench.harness import CELL, LOT, as_ms, cpu_s
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.protocol.errors import LocalError
 from passby.protocol.keys import Certificate, SigningKey
 
@@ -41,7 +41,7 @@ def run(progress: Callable[[str], None], count: int) -> dict[str, Any]:
     """Start a host with `count` guests, run the benchmark and return its results."""
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         port, gateway_port = free_ports(2)
-        operator = Household(Path(folder) / "ada", "Ada", CELL, port, machine_clock())
+        operator = LocalNode(Path(folder) / "ada", "Ada", CELL, port, machine_clock())
         text = operator.home.config_path.read_text("utf-8")
         operator.home.write_config(with_value(text, "guests", f"127.0.0.1:{gateway_port}"))
         guests = Guests(operator.home.path)

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from passby.node.home.follow_list import FollowedAuthors
-from passby.node.lab.demo.local_cluster import Household
+from passby.node.lab.demo.local_cluster import LocalNode
 
 CELL: Final = "881fb46625fffff"
 LOT: Final[dict[str, Any]] = {
@@ -27,7 +27,7 @@ LOT: Final[dict[str, Any]] = {
 }
 
 
-def follow(node: Household, authors: Iterable[bytes], now_ms: int) -> None:
+def follow(node: LocalNode, authors: Iterable[bytes], now_ms: int) -> None:
     """Add authors to the follow list of a node that is not running yet.
 
     Without this, the node would treat the authors as strangers and store few of their entries.

@@ -29,7 +29,7 @@ from passby.node.lab.bench.harness import as_ms
 from passby.protocol.entry import Body, Entry, sign
 from passby.protocol.entry_types import EntryType
 from passby.protocol.handover_secret import secret_hash
-from passby.protocol.item_events import Happened, next_step
+from passby.protocol.item_events import ItemEventKind, next_step
 from passby.protocol.keys import SigningKey, verify
 from passby.protocol.product_description import Detail, Product
 
@@ -100,23 +100,23 @@ class _HistoryOwner:
 def _history() -> ThingHistory:
     """Return a valid item history with `OWNERS` owners, who record equally many repairs."""
     product = Product(name="A bicycle")
-    steps = [next_step(None, 1, Happened.REGISTERED, product, os.urandom(16), amount=1)]
+    steps = [next_step(None, 1, ItemEventKind.REGISTERED, product, os.urandom(16), amount=1)]
     evidence: list[Entry] = []
     owner, handover_id = _HistoryOwner(), b""
 
-    def add_event(kind: Happened, detail: Detail, **more: Any) -> None:
+    def add_event(kind: ItemEventKind, detail: Detail, **more: Any) -> None:
         steps.append(next_step(steps[-1].id, 2, kind, detail, os.urandom(16), **more))
 
     for number in range(OWNERS):
         for _ in range(EVENTS // OWNERS - 1):
-            add_event(Happened.REPAIRED, Detail(text="A new chain, and the brakes set right."))
+            add_event(ItemEventKind.REPAIRED, Detail(text="A new chain, and the brakes set right."))
         refs = (handover_id,) if handover_id else ()
         thing = owner.say(EntryType.THING, refs, facts=(steps[0].id, steps[-1].id, 1))
         evidence.append(thing)
         if number < OWNERS - 1:
             taker = _HistoryOwner()
             handover = _hand_over(owner, taker, thing, evidence)
-            add_event(Happened.RECEIVED, Detail(), amount=1, refs=(handover.id,))
+            add_event(ItemEventKind.RECEIVED, Detail(), amount=1, refs=(handover.id,))
             owner, handover_id = taker, handover.id
     return ThingHistory(steps, evidence.pop(), evidence)
 

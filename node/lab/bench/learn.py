@@ -8,7 +8,8 @@ Every model is evaluated on data that it was not trained on:
 - `ways_log_loss`: location prediction, tested on the last two fifths of each person's days.
 - `noise_model_used`: how often the demand model is selected on random data with nothing to learn.
 
-The sections below describe the pooling and pricing benchmarks, and `learn_town` the remaining two.
+The sections below describe the pooling and pricing benchmarks, and `waste_simulation` the remaining
+two.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ from passby.node.features.learning.price_planning import SHARES, PastSales, plan
 from passby.node.features.learning.recommendations import learn_together, popular
 from passby.node.features.learning.search_counts import COUNT_CAP, SEASON_DAYS, noised, pooled
 from passby.node.features.rides.track_times import TrackPoint
-from passby.node.lab.bench import learn_town
+from passby.node.lab.bench import waste_simulation
 from passby.protocol.errors import LocalError
 
 TOLD: Final = 10
@@ -73,9 +74,9 @@ def run(progress: Callable[[str], None], data: Path) -> dict[str, Any]:
     progress("pooling")
     figures["pooling"] = pooling_figures()
     progress("a neighbourhood over a year")
-    figures["town"] = [learn_town.figures(seed) for seed in range(TOWNS)]
+    figures["town"] = [waste_simulation.figures(seed) for seed in range(TOWNS)]
     progress("a year of a busy street")
-    figures["busy_year"] = learn_town.busy_figures()
+    figures["busy_year"] = waste_simulation.busy_figures()
     return figures
 
 

@@ -49,7 +49,7 @@ from passby.node.home.rollback_guard import NAME as GUARD_NAME
 from passby.node.home.rollback_guard import begin
 from passby.node.lab.bench import parallel_ingest
 from passby.node.lab.bench.harness import Progress, p99
-from passby.node.storage.writer_tasks import side_by_side
+from passby.node.storage.writer_tasks import parallel_map
 from passby.node.storage.writer_thread import SWITCH_INTERVAL_S, open_storage
 from passby.protocol.entry import (
     SALT_BYTES,
@@ -330,7 +330,7 @@ def _time_signatures(signed: Sequence[tuple[bytes, bytes]]) -> float:
 def _time_ingest(store: SqliteStore, frame: bytes, group: int, check: SignatureCheck) -> float:
     started = time.perf_counter()
     records = read_records(frame, group)
-    batch = admit(store.view(records), records, check, side_by_side)
+    batch = admit(store.view(records), records, check, parallel_map)
     store.commit([batch], durable=False)
     return time.perf_counter() - started
 
@@ -363,7 +363,7 @@ def _audit_figures(records: Sequence[Record]) -> dict[str, Any]:
                     for author in sorted(chains)
                 ]
                 audited_s = time.perf_counter() - started
-                reader.let_go()
+                reader.end_snapshot()
                 if any(report.findings for report in reports) or len(records) != sum(
                     report.verified for report in reports
                 ):

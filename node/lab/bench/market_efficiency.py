@@ -34,7 +34,7 @@ from typing import Any, Final, NamedTuple
 
 import numpy as np
 
-from passby.geo.book_lots import in_book
+from passby.geo.book_lots import to_book_lot
 from passby.geo.match import same_product
 from passby.node.lab.bench import market_efficiency_town
 from passby.node.lab.bench.market_efficiency_nodes import COMES_LATE_MS, Deal, Node
@@ -185,11 +185,11 @@ def _possible_trades(town: Town, among: Collection[int]) -> list[tuple[int, int,
     """Return (request index, offer index, quantity, welfare) of each beneficial possible trade."""
     plans = []
     for wish_index, wish in enumerate(town.wishes):
-        request = in_book(
+        request = to_book_lot(
             bytes(32), bytes([1]), wish.entered_ms, wish.until_ms, wish.request.amount, wish.request
         )
         for lot_index, lot in enumerate(town.lots):
-            offer = in_book(
+            offer = to_book_lot(
                 bytes(32), bytes([2]), lot.entered_ms, lot.until_ms, lot.pieces, lot.offer
             )
             eligible = wish.taker != lot.lister and wish.taker in among and lot.lister in among

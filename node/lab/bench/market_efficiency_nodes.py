@@ -26,9 +26,9 @@ from typing import Final, NamedTuple, assert_never
 
 import msgspec
 
-from passby.geo.allocation import Bidder
-from passby.geo.auction import Invited, Lapsed, QueueAnswer, QueueKeeper, Seeker, Told
-from passby.geo.book_lots import BookLot, in_book
+from passby.geo.allocation import AuctionBid
+from passby.geo.auction import Auctioneer, BiddingStrategy, BidStatus, Invited, Lapsed, QueueAnswer
+from passby.geo.book_lots import BookLot, to_book_lot
 from passby.geo.cells import topic_cell
 from passby.geo.match import Match, fit
 from passby.ledger.entry_drafts import Draft, OpenStock, compose
@@ -58,7 +58,7 @@ from passby.protocol.entry_types import EntryType
 from passby.protocol.keys import SigningKey
 from passby.protocol.payloads import Propose, Terms, encode_payload, terms_hash, terms_of
 from passby.protocol.trade import TAKER, Trade, TradeState, fold
-from passby.protocol.trade_parties import uint_fact
+from passby.protocol.trade_model import uint_fact
 from passby.protocol.trade_turns import Step, turns
 
 COLLECTS_MS: Final = 40 * 60_000
@@ -82,7 +82,7 @@ class _SellerState:
 
     lot: Lot
     entry: Entry
-    counter: QueueKeeper
+    counter: Auctioneer
     bidders: dict[bytes, Node] = field(default_factory=dict)
     """The node of each bidder, by request ID."""
     looks_ms: int | None = None
@@ -96,7 +96,7 @@ class _BuyerState:
     wish: TakerWish
     id: bytes
     request: BookLot
-    seeker: Seeker
+    seeker: BiddingStrategy
     trips: dict[bytes, Trip] = field(default_factory=dict)
     answered: dict[bytes, int] = field(default_factory=dict)
     """Number of bid responses received, by offer ID. A change shows that the seller replied."""
@@ -190,7 +190,7 @@ class Node:
         selling = self.sellings[entry.id] = _SellerState(
             lot,
             entry,
-            QueueKeeper(
+            Auctioneer(
                 lot.pieces,
                 now_ms if self._first_come else now_ms + COLLECTS_MS,
                 lot.until_ms,
@@ -202,14 +202,16 @@ class Node:
             ),
         )
         self._schedule_deadline(selling)
-        book = in_book(entry.id, self.key.public, entry.at_ms, lot.until_ms, lot.pieces, lot.offer)
+        book = to_book_lot(
+            entry.id, self.key.public, entry.at_ms, lot.until_ms, lot.pieces, lot.offer
+        )
         announcement = _RemoteOffer(self, lot, entry, book)
         for node in self.neighbours:
             # lambda default
             self._events.gossip(lambda node=node: node.hear(announcement))  # type: ignore[misc]
 
     def asked_for(
-        self, lot: bytes, who: bytes, taker: Node, bid: Bidder, answer: Callable[..., None]
+        self, lot: bytes, who: bytes, taker: Node, bid: AuctionBid, answer: Callable[..., None]
     ) -> None:
         """Handle a bid for our offer `lot`, and send the bid's status to the callback `answer`.
 
@@ -225,7 +227,7 @@ class Node:
             return
         messages = selling.counter.bid(who, bid.needs[0], bid.worth, self._events.now_ms)
         match messages[0]:
-            case Told(_, held, floors):
+            case BidStatus(_, held, floors):
                 self._events.send(lambda: answer(lot, held=held, floors=floors))
                 self._dispatch(selling, messages[1:])
             case _:
@@ -246,7 +248,7 @@ class Node:
         for message in messages:
             bidder, node = message.who, selling.bidders[message.who]
             match message:
-                case Told(held=held, floors=floors):
+                case BidStatus(held=held, floors=floors):
                     if not held and not self._distrusts(node):
                         self._notify_outbid(selling, bidder, node, floors)
                 case Invited():
@@ -254,7 +256,8 @@ class Node:
                         again_ms = self._events.now_ms + attempt * ASKS_AGAIN_MS
                         # lambda default
                         self._events.at(
-                            again_ms, lambda w=bidder, n=node: self._invite(selling, w, n)  # type: ignore[misc]
+                            again_ms,
+                            lambda w=bidder, n=node: self._invite(selling, w, n),  # type: ignore[misc]
                         )
                 case Lapsed():
                     self._reputation.did_not_answer(node.number, self.number)
@@ -294,10 +297,10 @@ class Node:
         self._salts += 1
         at_ms = self._events.now_ms
         wish_id = sha256(b"wish %d %d" % (self.number, self._salts)).digest()
-        request = in_book(
+        request = to_book_lot(
             wish_id, self.key.public, at_ms, wish.until_ms, wish.request.amount, wish.request
         )
-        seeking = _BuyerState(wish, wish_id, request, Seeker(wish.request.amount))
+        seeking = _BuyerState(wish, wish_id, request, BiddingStrategy(wish.request.amount))
         self._requests.append(seeking)
         for seen in self._known_offers.values():
             self._evaluate(seeking, seen)
@@ -344,7 +347,7 @@ class Node:
         for lot, bid in moves.bids.items():
             self._send_bid(seeking, lot, bid, 1)
 
-    def _send_bid(self, seeking: _BuyerState, lot: bytes, bid: Bidder, attempt: int) -> None:
+    def _send_bid(self, seeking: _BuyerState, lot: bytes, bid: AuctionBid, attempt: int) -> None:
         if seeking.seeker.held.get(lot) != bid or self._is_agreed(seeking, lot):
             return
         self.asked += 1
@@ -401,7 +404,7 @@ class Node:
             if seeking.id == wish_id and bid is not None and not self._is_agreed(seeking, lot):
                 self._propose(seeking, lot, bid)
 
-    def _propose(self, seeking: _BuyerState, lot: bytes, bid: Bidder) -> None:
+    def _propose(self, seeking: _BuyerState, lot: bytes, bid: AuctionBid) -> None:
         offer, now_ms, amount = self._known_offers[lot], self._events.now_ms, bid.needs[0]
         trip = seeking.trips[lot]
         terms = with_bid(
@@ -493,7 +496,7 @@ class Node:
                 return step
         return None
 
-    def _premium(self, bid: Bidder) -> int:
+    def _premium(self, bid: AuctionBid) -> int:
         """Return the premium that a winning bidder pays: their bid, or 0 without an auction."""
         return 0 if self._first_come else bid.worth
 

@@ -31,7 +31,7 @@ from passby.geo.route_corridor import (
     CIRCUITY,
     Fix,
     Meeting,
-    Way,
+    Route,
     detours_m,
     meeting,
     place_on_sphere,
@@ -112,7 +112,7 @@ class Person(NamedTuple):
     """A resident's home location and route for the day. `way` is None for someone at home."""
 
     home: Coordinates
-    way: Way | None
+    way: Route | None
 
 
 class Trip(NamedTuple):
@@ -197,7 +197,7 @@ def guessed_trip(town: Town, wish: TakerWish, lot: Lot, now_ms: int = OPENS_MS) 
 _MEETING_CACHE: Final[dict[tuple[int, int, int, Window], Meeting | None]] = {}
 
 
-def _cached_meeting(seed: int, taker: int, way: Way, cell: int, window: Window) -> Meeting | None:
+def _cached_meeting(seed: int, taker: int, way: Route, cell: int, window: Window) -> Meeting | None:
     """Return the result of `meeting`, cached because all runs on a town repeat the same calls."""
     key = (seed, taker, cell, window)
     if key not in _MEETING_CACHE:

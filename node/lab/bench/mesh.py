@@ -27,7 +27,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from passby.node.lab.bench.harness import Progress, children, cpu_s, memory_mib, stolen_cpu_s
-from passby.node.lab.bench.mesh_load import circles, outcome
+from passby.node.lab.bench.mesh_harness import mesh_edges, outcome
 from passby.protocol.errors import LocalError
 
 OURS_PER_S: Final = (15, 30, 60, 100, 150, 200, 300, 450, 600, 900)
@@ -149,7 +149,7 @@ class _Mesh:
         addresses: dict[str, str] = {}
         for child in self._children:
             addresses |= self._receive(child)
-        edges = circles(self._nodes, _SEED)
+        edges = mesh_edges(self._nodes, _SEED)
         for child, share in zip(self._children, self._node_numbers, strict=True):
             dial = [
                 (dialler, addresses[str(target)]) for dialler, target in edges if dialler in share

@@ -1,8 +1,8 @@
 """Worker process of the mesh benchmark's baseline: hosts with unmodified py-libp2p GossipSub.
 
 This module must not import passby's network package, which patches py-libp2p for the whole process.
-The messages have the size of an entry, but are neither validated as entries nor stored. `mesh_load`
-defines the commands that the worker reads from stdin.
+The messages have the size of an entry, but are neither validated as entries nor stored.
+`mesh_harness` defines the commands that the worker reads from stdin.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ from libp2p.security.noise.transport import Transport as Noise
 from libp2p.tools.anyio_service import background_trio_service
 from multiaddr import Multiaddr
 
-from passby.node.lab.bench.mesh_load import SaidEntry, SeenHead, serve
+from passby.node.lab.bench.mesh_harness import SaidEntry, SeenHead, serve
 
 _TOPIC = "cell"
 _HEADER = struct.Struct(">HI")

@@ -25,8 +25,8 @@ from typing import Any, Final
 
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.node.lab.bench.harness import CELL, LOT, Progress, follow
-from passby.node.lab.bench.mesh_load import circles
-from passby.node.lab.demo.local_cluster import Household, free_ports
+from passby.node.lab.bench.mesh_harness import mesh_edges
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports
 from passby.protocol.errors import LocalError
 
 ROUND_S: Final = 10.0
@@ -63,10 +63,10 @@ class _ChurnedMesh:
         self._rng = random.Random(_SEED)  # noqa: S311 - reproducible faults
         now_ms = time.time_ns() // 1_000_000
         self._nodes = [
-            Household(folder / f"node-{number}", f"node {number}", CELL, port, now_ms)
+            LocalNode(folder / f"node-{number}", f"node {number}", CELL, port, now_ms)
             for number, port in enumerate(free_ports(nodes))
         ]
-        self._dials = circles(nodes, _SEED)
+        self._dials = mesh_edges(nodes, _SEED)
         authors = [node.home.ledger_key().public for node in self._nodes]
         for node, own in zip(self._nodes, authors, strict=True):
             follow(node, [author for author in authors if author != own], now_ms)
@@ -190,7 +190,7 @@ class _ChurnedMesh:
     def _heads_differ(self) -> bool:
         return any(heads != self._heads(self._nodes[0]) for heads in map(self._heads, self._nodes))
 
-    def _heads(self, node: Household) -> dict[bytes, bytes]:
+    def _heads(self, node: LocalNode) -> dict[bytes, bytes]:
         reader = SqliteReader.open(node.home.database_path)
         try:
             return {author: head.id for author, head in reader.heads()}
@@ -221,7 +221,7 @@ def _pop_due(until_s: dict[int, float], now_s: float) -> Sequence[int]:
     return due
 
 
-def _signal(node: Household, signal_number: signal.Signals) -> None:
+def _signal(node: LocalNode, signal_number: signal.Signals) -> None:
     if node.pid is not None:
         with suppress(ProcessLookupError):
             os.kill(node.pid, signal_number)

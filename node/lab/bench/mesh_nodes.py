@@ -1,7 +1,7 @@
 """Worker process of the mesh benchmark that runs several passby nodes.
 
-Each node runs everything that a daemon does except the API. `mesh_load` defines the commands that
-the worker reads from stdin.
+Each node runs everything that a daemon does except the API. `mesh_harness` defines the commands
+that the worker reads from stdin.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from passby.node.home.follow_list import FollowedAuthors
 from passby.node.home.rollback_guard import NAME as GUARD_NAME
 from passby.node.home.rollback_guard import begin
 from passby.node.lab.bench.ledger import listers, workload
-from passby.node.lab.bench.mesh_load import HOME, MeshAuthor, SaidEntry, SeenHead, serve
+from passby.node.lab.bench.mesh_harness import HOME, MeshAuthor, SaidEntry, SeenHead, serve
 from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.participant import Participant
 from passby.node.storage.limits import TICK_MIN_S
@@ -132,7 +132,7 @@ class MeshNode:
 
     async def _append(self, now_ms: float) -> None:
         draft = self.lister.next()
-        (record,) = await self.participant.say([draft])
+        (record,) = await self.participant.append_drafts([draft])
         self.lister.said(draft, record.entry)
         self.made.append((self.number, record.entry.seq, now_ms))
 

@@ -22,7 +22,7 @@ from typing import Any, Final
 
 import msgspec
 
-from passby.geo.lexicon.classify import SAME, ThingNames, shipped_names
+from passby.geo.lexicon.classify import SAME, Lexicon, shipped_names
 from passby.protocol.errors import UsageError
 
 
@@ -66,7 +66,7 @@ def run(progress: Callable[[str], None], things: Path | None) -> dict[str, Any]:
     return dict(figures(cases, shipped_names()))
 
 
-def figures(things: list[JudgedThing], names: ThingNames) -> dict[str, float]:
+def figures(things: list[JudgedThing], names: Lexicon) -> dict[str, float]:
     """Return the scores of the lexicon `names` on the test cases, each between 0 and 1."""
     rng = random.Random(SEED)  # noqa: S311  # a workload, not a secret
     name_lists = [[way.text for way in thing.ways] for thing in things]

@@ -23,7 +23,7 @@ from nacl.bindings import crypto_sign_open
 
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import SqliteStore
-from passby.node.storage.writer_tasks import side_by_side
+from passby.node.storage.writer_tasks import parallel_map
 from passby.protocol.entry import Record, encode_record, read_records
 
 PROCESSES: Final = 2
@@ -121,7 +121,7 @@ def _worker_main(end: Connection[Any, Any], frames: Sequence[bytes], group: int)
             store = SqliteStore(path)
             for frame in frames:
                 records = read_records(frame, group)
-                batch = admit(store.view(records), records, SignatureCheck.EACH, side_by_side)
+                batch = admit(store.view(records), records, SignatureCheck.EACH, parallel_map)
                 store.commit([batch], durable=False)
             store.close()
         end.send(None)

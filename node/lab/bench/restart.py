@@ -43,7 +43,7 @@ from passby.node.clock import machine_clock
 from passby.node.home.rollback_guard import NAME as GUARD_NAME
 from passby.node.home.rollback_guard import begin
 from passby.node.lab.bench.harness import as_ms
-from passby.node.lab.demo.local_cluster import Household, free_ports
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports
 from passby.node.market import book_snapshot
 from passby.node.market.market import Market
 from passby.node.storage.chains import Chains
@@ -90,11 +90,11 @@ def _startup_figures(folder: Path, lots: int, data: Path) -> dict[str, Any]:
     database, snapshot_path = folder / "passby.db", folder / "books.npz"
     begin(folder / GUARD_NAME)
     records = listed_records(lots + MISSED, machine_clock(), products(data))
-    put_in(database, islice(records, lots + -(-lots // LISTED)))
+    bulk_ingest(database, islice(records, lots + -(-lots // LISTED)))
     reading_s = trio.run(_time_startup, database, snapshot_path, lots)
     snapshot_s = trio.run(_time_startup, database, snapshot_path, lots)
     # Simulate a kill: the ledger has offers that the saved snapshot lacks.
-    put_in(database, records)
+    bulk_ingest(database, records)
     killed_s = trio.run(_time_startup, database, snapshot_path, lots + MISSED)
     with closing(SqliteReader.open(database)) as reader:
         started = time.perf_counter()
@@ -118,7 +118,7 @@ async def _time_startup(database: Path, snapshot_path: Path, lots: int) -> float
         market = Market(
             chains, machine_clock, cell_at(*CENTRE, RESOLUTION), database.with_name("words.db")
         )
-        snapshot = book_snapshot.take_out(snapshot_path)
+        snapshot = book_snapshot.load_snapshot(snapshot_path)
         if snapshot is not None:
             market.adopt(*snapshot)
         nursery.start_soon(market.run)
@@ -127,7 +127,7 @@ async def _time_startup(database: Path, snapshot_path: Path, lots: int) -> float
         ready_s = time.perf_counter() - started
         if len(market.offers) != lots:
             raise AssertionError("not every lot is in the book")
-        await book_snapshot.put_away(snapshot_path, (market.offers, market.requests))
+        await book_snapshot.save_snapshot(snapshot_path, (market.offers, market.requests))
         nursery.cancel_scope.cancel()
     return ready_s
 
@@ -135,7 +135,7 @@ async def _time_startup(database: Path, snapshot_path: Path, lots: int) -> float
 def _request_figures(folder: Path, lots: int, data: Path) -> dict[str, Any]:
     (port,) = free_ports(1)
     cell = cell_text(cell_at(*CENTRE, RESOLUTION))
-    node = Household(folder, "Ada", cell, port, machine_clock())
+    node = LocalNode(folder, "Ada", cell, port, machine_clock())
     fill(node.home.database_path, lots, machine_clock(), data)
     node.start()
     try:
@@ -181,10 +181,10 @@ def _time_command(home: Path, *arguments: str) -> tuple[float, bytes]:
 
 def fill(path: Path, lots: int, now_ms: int, data: Path) -> None:
     """Create a ledger at `path` with `lots` open offers of the products in `data`/products.csv."""
-    put_in(path, listed_records(lots, now_ms, products(data)))
+    bulk_ingest(path, listed_records(lots, now_ms, products(data)))
 
 
-def put_in(path: Path, records: Iterator[Record]) -> None:
+def bulk_ingest(path: Path, records: Iterator[Record]) -> None:
     """Ingest records directly into the ledger at `path`, using the bulk ingest path."""
     store = SqliteStore(path)
     try:

@@ -31,8 +31,8 @@ from passby.geo.cells import area_km2, cell_at, distance_m, resolution_of
 from passby.geo.route_corridor import (
     LIKELY,
     Fix,
+    Route,
     Stretch,
-    Way,
     detours_m,
     meeting,
     place_on_sphere,
@@ -173,6 +173,6 @@ def _lots(fixes: list[Fix], dice: random.Random) -> Iterator[tuple[float, float,
         yield latitude, longitude, Window(from_ms, from_ms + HOURS_MS)
 
 
-def _is_meeting(way: Way, latitude: float, longitude: float, window: Window) -> bool:
+def _is_meeting(way: Route, latitude: float, longitude: float, window: Window) -> bool:
     extra_m, _ = detours_m(way, place_on_sphere(latitude, longitude), window, SPEED_KM_H)
     return bool(extra_m[0] / (SPEED_KM_H / 3.6) <= LIMIT_S)

@@ -27,9 +27,9 @@ from passby.ledger.sensor_series_sqlite import DAY_S, HOUR_S, MINUTE_S, KeptRead
 from passby.node.clock import machine_clock
 from passby.node.features.sensors.data_limits import HOURS_KEPT_S, MINUTES_KEPT_S, RAW_KEPT_S
 from passby.node.features.sensors.mqtt import Broker, BrokerAddress, BrokerMessage
-from passby.node.features.sensors.mqtt_topics import Topics
+from passby.node.features.sensors.mqtt_message_parser import MessageParser
 from passby.node.features.sensors.reading_types import SensorReading
-from passby.node.features.sensors.registry import Sensors, SensorSaid
+from passby.node.features.sensors.registry import Sensors, SensorSettings
 from passby.node.features.sensors.signed_readings import sign_reading
 from passby.node.lab.demo.inventory_scenes import Mosquitto
 from passby.protocol.keys import SigningKey, verify
@@ -49,7 +49,7 @@ _Messages = Sequence[tuple[str, bytes]]
 
 def run(progress: Callable[[str], None]) -> dict[str, Any]:
     """Start a Mosquitto broker, run the sensor benchmark and return its results."""
-    messages = spoken(PER_S * SECONDS)
+    messages = sample_messages(PER_S * SECONDS)
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         broker = Mosquitto(Path(folder))
         broker.start()
@@ -79,7 +79,7 @@ def _device_key(number: int) -> SigningKey:
     return SigningKey(number.to_bytes(32, "big"))
 
 
-def spoken(count: int) -> _Messages:
+def sample_messages(count: int) -> _Messages:
     """Return `count` synthetic sensor messages as (MQTT topic, payload), in sending order.
 
     One in every `SIGNING` sensors sends signed readings, and the others send plain JSON.
@@ -109,10 +109,10 @@ def _sensor_name(sensor: int) -> str:
 
 async def _receive(port: int, messages: _Messages, path: Path) -> dict[str, Any]:
     """Receive, verify and store the messages as a node does, and return the cost."""
-    sensors, topics = Sensors(path, machine_clock), Topics(UTC)
+    sensors, topics = Sensors(path, machine_clock), MessageParser(UTC)
     for number in range(SENSORS):
         key = _device_key(number).public if number % SIGNING == 0 else None
-        settings = SensorSaid(title=f"Shelf {number}", quantity="level", key=key)
+        settings = SensorSettings(title=f"Shelf {number}", quantity="level", key=key)
         await sensors.listen(_sensor_name(number), settings)
     stored = 0
 
@@ -228,7 +228,7 @@ def _year_size() -> dict[str, Any]:
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         path = Path(folder) / "series.db"
         store = SeriesStore(path)
-        numbers = [store.say(f"sensor {index}", b"") for index in range(SENSORS_AT_HOME)]
+        numbers = [store.save_sensor(f"sensor {index}", b"") for index in range(SENSORS_AT_HOME)]
         end_s = machine_clock() // 1000 // DAY_S * DAY_S
         for day_s in range(end_s - 365 * DAY_S, end_s, DAY_S):
             step_s = MINUTE_S if end_s - day_s <= RAW_KEPT_S else HOUR_S

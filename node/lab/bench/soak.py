@@ -26,7 +26,7 @@ from passby.ledger.store_sqlite import SqliteStore
 from passby.node.home.atomic_files import write_private
 from passby.node.lab.bench.harness import CELL, Progress, children, follow, memory_mib, open_files
 from passby.node.lab.bench.ledger import LedgerAuthor
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.protocol.entry import Record
 from passby.protocol.limits import RUN_MAX
 
@@ -91,8 +91,8 @@ class _Soak:
         ]
         self._lengths = {author.public: 0 for author in self._listers}
         ports = free_ports(2)
-        self.feeder = Household(folder / "feeder", "feeder", CELL, ports[0], now_ms)
-        self.node = Household(folder / "node", "node", CELL, ports[1], now_ms)
+        self.feeder = LocalNode(folder / "feeder", "feeder", CELL, ports[0], now_ms)
+        self.node = LocalNode(folder / "node", "node", CELL, ports[1], now_ms)
         follow(self.feeder, self._lengths, now_ms)
 
     def start(self) -> None:

@@ -27,7 +27,7 @@ from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
 from passby.ledger.sync import SyncSession
-from passby.ledger.sync_events import INSTANCE_BYTES, CanFetch, HeadChanges, Heard, Received
+from passby.ledger.sync_events import INSTANCE_BYTES, CanFetch, HeadChanges, Received, ResumeState
 from passby.ledger.verdicts import Head
 from passby.node.lab.bench.harness import (
     CELL,
@@ -39,7 +39,7 @@ from passby.node.lab.bench.harness import (
     peak_memory_mib,
 )
 from passby.node.lab.bench.ledger import workload
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.node.network.limits import STREAM_READ_MAX
 from passby.node.storage.limits import WRITE_GROUP_RECORDS_MAX
 from passby.protocol.entry import Body, Record, encode_record, read_records, sign
@@ -64,7 +64,7 @@ def run(progress: Progress, entries: int = ENTRIES, rounds: int = ROUNDS) -> dic
     `repeated_entries` counts entries that were transferred although the receiver already had them.
     """
     progress("what has changed since two neighbours met")
-    reconciled = compared()
+    reconciled = reconciliation_figures()
     progress(f"making {entries} entries")
     records = workload(entries, run=RUN_MAX, authors=AUTHORS)
     figures: dict[str, Any] = {
@@ -112,14 +112,14 @@ class _SyncCluster:
             household.start()
             household.wait_until_up()
 
-    def _new_node(self, name: str) -> Household:
+    def _new_node(self, name: str) -> LocalNode:
         self._node_count += 1
         (port,) = free_ports(1)
-        return Household(
+        return LocalNode(
             self._folder / f"{name}-{self._node_count}", name, CELL, port, self._now_ms
         )
 
-    def _follow(self, node: Household) -> None:
+    def _follow(self, node: LocalNode) -> None:
         follow(node, sorted(self._authors), self._now_ms)
 
     def ingest(self, path: Path) -> float:
@@ -141,7 +141,7 @@ class _SyncCluster:
         finally:
             shutil.rmtree(folder)
 
-    def new_receiver(self) -> Household:
+    def new_receiver(self) -> LocalNode:
         """Replace the receiver with a new, empty node that follows all the authors."""
         if self.receiver is not self.teller:
             self.receiver.stop()
@@ -229,7 +229,7 @@ def _offer_latencies_during_sync(cluster: _SyncCluster, progress: Progress) -> l
 
 
 @contextmanager
-def _probe_status(node: Household) -> Iterator[list[float]]:
+def _probe_status(node: LocalNode) -> Iterator[list[float]]:
     """Poll the node's status during the block, and yield the list of latencies in milliseconds."""
     latencies_ms: list[float] = []
     finished = threading.Event()
@@ -285,7 +285,7 @@ def _resume(cluster: _SyncCluster, side: str, progress: Progress) -> dict[str, A
     }
 
 
-def _processes(node: Household) -> dict[str, list[int]]:
+def _processes(node: LocalNode) -> dict[str, list[int]]:
     """Return the PIDs of a daemon and its subprocesses, or empty lists without /proc."""
     pid = node.home.daemon_pid()
     if pid is None or not Path(f"/proc/{pid}").exists():
@@ -310,7 +310,7 @@ class _Replica:
         self.heads = dict(heads)
         self.entries: dict[bytes, bytes] = {}
         self._changes = HeadChanges(dice.randbytes(INSTANCE_BYTES), self.heads)
-        self._resume_state: Heard | None = None
+        self._resume_state: ResumeState | None = None
         self._session = self._meet()
         self.knows: set[bytes] = set()
         """Authors for which the other peer has announced new entries in the current session."""
@@ -368,7 +368,7 @@ def _frame_sizes(data: bytes) -> Iterator[tuple[int, int]]:
             yield frame[0], length + (length.bit_length() + 6) // 7
 
 
-def compared() -> dict[str, Any]:
+def reconciliation_figures() -> dict[str, Any]:
     """Return the cost for two reconnecting peers to find out which chains have changed.
 
     `bytes` counts the traffic in both directions except the entries themselves, and `round_trips`

@@ -27,8 +27,8 @@ from passby.geo.cells import cell_at, cell_text
 from passby.geo.lexicon.name_index import read_lines
 from passby.node.clock import machine_clock
 from passby.node.lab.bench.harness import as_ms
-from passby.node.lab.bench.restart import CENTRE, listed_records, put_in
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.bench.restart import CENTRE, bulk_ingest, listed_records
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
 LOTS: Final = 10_000
 LISTERS: Final = 300
@@ -46,12 +46,12 @@ def run(progress: Callable[[str], None]) -> dict[str, Any]:
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         cell, now_ms = cell_text(cell_at(*CENTRE)), machine_clock()
         ada, ben = (
-            Household(Path(folder) / name, name, cell, port, now_ms)
+            LocalNode(Path(folder) / name, name, cell, port, now_ms)
             for name, port in zip(("ada", "ben"), free_ports(2), strict=True)
         )
         progress(f"{LOTS:,} offers of {LISTERS} neighbours")
         products = [(None, name) for name in everyday_names()]
-        put_in(ada.home.database_path, listed_records(LOTS, now_ms, products, LOTS // LISTERS))
+        bulk_ingest(ada.home.database_path, listed_records(LOTS, now_ms, products, LOTS // LISTERS))
         for node in (ada, ben):
             node.start()
         try:
@@ -83,7 +83,7 @@ def everyday_names() -> list[str]:
 class Browser:
     """A minimal HTTP client that signs in to a node's web app and reuses one connection."""
 
-    def __init__(self, node: Household) -> None:
+    def __init__(self, node: LocalNode) -> None:
         link = node.post("/v1/page")["link"]
         self.host, _, path = link.removeprefix("http://").partition("/")
         sign_in = self._request(http.client.HTTPConnection(self.host), f"/{path}", {})
@@ -131,7 +131,7 @@ def _page_figures(browser: Browser) -> dict[str, Any]:
     return figures
 
 
-def _live_event_latency(browser: Browser, neighbour: Household) -> dict[str, float]:
+def _live_event_latency(browser: Browser, neighbour: LocalNode) -> dict[str, float]:
     """Return the p50 and p95 delay from a peer publishing an offer to the live event, in ms."""
     stream = browser.live()
     times = []

@@ -21,12 +21,12 @@ from typing import Any, Final
 from passby.geo.cells import cell_at, cell_text
 from passby.node.cli.start import has_browser, show_page
 from passby.node.clock import machine_clock
-from passby.node.lab.demo.local_cluster import Household, Tell, free_ports
+from passby.node.lab.demo.local_cluster import LocalNode, Tell, free_ports
 from passby.node.lab.demo.story import AMSTERDAM, DemoGuard, Story
 from passby.node.lab.demo.trade_scenes import offer_with_photos
 from passby.node.lab.signal_cleanup import cleanup_on_signal, spare_new_children
 from passby.protocol.errors import Exit, LocalError
-from passby.protocol.trade_parties import OPEN_STATES
+from passby.protocol.trade_model import OPEN_STATES
 
 _BROWSER_HEAD_START_S: Final = 3
 """Seconds to let the browser open the first page before five more nodes compete for the CPU."""
@@ -61,7 +61,7 @@ def _play(folder: Path, *, stay: bool, as_json: bool, data: Path | None, track: 
     guard = DemoGuard(folder)
     story = Story(folder, tell, guard, data, track)
     keep, stay = False, stay and sys.stdin.isatty()
-    newcomer = Newcomer(folder, tell) if stay and not as_json and has_browser() else None
+    newcomer = InteractiveTrade(folder, tell) if stay and not as_json and has_browser() else None
     try:
         if newcomer is not None:
             _welcome(story, newcomer, tell)
@@ -99,7 +99,7 @@ def _play(folder: Path, *, stay: bool, as_json: bool, data: Path | None, track: 
     return Exit.DONE if succeeded else Exit.FAILED
 
 
-def _welcome(story: Story, newcomer: Newcomer, tell: Tell) -> None:
+def _welcome(story: Story, newcomer: InteractiveTrade, tell: Tell) -> None:
     """Start the user's node, have Bo propose a trade and open the web app in a browser."""
     story.start_beside(newcomer.nodes)
     newcomer.ask()
@@ -152,7 +152,7 @@ _JAM: Final[dict[str, Any]] = {
 }
 
 
-class Newcomer:
+class InteractiveTrade:
     """The demo's interactive trade: the user plays Robin, whose jam the scripted Bo wants to buy.
 
     Args:
@@ -164,7 +164,7 @@ class Newcomer:
     def __init__(self, folder: Path, tell: Tell, step_s: float = STEP_S) -> None:
         cell = cell_text(cell_at(*AMSTERDAM))
         self.robin, self.bo = self.nodes = [
-            Household(folder / name.lower(), name, cell, port, machine_clock())
+            LocalNode(folder / name.lower(), name, cell, port, machine_clock())
             for name, port in zip(("Robin", "Bo"), free_ports(2), strict=True)
         ]
         self._narrate = tell
@@ -194,7 +194,7 @@ class Newcomer:
         self._thread.start()
         return trade
 
-    def meet(self, street: Household) -> None:
+    def meet(self, street: LocalNode) -> None:
         """Connect Robin's and Bo's nodes to the story's node `street`, so they see its offers."""
         for node in self.nodes:
             node.post("/v1/join", {"address": street.get("/v1/invite")["link"]})
@@ -237,5 +237,5 @@ class Newcomer:
             self.robin.post(f"{path}/paid")
 
 
-def _publish(node: Household, lot: dict[str, Any]) -> str:
+def _publish(node: LocalNode, lot: dict[str, Any]) -> str:
     return str(node.post("/v1/lots", {"lots": [lot]})["results"][0]["id"])

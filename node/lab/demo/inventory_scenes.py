@@ -17,7 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from passby.node.lab.demo.local_cluster import Household, ListStep, Tell, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import ListStep, LocalNode, Tell, free_ports, wait_for
 from passby.protocol.errors import Exit, LocalError
 from passby.protocol.i18n import gettext as _
 
@@ -27,10 +27,10 @@ BATCH: Final = "S26"
 
 
 def follow_bottle(
-    maker: Household,
-    buyer: Household,
-    neighbour: Household,
-    others: Sequence[Household],
+    maker: LocalNode,
+    buyer: LocalNode,
+    neighbour: LocalNode,
+    others: Sequence[LocalNode],
     offer: ListStep,
     tell: Tell,
 ) -> dict[str, Any]:
@@ -72,8 +72,8 @@ def follow_bottle(
 
 
 def hand_on(
-    giver: Household,
-    taker: Household,
+    giver: LocalNode,
+    taker: LocalNode,
     thing: str,
     amount: int,
     minor: int,
@@ -123,7 +123,7 @@ def hand_on(
     return str(received["id"])
 
 
-def _notices(node: Household) -> list[Any]:
+def _notices(node: LocalNode) -> list[Any]:
     notices: list[Any] = node.get("/v1/maker-notices")["notices"]
     return notices
 
@@ -138,8 +138,8 @@ _REPORT_TIMEOUT_S: Final = 2.5
 
 
 def fill_shelf(
-    owner: Household,
-    neighbour: Household,
+    owner: LocalNode,
+    neighbour: LocalNode,
     folder: Path,
     watch: Callable[[list[int]], None],
     offer: ListStep,
@@ -194,13 +194,13 @@ def _report_until(
     return wait_for(description, report_and_poll)
 
 
-def _add_oil(node: Household, amount: int) -> str:
+def _add_oil(node: LocalNode, amount: int) -> str:
     item = {"product": {"name": "Olive oil", "unit": "MLT"}, "amount": amount}
     (created,) = node.post("/v1/things", {"things": [item]})["things"]
     return str(created["id"])
 
 
-def _level(node: Household) -> float | None:
+def _level(node: LocalNode) -> float | None:
     (sensor,) = node.get("/v1/sensors")["sensors"]
     value: float | None = sensor["value"]
     return value

@@ -29,7 +29,7 @@ WAIT_WITHIN_S: Final = 60.0
 POLL_S: Final = 0.05
 
 
-class Household:
+class LocalNode:
     """A local test node: a new data directory, its daemon process and an API client.
 
     Attributes:
@@ -184,7 +184,7 @@ class Household:
         return {**report, "exit": process.returncode}
 
 
-ListStep = Callable[[Household, dict[str, Any]], str]
+ListStep = Callable[[LocalNode, dict[str, Any]], str]
 """Callback that publishes a listing on a node and returns the listing's ID."""
 Tell = Callable[[str], None]
 """Callback that receives one line of the demo's narration."""

@@ -20,11 +20,11 @@ from typing import Any, Final
 
 from passby.geo.cells import cell_at, cell_text, ring
 from passby.node.clock import machine_clock
-from passby.node.features.imports.readers import BadRow, Reading, read_file
+from passby.node.features.imports.readers import BadRow, ReadOptions, read_file
 from passby.node.features.imports.readers.api_payloads import lot_of
 from passby.node.home.config import with_value
 from passby.node.lab.demo.inventory_scenes import fill_shelf, follow_bottle
-from passby.node.lab.demo.local_cluster import Household, Tell, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, Tell, free_ports, wait_for
 from passby.node.lab.demo.trade_scenes import (
     NoShow,
     deliver,
@@ -68,10 +68,10 @@ class Story:
         # Order the six surrounding cells so that consecutive households are adjacent.
         cells = _ring_order(surrounding)[: len(NAMES)]
         self.nodes = [
-            Household(folder / name.lower(), name, cell_text(cell), port, machine_clock())
+            LocalNode(folder / name.lower(), name, cell_text(cell), port, machine_clock())
             for name, cell, port in zip(NAMES, cells, ports, strict=True)
         ]
-        self._extra_nodes: list[Household] = []
+        self._extra_nodes: list[LocalNode] = []
         self._posted: dict[str, float] = {}
         self.result: dict[str, Any] = {"nodes": len(self.nodes)}
 
@@ -109,15 +109,15 @@ class Story:
         """Stop all nodes concurrently and return their exit codes."""
         nodes = [*self.nodes, *self._extra_nodes]
         with ThreadPoolExecutor(len(nodes)) as pool:
-            return list(pool.map(Household.stop, nodes))
+            return list(pool.map(LocalNode.stop, nodes))
 
-    def start_beside(self, nodes: Iterable[Household]) -> None:
+    def start_beside(self, nodes: Iterable[LocalNode]) -> None:
         """Start extra nodes that take no part in the story but are stopped along with it."""
         for node in nodes:
             self._extra_nodes.append(node)
             self._start(node)
 
-    def _start(self, node: Household) -> None:
+    def _start(self, node: LocalNode) -> None:
         node.start()
         self._watch([])
 
@@ -149,7 +149,7 @@ class Story:
         self._narrate("The five nodes are connected in a ring: each was invited by the next.")
 
     def _publish_listings(self) -> None:
-        reading = Reading(now_ms=machine_clock(), tz=UTC, measure=None, currency="EUR")
+        reading = ReadOptions(now_ms=machine_clock(), tz=UTC, measure=None, currency="EUR")
         with as_file(files("passby.node.lab.data") / "neighbourhood.jsonld") as shipped:
             drafts = list(read_file(shipped, reading))
         if self._data is not None:
@@ -186,7 +186,7 @@ class Story:
             f"Every node has seen all of them: half within {p50:.0f} ms, 99 % within {p99:.0f} ms."
         )
 
-    def _publish(self, node: Household, lot: dict[str, Any]) -> str:
+    def _publish(self, node: LocalNode, lot: dict[str, Any]) -> str:
         """Publish a listing, record the time for measuring propagation and return its ID."""
         started_s = time.monotonic()
         (result,) = node.post("/v1/lots", {"lots": [lot]})["results"]
@@ -338,7 +338,7 @@ class Story:
 
     def _audit(self) -> None:
         with ThreadPoolExecutor(AUDITS_AT_ONCE) as pool:
-            reports = list(pool.map(Household.audit, self.nodes))
+            reports = list(pool.map(LocalNode.audit, self.nodes))
         self.result["audit"] = {
             "exit": max(report["exit"] for report in reports),
             "chains": sum(report["chains"] for report in reports),
@@ -352,11 +352,11 @@ class Story:
         )
 
 
-def _is_synced(node: Household, peers: int) -> bool:
+def _is_synced(node: LocalNode, peers: int) -> bool:
     return sum(bool(peer["synced"]) for peer in node.get("/v1/peers")["peers"]) >= peers
 
 
-def _find_match(node: Household, offer: str, request: str) -> dict[str, Any] | None:
+def _find_match(node: LocalNode, offer: str, request: str) -> dict[str, Any] | None:
     for match in node.get("/v1/matches", limit=100)["matches"]:
         if match["offer"]["id"] == offer and match["request"]["id"] == request:
             result: dict[str, Any] = match

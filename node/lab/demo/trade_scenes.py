@@ -16,16 +16,16 @@ from typing import Any, Final
 from passby.geo.cells import centre_of, parse_cell
 from passby.node.clock import machine_clock
 from passby.node.features.rides.track_times import TrackPoint
-from passby.node.features.rides.tracks import laid, read_trips
-from passby.node.lab.demo.local_cluster import Household, ListStep, Tell, wait_for
+from passby.node.features.rides.tracks import read_trips, shift_track
+from passby.node.lab.demo.local_cluster import ListStep, LocalNode, Tell, wait_for
 
 PAINT_ML: Final = 750
 
 
 def deliver(
-    giver: Household,
-    carrier: Household,
-    taker: Household,
+    giver: LocalNode,
+    carrier: LocalNode,
+    taker: LocalNode,
     post: ListStep,
     tell: Tell,
 ) -> dict[str, Any]:
@@ -107,7 +107,7 @@ def deliver(
     }
 
 
-def _reports_holder(node: Household, path: str, holder: Household) -> bool:
+def _reports_holder(node: LocalNode, path: str, holder: LocalNode) -> bool:
     return bool(node.get(path)["custody"][0]["holder_name"] == holder.name)
 
 
@@ -126,9 +126,9 @@ class NoShow:
 
     def __init__(
         self,
-        giver: Household,
-        first: Household,
-        second: Household,
+        giver: LocalNode,
+        first: LocalNode,
+        second: LocalNode,
         post: ListStep,
         tell: Tell,
     ) -> None:
@@ -189,13 +189,13 @@ class NoShow:
             "faults": len(missed_trade["faults"]) + len(second.get(path)["faults"]),
         }
 
-    def _propose(self, taker: Household, proposal: dict[str, Any]) -> str:
+    def _propose(self, taker: LocalNode, proposal: dict[str, Any]) -> str:
         trade = str(taker.post("/v1/trades", proposal)["id"])
         self._giver.wait_for_trade(trade)
         return trade
 
 
-def _has_received(node: Household, lot: str) -> bool:
+def _has_received(node: LocalNode, lot: str) -> bool:
     return lot in node.heard
 
 
@@ -215,8 +215,8 @@ def real_trip(path: Path | None) -> list[TrackPoint]:
 
 
 def pass_by(
-    passer: Household,
-    giver: Household,
+    passer: LocalNode,
+    giver: LocalNode,
     trip: Sequence[TrackPoint],
     post: ListStep,
     tell: Tell,
@@ -233,7 +233,7 @@ def pass_by(
         tell: the callback that receives a line of narration for each step.
     """
     home = centre_of(parse_cell(passer.cell))
-    track = laid(trip, home, machine_clock() + LEAVES_IN_MS)
+    track = shift_track(trip, home, machine_clock() + LEAVES_IN_MS)
     initial_entries = _own_entries(passer)
     ride_request = {"track": track, "limit_s": DETOUR_S, "category": CATEGORY}
     ride = passer.post("/v1/rides", ride_request)
@@ -292,11 +292,11 @@ def pass_by(
     }
 
 
-def _own_entries(node: Household) -> int:
+def _own_entries(node: LocalNode) -> int:
     return len(node.get("/v1/ledger/log", limit=1000)["entries"])
 
 
-def _find_stop(node: Household, ride_id: str, lot: str) -> dict[str, Any] | None:
+def _find_stop(node: LocalNode, ride_id: str, lot: str) -> dict[str, Any] | None:
     for ride in node.get("/v1/rides", limit=20)["rides"]:
         for stop in ride["stops"] if ride["id"] == ride_id else ():
             if stop["lot"]["id"] == lot:
@@ -310,7 +310,7 @@ def _find_stop(node: Household, ride_id: str, lot: str) -> dict[str, Any] | None
 _DAY_S: Final = 24 * 3600
 
 
-def leave_half_done(first: Household, second: Household, offer: ListStep) -> None:
+def leave_half_done(first: LocalNode, second: LocalNode, offer: ListStep) -> None:
     """Give `first` an accepted trade, a pending proposal and a question, all from `second`."""
     ladder = offer(first, _free("Wooden ladder, four metres", lent_s=2 * _DAY_S))
     canes = offer(first, _free("Raspberry canes"))
@@ -346,7 +346,7 @@ _OFFERS: Final[tuple[tuple[str, str, int, dict[str, Any]], ...]] = (
 """Sample offers: (photo in `photos/`, title, price per piece in cents, extra listing fields)."""
 
 
-def offer_with_photos(households: Sequence[Household], offer: ListStep) -> list[str]:
+def offer_with_photos(households: Sequence[LocalNode], offer: ListStep) -> list[str]:
     """Publish the sample offers on `households` in rotation, and return their IDs in order."""
     photos = files("passby.node.lab.demo") / "photos"
     offer_ids = []

@@ -16,9 +16,9 @@ from passby.geo.cells import topic_cell
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import MemoryStore
 from passby.node.lab.simulate.memory_network import MemoryNetwork, MemoryWorld
-from passby.node.lab.simulate.node_cluster import EPOCH_MS, Village, Villager
+from passby.node.lab.simulate.node_cluster import EPOCH_MS, SimulatedCluster, SimulatedNode
 from passby.node.network.interface import GossipVerdict, Judge, PeerId
-from passby.node.storage.callbacks import Recent
+from passby.node.storage.callbacks import RecentRecords
 from passby.node.storage.writer_thread import InlineStorage
 from passby.protocol.entry import Body, Record, encode_record, payload_hash, sign
 from passby.protocol.entry_types import EntryType
@@ -37,13 +37,13 @@ _DAY_MS: Final = 24 * 3600 * 1000
 class Forker:
     """An attacker that forks its chain by running two nodes with the same device key."""
 
-    def __init__(self, village: Village, name: str, home: int) -> None:
-        self.one = Villager(village, name, home=home)
-        self.other = Villager(village, f"{name}-again", home=home)
+    def __init__(self, village: SimulatedCluster, name: str, home: int) -> None:
+        self.one = SimulatedNode(village, name, home=home)
+        self.other = SimulatedNode(village, f"{name}-again", home=home)
         self.other.key = self.one.key
         self.has_forked = False
 
-    async def fork(self, nursery: trio.Nursery, to: Sequence[Villager]) -> None:
+    async def fork(self, nursery: trio.Nursery, to: Sequence[SimulatedNode]) -> None:
         """Copy the chain to the second node, and append a different entry on each node.
 
         The second node then connects to the peers in `to`, which exposes them to its branch.
@@ -60,7 +60,7 @@ class Forker:
             nursery.start_soon(self.other.seek, neighbour)
 
 
-class Withholder(Villager):
+class Withholder(SimulatedNode):
     """An attacker that announces other authors' heads but serves only its own chain."""
 
     def __post_init__(self) -> None:
@@ -92,7 +92,7 @@ class _WithholdingStore(MemoryStore):
         return super().packed_run(author, from_seq, to_seq, max_bytes)
 
 
-class _EmptyRecent(Recent):
+class _EmptyRecent(RecentRecords):
     """A cache of recent records that always stays empty."""
 
     def take(self, record: Record) -> None:
@@ -112,7 +112,7 @@ class _NonForwardingNetwork(MemoryNetwork):
         super().on_gossip(judge_and_ignore)
 
 
-class Loud:
+class GossipFlooder:
     """An attacker without a ledger that floods gossip with replayed or fabricated messages."""
 
     def __init__(
@@ -132,7 +132,9 @@ class Loud:
             self._recorded.append((topic, data))
         return GossipVerdict.ACCEPT
 
-    async def run(self, topics: Sequence[int], to: Sequence[Villager], *, replay: bool) -> None:
+    async def run(
+        self, topics: Sequence[int], to: Sequence[SimulatedNode], *, replay: bool
+    ) -> None:
         """Subscribe to `topics`, connect to the peers in `to` and publish until cancelled.
 
         With `replay`, the node republishes messages that it has received. Otherwise it publishes

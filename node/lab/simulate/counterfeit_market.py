@@ -22,9 +22,9 @@ from typing import Any, Final
 import msgspec
 import trio
 
-from passby.node.features.items.inventory import OwnThing, OwnThings
-from passby.node.features.items.ownership_transfer import ChangingHands
-from passby.node.features.items.provenance_checks import ThingJudge
+from passby.node.features.items.inventory import Inventory, OwnThing
+from passby.node.features.items.ownership_transfer import OwnershipTransfers
+from passby.node.features.items.provenance_checks import ProvenanceChecker
 from passby.node.features.items.provenance_text import cautions
 from passby.node.features.items.standards.epcis_import import draft_of as retold
 from passby.node.features.items.standards.item_draft import ThingDraft
@@ -34,9 +34,9 @@ from passby.node.features.makers.serial_numbers import Mint
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
 from passby.node.lab.simulate.node_cluster import (
-    Village,
-    Villager,
-    at_once,
+    SimulatedCluster,
+    SimulatedNode,
+    deterministic_patches,
     homes,
     neighbours,
     simulate,
@@ -66,7 +66,7 @@ _GOODS: Final = (
 )
 
 
-class MarketDay(msgspec.Struct, kw_only=True):
+class FraudRun(msgspec.Struct, kw_only=True):
     """The result of one run of the second-hand fraud scenario.
 
     A view is one household inspecting one offer.
@@ -126,16 +126,16 @@ class MarketDay(msgspec.Struct, kw_only=True):
         ]
 
 
-def market_day(size: int, seed: int, note: Callable[[str], None] = lambda _text: None) -> MarketDay:
+def market_day(size: int, seed: int, note: Callable[[str], None] = lambda _text: None) -> FraudRun:
     """Run the second-hand fraud scenario with `size` households, and return the result.
 
     `size` must be at least `HOMES_LEAST`. `note` receives progress messages.
     """
 
-    async def story(dice: random.Random) -> MarketDay:
-        with at_once(dice):
+    async def story(dice: random.Random) -> FraudRun:
+        with deterministic_patches(dice):
             async with trio.open_nursery() as nursery:
-                day = _FraudScenario(MarketDay(seed=seed, homes=size), dice)
+                day = _FraudScenario(FraudRun(seed=seed, homes=size), dice)
                 await day.play(nursery, note)
                 nursery.cancel_scope.cancel()
         return day.found
@@ -152,12 +152,12 @@ async def _wait_until(condition: Callable[[], Any]) -> None:
 class _MarketNode:
     """A simulated node with the item and maker features enabled."""
 
-    def __init__(self, villager: Villager, nursery: trio.Nursery) -> None:
+    def __init__(self, villager: SimulatedNode, nursery: trio.Nursery) -> None:
         self.villager, self.node = villager, villager.participant
-        self.things = OwnThings(None, self.node.chains)
+        self.things = Inventory(None, self.node.chains)
         self.makers = MakerContact(self.node, self.things)
-        self.known = ThingJudge(self.node, self.things, self.makers.concerned.recalls)
-        for part in (ChangingHands(self.things, self.node), self.makers, self.known.holders):
+        self.known = ProvenanceChecker(self.node, self.things, self.makers.concerned.recalls)
+        for part in (OwnershipTransfers(self.things, self.node), self.makers, self.known.holders):
             nursery.start_soon(part.run)
 
     async def offer(self, thing: OwnThing) -> bytes:
@@ -168,7 +168,9 @@ class _MarketNode:
         listing = read_listed(
             fields | price_fields | {"thing": (await self.things.publish(thing)).hex()}
         )
-        (record,) = await self.node.say([draft_of(listing, self.villager.home, self.node.clock())])
+        (record,) = await self.node.append_drafts(
+            [draft_of(listing, self.villager.home, self.node.clock())]
+        )
         return record.entry.id
 
     async def add(self, draft: ThingDraft) -> OwnThing:
@@ -191,7 +193,7 @@ class _MarketNode:
 
 
 class _FraudScenario:
-    def __init__(self, found: MarketDay, dice: random.Random) -> None:
+    def __init__(self, found: FraudRun, dice: random.Random) -> None:
         self.found, self.dice = found, dice
         self.homes: list[_MarketNode] = []
         self.mints: dict[_MarketNode, Mint] = {}
@@ -254,10 +256,12 @@ class _FraudScenario:
 
     async def _start_nodes(self, nursery: trio.Nursery) -> list[_MarketNode]:
         """Start and connect all nodes, set `homes`, and return the three makers and four cheats."""
-        village = Village(MemoryWorld(self.found.seed, NetworkFaults((0.005, 0.05))), self.dice, 0)
+        village = SimulatedCluster(
+            MemoryWorld(self.found.seed, NetworkFaults((0.005, 0.05))), self.dice, 0
+        )
         cells, stalls = homes(self.found.homes + 7, 1, self.dice), []
         for number, cell in enumerate(cells):
-            villager = Villager(village, f"stall-{number:03}", home=cell)
+            villager = SimulatedNode(village, f"stall-{number:03}", home=cell)
             await villager.start(nursery)
             stalls.append(_MarketNode(villager, nursery))
         for stall, numbers in zip(stalls, neighbours(cells, _DEGREE, self.dice), strict=True):

@@ -27,7 +27,7 @@ _LOT_FIELDS: Final = (
 _EXIT_STEPS: Final = frozenset({"cancel", "release", "adjust"})
 
 
-class SeenMarket(NamedTuple):
+class UserSnapshot(NamedTuple):
     """A snapshot of one user's API responses: their trades, own listings and nearby listings.
 
     `author` is the user's device key, and `now_ms` the time of the snapshot.
@@ -41,7 +41,7 @@ class SeenMarket(NamedTuple):
     near: Sequence[Json]
 
 
-def disagreements(seen: Mapping[str, SeenMarket]) -> list[str]:
+def disagreements(seen: Mapping[str, UserSnapshot]) -> list[str]:
     """Return a description of each inconsistency in the users' snapshots, without duplicates.
 
     `seen` maps user names to snapshots. The users' nodes must be running and in sync.
@@ -54,7 +54,7 @@ def disagreements(seen: Mapping[str, SeenMarket]) -> list[str]:
     return list(dict.fromkeys(problems))
 
 
-def lost(name: str, before: SeenMarket, after: SeenMarket) -> list[str]:
+def lost(name: str, before: UserSnapshot, after: UserSnapshot) -> list[str]:
     """Return a description of each trade, trade step or listing that a node lost in a restart.
 
     `before` and `after` are the snapshots of the user `name` around the restart. Listings that have
@@ -82,7 +82,7 @@ def lost(name: str, before: SeenMarket, after: SeenMarket) -> list[str]:
     return problems
 
 
-def _check_trades(snapshots: Mapping[str, SeenMarket]) -> Iterator[str]:
+def _check_trades(snapshots: Mapping[str, UserSnapshot]) -> Iterator[str]:
     views: dict[str, dict[str, Json]] = {}
     for name, snapshot in snapshots.items():
         for trade in snapshot.trades:
@@ -193,7 +193,7 @@ def _stuck_reason(view: Mapping[str, Json], now_ms: int) -> str | None:
     return f"it is {trade['state']}, and nobody can go on with it"
 
 
-def _check_offers(snapshots: Mapping[str, SeenMarket]) -> Iterator[str]:
+def _check_offers(snapshots: Mapping[str, UserSnapshot]) -> Iterator[str]:
     """Check that each user's active offers look the same to every other user."""
     for name, snapshot in snapshots.items():
         paused = {lot["id"] for lot in snapshot.paused}
@@ -217,7 +217,7 @@ def _check_offers(snapshots: Mapping[str, SeenMarket]) -> Iterator[str]:
                         )
 
 
-def _check_stock(name: str, snapshot: SeenMarket) -> Iterator[str]:
+def _check_stock(name: str, snapshot: UserSnapshot) -> Iterator[str]:
     """Check that no offer has more stock reserved than its trades account for."""
     reserved: dict[str, int] = {}
     for trade in snapshot.trades:

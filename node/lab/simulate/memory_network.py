@@ -20,7 +20,7 @@ from typing import Final
 import trio
 
 from passby.node.lab.simulate.memory_stream import (
-    FaultyAir,
+    FaultInjector,
     MemoryStream,
     MessageId,
     NetworkFaults,
@@ -56,7 +56,7 @@ class MemoryWorld:
     def __init__(
         self, seed: int, weather: NetworkFaults | None = None, trace: NetworkTrace | None = None
     ) -> None:
-        self.air = FaultyAir(seed, weather or NetworkFaults(), trace)
+        self.air = FaultInjector(seed, weather or NetworkFaults(), trace)
         self._nodes: dict[PeerId, MemoryNetwork] = {}
         self._group: dict[PeerId, int] = {}
 
@@ -337,7 +337,7 @@ class MemoryNetwork:
 
     def penalise(self, peer: PeerId, amount: float) -> None:
         """Lower a peer's score by `amount`, and disconnect the peer if that gets it banned."""
-        if self.gate.blame(peer, amount, None) and self._nursery is not None:
+        if self.gate.penalise(peer, amount, None) and self._nursery is not None:
             self._nursery.start_soon(self._disconnect_banned, peer)
 
     # --- Streams ---------------------------------------------------------------------------------

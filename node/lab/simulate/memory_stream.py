@@ -38,7 +38,7 @@ class MemoryStream:
 
     def __init__(
         self,
-        air: FaultyAir,
+        air: FaultInjector,
         me: PeerId,
         peer: PeerId,
         protocol: str,
@@ -271,7 +271,7 @@ class InTransit:
             self._is_delivering = False
 
 
-class FaultyAir:
+class FaultInjector:
     """The medium between simulated nodes: draws delays and faults, and queues messages.
 
     Args:

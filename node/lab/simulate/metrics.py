@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 import trio
 
-from passby.node.lab.simulate.node_cluster import Villager
+from passby.node.lab.simulate.node_cluster import SimulatedNode
 from passby.node.network.interface import PeerId
 from passby.protocol.entry import Record
 
@@ -28,7 +28,7 @@ class Deliveries:
         self._pending: dict[bytes, dict[PeerId, None]] = {}
         self.late_s: dict[PeerId, array[float]] = {}
 
-    def watch(self, villager: Villager) -> None:
+    def watch(self, villager: SimulatedNode) -> None:
         """Start recording deliveries to a node. Call this again each time the node restarts."""
         delays = self.late_s.setdefault(villager.name, array("d"))
         waiting, said_at_s, name = self._pending, self.said_at_s, villager.name
@@ -51,7 +51,7 @@ class Deliveries:
         self._pending[entry_id] = dict.fromkeys(to)
         self.concerned[entry_id] = len(self._pending[entry_id])
 
-    def missing(self, villagers: Sequence[Villager]) -> int:
+    def missing(self, villagers: Sequence[SimulatedNode]) -> int:
         """Return the number of outstanding deliveries, after checking the nodes' stores."""
         by_name = {villager.name: villager for villager in villagers}
         for entry_id, names in self._pending.items():
@@ -185,11 +185,11 @@ class TownVerdict(msgspec.Struct, frozen=True, kw_only=True):
         ]
 
 
-def judged(
-    honest: Sequence[Villager],
-    reach: Callable[[Villager], Sequence[str]],
+def check_properties(
+    honest: Sequence[SimulatedNode],
+    reach: Callable[[SimulatedNode], Sequence[str]],
     acknowledged: Mapping[bytes, Sequence[bytes]],
-    forkers: Sequence[Villager],
+    forkers: Sequence[SimulatedNode],
 ) -> TownVerdict:
     """Check the nodes' stores for convergence, lost entries, wrong freezes and unproven forks.
 

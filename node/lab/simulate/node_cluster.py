@@ -44,7 +44,7 @@ _WEEK_MS: Final = 7 * 24 * 3600 * 1000
 
 
 @dataclass(eq=False)
-class Villager:
+class SimulatedNode:
     """A simulated node. Its key, store and follow list survive crashes and restarts.
 
     Args:
@@ -54,7 +54,7 @@ class Villager:
         home: the node's H3 cell, at resolution 8.
     """
 
-    village: Village
+    village: SimulatedCluster
     name: str
     skew_ms: int = 0
     home: int = HOME
@@ -107,12 +107,12 @@ class Villager:
         """Whether the node is currently running."""
         return self.village.world.find(self.name) is not None
 
-    async def join(self, *others: Villager) -> None:
+    async def join(self, *others: SimulatedNode) -> None:
         """Connect to each of the other nodes, which must be running."""
         for other in others:
             await self.network.connect(other.network.addresses()[0])
 
-    async def seek(self, other: Villager) -> None:
+    async def seek(self, other: SimulatedNode) -> None:
         """Connect to `other`, retrying with backoff until it succeeds or this node crashes."""
         scope = self.scope
         attempt = 0
@@ -140,7 +140,7 @@ class Villager:
             payload=encode_payload(offer),
             move=OpenStock(3),
         )
-        (record,) = await self.participant.say([draft])
+        (record,) = await self.participant.append_drafts([draft])
         return record.entry.id
 
     def heads(self) -> dict[bytes, bytes]:
@@ -148,7 +148,7 @@ class Villager:
         return {author: head.id for author, head in self.store.heads()}
 
 
-class Village:
+class SimulatedCluster:
     """A cluster of simulated nodes on one in-memory network.
 
     Args:
@@ -169,9 +169,9 @@ class Village:
         self.dice = dice
         cells = homes or [HOME] * size
         self.villagers = [
-            Villager(self, f"v{number:02}", home=cells[number]) for number in range(size)
+            SimulatedNode(self, f"v{number:02}", home=cells[number]) for number in range(size)
         ]
-        self.starts: Callable[[Villager], None] = lambda _villager: None
+        self.starts: Callable[[SimulatedNode], None] = lambda _villager: None
         """Callback for a starting node, called after its participant is created and before it runs.
         """
 
@@ -196,7 +196,7 @@ class Village:
             self._heads_of(villager, listers) == first for villager in self.villagers
         )
 
-    def _heads_of(self, villager: Villager, authors: set[bytes]) -> dict[bytes, bytes]:
+    def _heads_of(self, villager: SimulatedNode, authors: set[bytes]) -> dict[bytes, bytes]:
         return {author: head for author, head in villager.heads().items() if author in authors}
 
     async def until_converged(self, within_s: float) -> None:
@@ -292,7 +292,7 @@ def deterministic(seed: int) -> Iterator[None]:
 
 
 @contextmanager
-def at_once(dice: random.Random) -> Iterator[None]:
+def deterministic_patches(dice: random.Random) -> Iterator[None]:
     """Patch out worker threads, key stretching and system randomness within the block.
 
     `trio.to_thread.run_sync` runs its function inline, because virtual time would advance

@@ -37,10 +37,10 @@ from passby.node.home.config import Config
 from passby.node.home.crash_log import DaemonRuns
 from passby.node.home.data_directory import Home
 from passby.node.home.initialize import create_home
-from passby.node.lab.simulate.invariants import SeenMarket, disagreements, lost
+from passby.node.lab.simulate.invariants import UserSnapshot, disagreements, lost
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
-from passby.node.lab.simulate.node_cluster import EPOCH_MS, at_once, simulate
+from passby.node.lab.simulate.node_cluster import EPOCH_MS, deterministic_patches, simulate
 from passby.node.lab.simulate.random_user import (
     DAY_MS,
     HOUR_MS,
@@ -132,15 +132,15 @@ def live(
     people: int = PEOPLE,
     count: int = MOVES,
     note: Callable[[str], None] = lambda _text: None,
-) -> Play:
+) -> RandomRun:
     """Run the random trading scenario with `seed` for about `count` moves, and return the run.
 
     If `again` is given, its moves are replayed instead, stopping once a failure of the same kind
     occurs.
     """
 
-    async def story(dice: random.Random) -> Play:
-        with at_once(dice), tempfile.TemporaryDirectory(prefix="passby-") as folder:
+    async def story(dice: random.Random) -> RandomRun:
+        with deterministic_patches(dice), tempfile.TemporaryDirectory(prefix="passby-") as folder:
             async with trio.open_nursery() as nursery:
                 world = MemoryWorld(seed, NetworkFaults((0.005, 0.05)))
                 homes = [
@@ -148,7 +148,7 @@ def live(
                 ]
                 town = VirtualTown(homes)
                 await town.move_in()
-                play = Play(town, note)
+                play = RandomRun(town, note)
                 if again is None:
                     choices = random.Random(seed)  # noqa: S311 - reproducible run
                     await play.at_random(choices, lambda: len(play.moves) < count)
@@ -357,7 +357,7 @@ def kind_of(what: str) -> str:
 
 
 class PeopleTown(Protocol):
-    """The users and node controls that a `Play` needs, backed by simulated or real nodes."""
+    """The users and node controls that a `RandomRun` needs, backed by simulated or real nodes."""
 
     @property
     def people(self) -> Mapping[str, RandomPerson]:
@@ -385,7 +385,7 @@ class PeopleTown(Protocol):
         """
 
 
-class Play:
+class RandomRun:
     """One random trading run. It continues after a failure, and records each kind only once."""
 
     def __init__(self, town: PeopleTown, note: Callable[[str], None] = lambda _text: None) -> None:
@@ -397,7 +397,7 @@ class Play:
         self.refused: dict[str, int] = {}
         """Number of API requests that were refused, by error message."""
         self._note = note
-        self._last_snapshots: dict[str, SeenMarket] = {}
+        self._last_snapshots: dict[str, UserSnapshot] = {}
         """The last snapshot of each user, taken just before their node was stopped."""
 
     async def at_random(self, dice: random.Random, goes_on: Callable[[], bool]) -> None:
@@ -512,7 +512,7 @@ class Play:
         self._tell(*await self.town.settle(self._judge))
 
     async def _judge(self) -> list[str]:
-        snapshots: dict[str, SeenMarket] = {}
+        snapshots: dict[str, UserSnapshot] = {}
         for name, person in self.town.people.items():
             if self.town.is_up(name):
                 snapshots[name] = await person.sees(self.town.now_ms())

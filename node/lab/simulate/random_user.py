@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
 from passby.geo.cells import cell_at, cell_text
-from passby.node.lab.simulate.invariants import OPEN, SeenMarket
+from passby.node.lab.simulate.invariants import OPEN, UserSnapshot
 from passby.node.parsing.json_value import Json
 from passby.protocol.limits import AMOUNT_MAX
 
@@ -89,10 +89,10 @@ class RandomPerson:
     async def look(self) -> None:
         self.author = (await self.ask("GET", "/v1/id", {}))["author"]
 
-    async def sees(self, now_ms: int) -> SeenMarket:
+    async def sees(self, now_ms: int) -> UserSnapshot:
         """Return a snapshot of the user's trades and listings for the checks in `invariants`."""
         own = await self.ask("GET", "/v1/book", {"own": 1, "limit": 500})
-        return SeenMarket(
+        return UserSnapshot(
             self.author,
             now_ms,
             (await self.ask("GET", "/v1/trades", {}))["trades"],

@@ -19,13 +19,19 @@ import msgspec
 import trio
 
 from passby.geo.cells import cell_at, cell_text, topic_cell
-from passby.node.features.items.inventory import OwnThings
+from passby.node.features.items.inventory import Inventory
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.node.features.makers.notifications import tell_of_makers
 from passby.node.features.makers.owner_contact import MakerContact
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
-from passby.node.lab.simulate.node_cluster import Village, Villager, homes, neighbours, simulate
+from passby.node.lab.simulate.node_cluster import (
+    SimulatedCluster,
+    SimulatedNode,
+    homes,
+    neighbours,
+    simulate,
+)
 from passby.node.notifications.notice_store import NoticeStore
 from passby.protocol.maker_notice import MakerNotice, NoticeKind
 from passby.protocol.product_description import Product
@@ -106,18 +112,18 @@ class _Recall:
     ) -> None:
         self.seed, self.things, self.dice, self.note = seed, things, dice, note
         self.world = MemoryWorld(seed, NetworkFaults((0.005, 0.05)))
-        village = Village(self.world, dice, 0)
+        village = SimulatedCluster(self.world, dice, 0)
         cells = homes(nodes, _TOWNS, dice)
         self.homes = [
-            Villager(village, f"household-{number:04}", home=cells[number])
+            SimulatedNode(village, f"household-{number:04}", home=cells[number])
             for number in range(nodes)
         ]
         self.dialled = neighbours(cells, _DEGREE, dice)
-        self.maker = Villager(village, "the-maker", home=_FAR_AWAY)
+        self.maker = SimulatedNode(village, "the-maker", home=_FAR_AWAY)
         self.heard: dict[str, list[float]] = {}
-        self.owners: dict[str, Villager] = {}
+        self.owners: dict[str, SimulatedNode] = {}
         self.makers: dict[str, MakerContact] = {}
-        self.owned: dict[str, OwnThings] = {}
+        self.owned: dict[str, Inventory] = {}
 
     async def play(self) -> RecallRun:
         async with trio.open_nursery() as nursery:
@@ -169,7 +175,7 @@ class _Recall:
         """Start all nodes, distribute the items among the households and connect the nodes."""
         for home in (*self.homes, self.maker):
             await home.start(nursery)
-            self.owned[home.name] = things = OwnThings(None, home.participant.chains)
+            self.owned[home.name] = things = Inventory(None, home.participant.chains)
             self.makers[home.name] = makers = MakerContact(home.participant, things)
             nursery.start_soon(makers.run)
         item_counts = Counter(self.dice.randrange(len(self.homes)) for _ in range(self.things))
@@ -191,7 +197,7 @@ class _Recall:
         product = Product(name="Brake fluid", gtin=_GTIN, batch=batch, maker=self.maker.key.public)
         return ThingDraft(product=product)
 
-    def _record_notifications(self, home: Villager) -> None:
+    def _record_notifications(self, home: SimulatedNode) -> None:
         """Record the time of each notification that a household's user receives."""
         notices = NoticeStore(None, home.participant.clock)
         tell_of_makers(self.makers[home.name], notices, home.participant.clock)

@@ -16,7 +16,7 @@ import msgspec
 import trio
 
 from passby.geo.cells import cell_text, topic_cell
-from passby.node.lab.simulate.byzantine_nodes import Forker, Loud, Withholder
+from passby.node.lab.simulate.byzantine_nodes import Forker, GossipFlooder, Withholder
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
 from passby.node.lab.simulate.metrics import (
@@ -27,13 +27,13 @@ from passby.node.lab.simulate.metrics import (
     NodeFigures,
     TownVerdict,
     Traffic,
-    judged,
+    check_properties,
     percentile_ms,
 )
 from passby.node.lab.simulate.node_cluster import (
     EPOCH_MS,
-    Village,
-    Villager,
+    SimulatedCluster,
+    SimulatedNode,
     hears,
     homes,
     neighbours,
@@ -104,7 +104,7 @@ class _SimulatedTown:
         )
         self.world = MemoryWorld(seed, faults, self.traffic)
         cells = homes(scenario.nodes, scenario.cells, dice)
-        self.village = Village(self.world, dice, scenario.nodes, cells)
+        self.village = SimulatedCluster(self.world, dice, scenario.nodes, cells)
         self.village.starts = self.deliveries.watch
         self.honest = self.village.villagers
         self.known = {
@@ -156,7 +156,7 @@ class _SimulatedTown:
             for villager in self.honest:
                 await self._restart(villager, nursery)
             agreed_after_s = await self._wait_for_convergence()
-            verdict = judged(self.honest, self._reach, self.own, self._forked())
+            verdict = check_properties(self.honest, self._reach, self.own, self._forked())
             result = self._result(verdict, busy, agreed_after_s, meter, start_cpu_s)
             nursery.cancel_scope.cancel()
         return result
@@ -180,14 +180,14 @@ class _SimulatedTown:
                 await trio.sleep(_POLL_INTERVAL_S)
         await trio.sleep(_CALM_S)
 
-    def _is_connected(self, villager: Villager) -> bool:
+    def _is_connected(self, villager: SimulatedNode) -> bool:
         return villager.network.links.keys() >= {peer.name for peer in self.known[villager.name]}
 
-    def _dial_known(self, villager: Villager, nursery: trio.Nursery) -> None:
+    def _dial_known(self, villager: SimulatedNode, nursery: trio.Nursery) -> None:
         for other in self.known[villager.name]:
             nursery.start_soon(villager.seek, other)
 
-    def _near(self, home: int, count: int) -> list[Villager]:
+    def _near(self, home: int, count: int) -> list[SimulatedNode]:
         near = [villager for villager in self.honest if topic_cell(villager.home) in hears(home)]
         return self.dice.sample(near, min(count, len(near)))
 
@@ -198,7 +198,7 @@ class _SimulatedTown:
             if running:
                 nursery.start_soon(self._publish_offer, self.dice.choice(running))
 
-    async def _publish_offer(self, villager: Villager) -> None:
+    async def _publish_offer(self, villager: SimulatedNode) -> None:
         began_s = trio.current_time()
         # Shield the append, or cancellation could leave an entry that is stored but not tracked.
         with trio.CancelScope(shield=True):
@@ -211,7 +211,7 @@ class _SimulatedTown:
         reach = [name for name in self._reach(villager) if name != villager.name]
         self.deliveries.said(entry_id, began_s, reach)
 
-    def _reach(self, villager: Villager) -> list[str]:
+    def _reach(self, villager: SimulatedNode) -> list[str]:
         """Return the names of the honest nodes that subscribe to this node's topic cell."""
         cell = topic_cell(villager.home)
         if cell not in self._subscribers:
@@ -232,11 +232,11 @@ class _SimulatedTown:
                 self.happened["crashes"] += 1
                 nursery.start_soon(self._restart_later, victim, nursery)
 
-    async def _restart_later(self, villager: Villager, nursery: trio.Nursery) -> None:
+    async def _restart_later(self, villager: SimulatedNode, nursery: trio.Nursery) -> None:
         await trio.sleep(self.dice.uniform(*self.scenario.away_s))
         await self._restart(villager, nursery)
 
-    async def _restart(self, villager: Villager, nursery: trio.Nursery) -> None:
+    async def _restart(self, villager: SimulatedNode, nursery: trio.Nursery) -> None:
         if not villager.is_up:
             await villager.start(nursery)
             self._dial_known(villager, nursery)
@@ -265,11 +265,13 @@ class _SimulatedTown:
         kinds += [("spammer", False)] * self.scenario.spammers
         for number, (kind, replay) in enumerate(kinds):
             home = self.dice.choice(self.honest).home
-            flooder = Loud(self.world, f"{kind}{number}", home, self.scenario.spam_per_s, self.dice)
+            flooder = GossipFlooder(
+                self.world, f"{kind}{number}", home, self.scenario.spam_per_s, self.dice
+            )
             load_nursery.start_soon(self._run_flooder, flooder, replay)
 
     # start_soon is positional
-    async def _run_flooder(self, flooder: Loud, replay: bool) -> None:  # noqa: FBT001
+    async def _run_flooder(self, flooder: GossipFlooder, replay: bool) -> None:  # noqa: FBT001
         try:
             await flooder.run(
                 sorted(hears(flooder.home)), self._near(flooder.home, LIARS_KNOW), replay=replay
@@ -286,7 +288,7 @@ class _SimulatedTown:
             await forker.fork(nursery, self._near(forker.one.home, LIARS_KNOW))
         self.happened["forks"] += forker.has_forked
 
-    def _forked(self) -> list[Villager]:
+    def _forked(self) -> list[SimulatedNode]:
         return [forker.one for forker in self.forkers if forker.has_forked]
 
     # --- Convergence and results -----------------------------------------------------------------
@@ -297,7 +299,7 @@ class _SimulatedTown:
         with trio.move_on_after(self.scenario.settle_s):
             while True:
                 if not self.deliveries.missing(self.honest):
-                    verdict = judged(self.honest, self._reach, self.own, self._forked())
+                    verdict = check_properties(self.honest, self._reach, self.own, self._forked())
                     if verdict.holds:
                         return trio.current_time() - began_s
                 await trio.sleep(_POLL_INTERVAL_S)
@@ -356,7 +358,11 @@ class _SimulatedTown:
         )
 
     def _node_figures(
-        self, villager: Villager, sent: dict[str, int], messages: dict[str, int], virtual_s: float
+        self,
+        villager: SimulatedNode,
+        sent: dict[str, int],
+        messages: dict[str, int],
+        virtual_s: float,
     ) -> NodeFigures:
         delays = sorted(self.deliveries.late_s[villager.name])
         return NodeFigures(

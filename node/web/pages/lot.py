@@ -17,12 +17,12 @@ from passby.node.web import formatting
 from passby.node.web.http_base import SHOWN_ENDED, SHOWN_NEW
 from passby.node.web.lot_timeline import tally_of
 from passby.node.web.lot_view import (
-    ThingView,
+    ListingCard,
     bars_of,
     facts_of,
     how_much,
-    judged,
     left_of,
+    reputation_summary,
     thing_view,
     total_at,
     trust_of,
@@ -33,7 +33,7 @@ from passby.node.web.pages import own_lot
 from passby.node.web.request_context import Path, RequestContext
 from passby.node.web.stale_pages import lot_in, shown_lot
 from passby.node.web.trade_view import trade_view
-from passby.node.web.witness_indicator import WitnessIndicator, lamp_for
+from passby.node.web.witness_indicator import WitnessIndicator, witness_indicator
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -72,7 +72,7 @@ async def _fraud_warning(visit: RequestContext) -> WitnessIndicator | None:
     if not reputation["frozen"]:
         return None
     name = reputation["name"] or _("a neighbour")
-    return await lamp_for(visit, entry["id"], entry["author"], name)
+    return await witness_indicator(visit, entry["id"], entry["author"], name)
 
 
 async def ask(visit: RequestContext) -> Response:
@@ -96,12 +96,12 @@ async def ask(visit: RequestContext) -> Response:
             **seen,
         }
         await visit.do(visit.node.talking.bid, **bid)
-        return visit.go(f"/thing/{lot['id']}?said=price")
+        return visit.redirect(f"/thing/{lot['id']}?said=price")
     body: dict[str, Any] = {"lot": lot["id"], "amount": amount, "text": text, **seen}
     if when := visit.form.get("when", "").strip():
         body["handover_until_ms"] = _parse_deadline(visit, when)
     trade = await visit.do(visit.node.trading.begin, **body)
-    return visit.go(f"/trade/{trade['id']}")
+    return visit.redirect(f"/trade/{trade['id']}")
 
 
 async def question(visit: RequestContext) -> Response:
@@ -109,14 +109,14 @@ async def question(visit: RequestContext) -> Response:
     lot = visit.node.lots.lot(visit.part("id"))
     body = {"lot": lot["id"], "text": visit.form.get("question", "")}
     thread = await visit.do(visit.node.threads.ask, **body)
-    return visit.go(f"/messages/{thread['id']}")
+    return visit.redirect(f"/messages/{thread['id']}")
 
 
 async def take(visit: RequestContext) -> Response:
     """Propose a trade at the price that the seller has quoted."""
     body = {"quote": visit.form.get("quote", "")}
     trade = await visit.do(visit.node.trading.begin, **body)
-    return visit.go(f"/trade/{trade['id']}")
+    return visit.redirect(f"/trade/{trade['id']}")
 
 
 def _validated_amount(visit: RequestContext, lot: dict[str, Any]) -> int:
@@ -147,7 +147,7 @@ def _parse_deadline(visit: RequestContext, typed: str) -> int:
     return parse_until(typed, visit.now_ms, visit.zone)
 
 
-async def _same_cell_listings(visit: RequestContext, lot: dict[str, Any]) -> list[ThingView]:
+async def _same_cell_listings(visit: RequestContext, lot: dict[str, Any]) -> list[ListingCard]:
     """Return a few other offers in the same cell, which a buyer could collect on one trip."""
     book = await visit.node.lots.book(own=False, cell=lot["cell"], limit=SHOWN_NEW + 1)
     others = [other for other in book["lots"] if other["id"] != lot["id"]]
@@ -174,7 +174,9 @@ async def _render_listing(visit: RequestContext, lot: dict[str, Any]) -> Respons
         thing=view,
         text=lot["text"],
         owner=owner,
-        lamp=await lamp_for(visit, lot["entry"], lot["author"], owner) if is_buying else None,
+        lamp=await witness_indicator(visit, lot["entry"], lot["author"], owner)
+        if is_buying
+        else None,
         owner_key=lot["author"],
         pays=formatting.money(lot["total_minor"], lot["currency"])
         if view.is_wanted and 0 < minor < ANY_PRICE_MINOR
@@ -189,7 +191,7 @@ async def _render_listing(visit: RequestContext, lot: dict[str, Any]) -> Respons
         until=formatting.until(lot["until_ms"], visit.now_ms, visit.zone),
         where=where_of(lot),
         houses=trust_of(reputation, identity["author"]),
-        judged=judged(reputation),
+        judged=reputation_summary(reputation),
         quotes=[
             own_lot.named_price(quote, quote["unit"])
             for quote in quotes

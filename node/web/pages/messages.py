@@ -22,7 +22,7 @@ _TRADE_PAGE_KINDS: Final = frozenset({"place", "payment"})
 """Message kinds that the trade page shows instead of the chat: pickup address and bank details."""
 
 
-class Said(NamedTuple):
+class ChatLine(NamedTuple):
     """One message of a conversation, prepared for display.
 
     Attributes:
@@ -42,7 +42,7 @@ class Said(NamedTuple):
     lost: str = ""
 
 
-async def talk_of(visit: RequestContext, found: dict[str, Any]) -> list[Said]:
+async def talk_of(visit: RequestContext, found: dict[str, Any]) -> list[ChatLine]:
     """Return the display lines of a conversation, oldest first, given its API JSON as `found`."""
     shown_messages = [
         message for message in found["messages"] if message["kind"] not in _TRADE_PAGE_KINDS
@@ -54,7 +54,7 @@ async def talk_of(visit: RequestContext, found: dict[str, Any]) -> list[Said]:
     open_quote_ids = {quote["id"] for quote in quotes}
     other, name = found["other_name"] or _("a neighbour"), found["name"] or _("Something")
     return [
-        Said(
+        ChatLine(
             text,
             mine=message["state"] != "in",
             waits=message["state"] in {"waiting", "held"},
@@ -114,7 +114,7 @@ async def messages(visit: RequestContext) -> Response:
 
 async def thread(visit: RequestContext) -> Response:
     """Render one conversation and mark it as read."""
-    conversation = await visit.ask(visit.node.threads.read, visit.part("id"))
+    conversation = await visit.call(visit.node.threads.read, visit.part("id"))
     return await _render_inbox(visit, conversation)
 
 
@@ -122,7 +122,7 @@ async def answer(visit: RequestContext) -> Response:
     """Send a chat message and redirect to its conversation."""
     text = visit.form.get("text", "")
     await visit.do(visit.node.threads.say, visit.part("id"), text=text)
-    return visit.go(f"/messages/{visit.part('id')}#say")
+    return visit.redirect(f"/messages/{visit.part('id')}#say")
 
 
 async def _render_inbox(visit: RequestContext, opened: dict[str, Any] | None) -> Response:

@@ -12,9 +12,9 @@ from starlette.responses import Response
 from passby.geo.lexicon.name_index import KIND
 from passby.node.home.named_places import LANDMARK_NAME_MAX
 from passby.node.market.name_classifier import listed_names
-from passby.node.web.form_preview import Understood, understood
+from passby.node.web.form_preview import FormPreview, preview_form
 from passby.node.web.http_base import SHOWN_NEAR
-from passby.node.web.lot_view import ThingView, with_stars
+from passby.node.web.lot_view import ListingCard, with_stars
 from passby.node.web.map import every_patch, map_view
 from passby.node.web.request_context import Path, RequestContext
 from passby.protocol.i18n import gettext as _
@@ -32,7 +32,7 @@ SIFTED_NEAR: Final = 600
 
 async def look(visit: RequestContext) -> Response:
     """Render the request form with a preview of its parsed contents and matching offers."""
-    preview = await understood(visit, visit.typed, "request")
+    preview = await preview_form(visit, visit.typed, "request")
     if visit.query.get("live"):
         preview = preview._replace(faults={})  # show no errors while the user is typing
     return await _render_request_form(visit, visit.typed, preview)
@@ -41,7 +41,7 @@ async def look(visit: RequestContext) -> Response:
 async def look_for(visit: RequestContext) -> Response:
     """Handle the request form: publish a request, or create a private saved search."""
     fields = visit.form
-    preview = await understood(visit, fields, "request")
+    preview = await preview_form(visit, fields, "request")
     lot = preview.lot
     if lot is None and not preview.faults and not preview.readings:
         error = {"message": _("What is it? One word is enough."), "hint": ""}
@@ -50,14 +50,14 @@ async def look_for(visit: RequestContext) -> Response:
         return await _render_request_form(visit, fields, preview, status=422)
     if fields.get("who") == "me":
         (next_path,) = await visit.collect_slot("look_alone", lot=lot)
-        return visit.go(next_path)
-    return visit.go(f"/thing/{await visit.put_up(lot)}?done=asked")
+        return visit.redirect(next_path)
+    return visit.redirect(f"/thing/{await visit.put_up(lot)}?done=asked")
 
 
 async def _render_request_form(
     visit: RequestContext,
     fields: Mapping[str, str],
-    preview: Understood,
+    preview: FormPreview,
     status: int = 200,
 ) -> Response:
     peers = visit.node.peering.peers()["peers"]
@@ -72,7 +72,7 @@ async def _render_request_form(
     )
 
 
-async def _matching_offers(visit: RequestContext, preview: Understood) -> list[ThingView]:
+async def _matching_offers(visit: RequestContext, preview: FormPreview) -> list[ListingCard]:
     """Return a few of the neighbours' offers that match the request being drafted."""
     if preview.lot is None:
         return []
@@ -174,14 +174,14 @@ async def places(visit: RequestContext) -> Response:
 async def add_place(visit: RequestContext) -> Response:
     """Save a named place from the submitted form."""
     name, place = (visit.form.get(key, "") for key in ("name", "cell"))
-    await visit.ask(visit.node.places.add, name=name, place=place)
-    return visit.go("/places")
+    await visit.call(visit.node.places.add, name=name, place=place)
+    return visit.redirect("/places")
 
 
 async def forget_place(visit: RequestContext) -> Response:
     """Delete the named place given in the submitted form."""
-    await visit.ask(visit.node.places.remove, name=visit.form.get("name", ""))
-    return visit.go("/places")
+    await visit.call(visit.node.places.remove, name=visit.form.get("name", ""))
+    return visit.redirect("/places")
 
 
 PATHS: Final[list[Path]] = [

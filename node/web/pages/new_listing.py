@@ -11,7 +11,7 @@ from passby.geo.lexicon.classify import called, listed_categories
 from passby.node.market.name_classifier import OTHER
 from passby.node.parsing.gtin import product_gtin
 from passby.node.web import formatting
-from passby.node.web.form_preview import Understood, understood
+from passby.node.web.form_preview import FormPreview, preview_form
 from passby.node.web.http_base import SHOWN_NEAR
 from passby.node.web.pages import own_lot
 from passby.node.web.request_context import Path, RequestContext, shown_error, with_photos
@@ -54,13 +54,13 @@ async def put_up(visit: RequestContext) -> Response:
     lot_id = await visit.put_up(lot)
     try:
         if preview.every_s:
-            await visit.ask(visit.node.lots.repeat, lot_id, every_s=preview.every_s)
+            await visit.call(visit.node.lots.repeat, lot_id, every_s=preview.every_s)
         if request := fields.get("answers"):
             await _quote_to_requester(visit, request, lot_id)
     except LocalError as error:  # the offer is already published, so the form must not resubmit it
         visit.refused = error
         return await own_lot.shown(visit, visit.node.lots.lot(lot_id))
-    return visit.go(f"/thing/{lot_id}?done=up")
+    return visit.redirect(f"/thing/{lot_id}?done=up")
 
 
 async def _drop_suggested_price(
@@ -70,7 +70,7 @@ async def _drop_suggested_price(
     if not fields.get("usual") or fields["usual"] != fields.get("price"):
         return fields
     cleared = {**fields, "price": "", "usual": ""}
-    draft = (await understood(visit, cleared, "offer")).lot or {}
+    draft = (await preview_form(visit, cleared, "offer")).lot or {}
     return cleared if "price" in draft or fields.get("way") == "lend" else fields
 
 
@@ -83,7 +83,7 @@ class _ChosenDeal(NamedTuple):
 
 async def _parse_form(
     visit: RequestContext, typed: Mapping[str, str]
-) -> tuple[_ChosenDeal, Understood]:
+) -> tuple[_ChosenDeal, FormPreview]:
     """Parse the offer form. Return the kind of offer (give, sell or lend) and the preview.
 
     An option that the page preselected does not count as the user's choice, because the text may
@@ -96,7 +96,7 @@ async def _parse_form(
     if chosen == "give":
         fields["price"] = _ZERO_PRICE
     lend = None if not chosen else chosen == "lend"
-    preview = await understood(visit, fields, "offer", lend=lend)
+    preview = await preview_form(visit, fields, "offer", lend=lend)
     if preview.lot is not None:
         if category := typed.get("category"):
             preview.lot["category"] = category
@@ -129,7 +129,7 @@ async def _quote_to_requester(visit: RequestContext, request: str, lot_id: str) 
     await visit.do(visit.node.talking.quote, **quote)
 
 
-async def _nearby_price_range(visit: RequestContext, preview: Understood) -> str:
+async def _nearby_price_range(visit: RequestContext, preview: FormPreview) -> str:
     """Return the per-piece price range of similar offers nearby, such as "€ 2 to € 4".
 
     Returns "" if there are no such offers, if their currencies differ, or if the draft is not
@@ -150,7 +150,7 @@ async def _nearby_price_range(visit: RequestContext, preview: Understood) -> str
     return lowest if lowest == highest else _("{least} to {most}", least=lowest, most=highest)
 
 
-def _category_options(visit: RequestContext, preview: Understood) -> dict[str, str]:
+def _category_options(visit: RequestContext, preview: FormPreview) -> dict[str, str]:
     """Return the category options by value. The first, "", is the one inferred from the name."""
     language = current_language().partition("-")[0]
     names = {
@@ -169,7 +169,7 @@ async def _render_form(
     visit: RequestContext,
     fields: Mapping[str, str],
     deal: _ChosenDeal,
-    preview: Understood,
+    preview: FormPreview,
     status: int = 200,
 ) -> Response:
     return await visit.page(

@@ -55,9 +55,9 @@ async def seal(visit: RequestContext) -> Response:
     """Publish a device revocation. For another device, also take over its listings and trades."""
     revocation = shown_seal(visit.form.get("seal", ""))
     device = revocation.device.hex()
-    await visit.ask(visit.node.entries.state, statement=revocation.raw.hex())
+    await visit.call(visit.node.entries.state, statement=revocation.raw.hex())
     if device != visit.node.health.identity()["author"]:
-        await visit.ask(visit.node.losses.take_over, device)
+        await visit.call(visit.node.losses.take_over, device)
     return JSONResponse({})
 
 
@@ -128,7 +128,7 @@ async def change(visit: RequestContext) -> Response:
     for key, value in submitted.items():
         try:
             if value != current[key]:
-                await visit.ask(visit.node.own_home.change, key=key, value=value)
+                await visit.call(visit.node.own_home.change, key=key, value=value)
         except LocalError as error:
             if error.exit_code != Exit.USAGE:  # a disk error, or an invalid config file
                 raise
@@ -139,7 +139,7 @@ async def change(visit: RequestContext) -> Response:
     is_renamed = (
         section == "you" and visit.node.settings.name != visit.node.health.identity()["name"]
     )
-    return await _restart_node(visit, path) if new_cell or is_renamed else visit.go(path)
+    return await _restart_node(visit, path) if new_cell or is_renamed else visit.redirect(path)
 
 
 def _invalid_setting_message(key: str, typed: str) -> str:
@@ -163,18 +163,18 @@ async def step(visit: RequestContext) -> Response:
         case "again":
             return await _restart_node(visit, "/node")
         case "clock":
-            await visit.ask(visit.node.health.accept_clock)
+            await visit.call(visit.node.health.accept_clock)
         case "phones" if not visit.is_hosted:
             is_on = visit.form.get("on") == "yes"
             value = _PHONES_AT if is_on else "off"
-            await visit.ask(visit.node.own_home.change, key="page_home", value=value)
+            await visit.call(visit.node.own_home.change, key="page_home", value=value)
             if is_on:
-                return visit.go("/node/phone")
+                return visit.redirect("/node/phone")
         case "take-back":
-            await visit.ask(visit.node.own_home.take_back, visit.form.get("pass", ""))
+            await visit.call(visit.node.own_home.take_back, visit.form.get("pass", ""))
         case _:
             raise UsageError(_("There is no such page here."))
-    return visit.go("/node")
+    return visit.redirect("/node")
 
 
 async def phone(visit: RequestContext) -> Response:
@@ -188,7 +188,7 @@ async def let_in(visit: RequestContext) -> Response:
     scope = requested_scope if requested_scope in {"look", "whole"} else "door"
     name = visit.form.get("name", "").strip() or _("Phone")
     if visit.host_origin is None:
-        sign_in = await visit.ask(visit.node.own_home.give, scope=scope, name=name[:80])
+        sign_in = await visit.call(visit.node.own_home.give, scope=scope, name=name[:80])
         return await _render_phone_page(visit, sign_in["link"])
     # A guest's additional browsers always get full access.
     key = visit.node.passes.link(name=name[:80], by_host=True).rpartition("/")[2]
@@ -223,19 +223,19 @@ async def root_words(visit: RequestContext) -> Response:
         # A guest's phrase is stored in their browser, and any two words will do.
         return await visit.page("guest_words", asked=sorted(sample(range(1, WORDS + 1), 2)))
     if not visit.node.own_home.words()["kept"]:
-        return visit.go("/node")
+        return visit.redirect("/node")
     return await _render_recovery_phrase(visit, is_on_paper="written" in visit.query)
 
 
 async def on_paper(visit: RequestContext) -> Response:
     """Delete the stored recovery phrase if the user has typed the two check words correctly."""
     typed = [visit.form.get(name, "") for name in ("word-1", "word-2")]
-    await visit.ask(visit.node.own_home.show_words, written=typed)
-    return visit.go("/node")
+    await visit.call(visit.node.own_home.show_words, written=typed)
+    return visit.redirect("/node")
 
 
 async def _render_recovery_phrase(visit: RequestContext, *, is_on_paper: bool) -> Response:
-    phrase = [] if is_on_paper else (await visit.ask(visit.node.own_home.show_words))["words"]
+    phrase = [] if is_on_paper else (await visit.call(visit.node.own_home.show_words))["words"]
     response = await visit.page(
         "words",
         words=phrase,
@@ -249,7 +249,7 @@ async def _render_recovery_phrase(visit: RequestContext, *, is_on_paper: bool) -
 async def _restart_node(visit: RequestContext, path: str) -> Response:
     """Restart the node, and return a page that polls `path` until the node is back."""
     response = await visit.page("moving_in", path=path, note="")
-    await visit.ask(visit.node.start_again)
+    await visit.call(visit.node.start_again)
     return response
 
 
@@ -290,7 +290,7 @@ PATHS: Final[list[Path]] = [
 # The findings of `passby doctor` in non-technical language, most severe first, each with its fix.
 
 
-class Mend(NamedTuple):
+class FixButton(NamedTuple):
     """A button that fixes a problem: its icon, its label, and the path it opens or posts to."""
 
     icon: str
@@ -299,7 +299,7 @@ class Mend(NamedTuple):
     is_form: bool = False
 
 
-class Worry(NamedTuple):
+class HealthProblem(NamedTuple):
     """A failed health check, described for the user.
 
     Attributes:
@@ -314,23 +314,23 @@ class Worry(NamedTuple):
     heading: str
     means: str
     detail: str
-    mend: Mend | None = None
+    mend: FixButton | None = None
 
 
-def _restart_button() -> Mend:
-    return Mend("rotate-cw", _("Start it again"), "/node/again", is_form=True)
+def _restart_button() -> FixButton:
+    return FixButton("rotate-cw", _("Start it again"), "/node/again", is_form=True)
 
 
 _TABLES: Final = tables(__file__)
 _ICONS: Final = lines_of(_TABLES["icons"])
 _PROBLEM_TEXTS: Final = lines_of(_TABLES["faults"])
-_FIX_BUTTONS: Final[Mapping[str, Callable[[], Mend]]] = {
+_FIX_BUTTONS: Final[Mapping[str, Callable[[], FixButton]]] = {
     "own chain": _restart_button,
     "ledger": _restart_button,
-    "clock": lambda: Mend("check", _("The clock is right"), "/node/clock", is_form=True),
-    "backup": lambda: Mend("save", _("Save a copy now"), "/node/copy"),
-    "peers": lambda: Mend("user-plus", _("Bring a neighbour in"), "/invite"),
-    "files": lambda: Mend("eye", _("See what helps"), "/repairs"),
+    "clock": lambda: FixButton("check", _("The clock is right"), "/node/clock", is_form=True),
+    "backup": lambda: FixButton("save", _("Save a copy now"), "/node/copy"),
+    "peers": lambda: FixButton("user-plus", _("Bring a neighbour in"), "/invite"),
+    "files": lambda: FixButton("eye", _("See what helps"), "/repairs"),
 }
 
 _BACKUP_STALE_MS: Final = 21 * 24 * 3600 * 1000
@@ -341,7 +341,9 @@ A three-week-old backup may lack a trade or two, but still has the user's neighb
 _PASSED_LABELS: Final = lines_of(_TABLES["well"])
 
 
-def findings(checks: list[dict[str, Any]], status: dict[str, Any], now_ms: int) -> list[Worry]:
+def findings(
+    checks: list[dict[str, Any]], status: dict[str, Any], now_ms: int
+) -> list[HealthProblem]:
     """Return the problems in the `/v1/doctor` checks, and any stale backup, most severe first.
 
     Failed checks that have no description in `_PROBLEM_TEXTS` are omitted.
@@ -352,11 +354,11 @@ def findings(checks: list[dict[str, Any]], status: dict[str, Any], now_ms: int) 
     return [_describe_problem(name, failed[name]) for name in _PROBLEM_TEXTS if name in failed]
 
 
-def _describe_problem(name: str, check: dict[str, Any]) -> Worry:
+def _describe_problem(name: str, check: dict[str, Any]) -> HealthProblem:
     heading, consequence = _PROBLEM_TEXTS[name].split(" | ")
     detail = " · ".join(part for part in (check["detail"], check["mend"]) if part)
     fix = _FIX_BUTTONS[name]() if name in _FIX_BUTTONS else None
-    return Worry(_ICONS[name], _(heading), _(consequence), detail, fix)
+    return HealthProblem(_ICONS[name], _(heading), _(consequence), detail, fix)
 
 
 def last_copy(status: dict[str, Any]) -> int:
@@ -366,7 +368,7 @@ def last_copy(status: dict[str, Any]) -> int:
     return max([backup["copied_ms"] or 0, *created_ms])
 
 
-def all_well(checks: list[dict[str, Any]], found: list[Worry]) -> list[str]:
+def all_well(checks: list[dict[str, Any]], found: list[HealthProblem]) -> list[str]:
     """Return the labels of the health checks that passed and are not among the problems `found`."""
     headings = {problem.heading for problem in found}
     failed = {

@@ -78,7 +78,7 @@ async def again(visit: RequestContext) -> Response:
     listing = next((candidate for candidate in ended if candidate["id"] == visit.part("id")), None)
     if listing is None:
         raise UsageError(_("This is too long ago: offer it anew."))
-    return visit.go(f"/thing/{await visit.put_up(listing['lot'])}?done=up")
+    return visit.redirect(f"/thing/{await visit.put_up(listing['lot'])}?done=up")
 
 
 def _listing_row(
@@ -132,7 +132,7 @@ async def change(visit: RequestContext) -> Response:
     lot_id = visit.part("id")
     typed = visit.form.get("words", "")
     try:
-        parsed = await visit.ask(visit.node.understood.news, lot_id, words=typed)
+        parsed = await visit.call(visit.node.understood.news, lot_id, words=typed)
     except UsageError:
         if not _TITLE_PATTERN.fullmatch(name := " ".join(typed.split())):
             raise
@@ -148,8 +148,8 @@ async def change(visit: RequestContext) -> Response:
         body = {"changes": parsed["changes"]}
         await visit.do(visit.node.lots.edit, lot_id, **body)
     if parsed["every_s"]:
-        await visit.ask(visit.node.lots.repeat, lot_id, every_s=parsed["every_s"])
-    return visit.go(f"/thing/{lot_id}?done=changed")
+        await visit.call(visit.node.lots.repeat, lot_id, every_s=parsed["every_s"])
+    return visit.redirect(f"/thing/{lot_id}?done=changed")
 
 
 async def rename(visit: RequestContext) -> Response:
@@ -160,7 +160,7 @@ async def rename(visit: RequestContext) -> Response:
     submitted = {"name": name, "text": visit.form.get("text", lot["text"] or "").strip() or None}
     if changes := {key: value for key, value in submitted.items() if value != lot[key]}:
         await visit.do(visit.node.lots.edit, lot["id"], changes=changes)
-    return visit.go(f"/thing/{lot['id']}?done=changed")
+    return visit.redirect(f"/thing/{lot['id']}?done=changed")
 
 
 async def longer(visit: RequestContext) -> Response:
@@ -188,7 +188,7 @@ async def resume(visit: RequestContext) -> Response:
 async def end(visit: RequestContext) -> Response:
     """Close one of the user's listings permanently."""
     await visit.do(visit.node.lots.close, visit.part("id"))
-    return visit.go("/things?done=ended")
+    return visit.redirect("/things?done=ended")
 
 
 async def agree(visit: RequestContext) -> Response:
@@ -209,7 +209,7 @@ async def agree(visit: RequestContext) -> Response:
         "seen": [{"total_minor": bid["total_minor"], "amount": bid["amount"]}],
     }
     await visit.do(visit.node.talking.quote, **quote)
-    return visit.go(f"/thing/{lot['id']}?done=agreed")
+    return visit.redirect(f"/thing/{lot['id']}?done=agreed")
 
 
 def _requested_lot(visit: RequestContext) -> dict[str, Any]:
@@ -225,7 +225,7 @@ async def _apply_and_redirect(
     visit: RequestContext, outcome: str, method: Callable[..., Any], **body: Any
 ) -> Response:
     await visit.do(method, visit.part("id"), **body)
-    return visit.go(f"/thing/{visit.part('id')}?done={outcome}")
+    return visit.redirect(f"/thing/{visit.part('id')}?done={outcome}")
 
 
 def named_price(one: dict[str, Any], unit: str) -> dict[str, str]:

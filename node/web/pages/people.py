@@ -13,7 +13,7 @@ from passby.node.web import qr_code
 from passby.node.web.avatars import STREET_MAX
 from passby.node.web.formatting import ago, moment
 from passby.node.web.http_base import SHOWN_NEAR
-from passby.node.web.lot_view import judged, thing_view, trust_of
+from passby.node.web.lot_view import reputation_summary, thing_view, trust_of
 from passby.node.web.request_context import Path, RequestContext
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -212,8 +212,8 @@ async def seal(visit: RequestContext) -> Response:
     This lets a guest revoke a device even if their own host withholds the revocation.
     """
     revocation = shown_seal(visit.form.get("seal", ""))
-    await visit.ask(visit.node.entries.state, statement=revocation.raw.hex())
-    return visit.go(f"/person/{revocation.device.hex()}/said")
+    await visit.call(visit.node.entries.state, statement=revocation.raw.hex())
+    return visit.redirect(f"/person/{revocation.device.hex()}/said")
 
 
 async def person(visit: RequestContext) -> Response:
@@ -239,7 +239,7 @@ async def person(visit: RequestContext) -> Response:
         author=author,
         name=reputation["name"] or _("a neighbour"),
         houses=trust_of(reputation, identity["author"]),
-        judged=judged(reputation),
+        judged=reputation_summary(reputation),
         known=reputation,
         marks=[_describe_mark(mark) for mark in reputation["marks"]],
         is_me=is_me,
@@ -256,14 +256,14 @@ async def change(visit: RequestContext) -> Response:
     match step:
         case "trust" | "distrust":
             body = {"author": author, "stands": step == "trust"}
-            await visit.ask(visit.node.people.vouch, **body)
+            await visit.call(visit.node.people.vouch, **body)
         case "hide":
             await _block(visit, author)
         case "show":
-            await visit.ask(visit.node.peering.change, who=author, blocks=False)
+            await visit.call(visit.node.peering.change, who=author, blocks=False)
         case _:
             raise UsageError(_("There is no such page here."))
-    return visit.go("/people" if step in {"hide", "show"} else f"/person/{author}")
+    return visit.redirect("/people" if step in {"hide", "show"} else f"/person/{author}")
 
 
 async def _block(visit: RequestContext, author: str) -> None:
@@ -271,10 +271,10 @@ async def _block(visit: RequestContext, author: str) -> None:
     for trade in visit.node.trading.trades(state="open")["trades"]:
         if trade["taker"] == author and trade["state"] == "PROPOSED":
             with suppress(LocalError):  # already ended, or handled by another device
-                await visit.ask(visit.node.trading.step, trade["id"], "cancel")
-    result = await visit.ask(visit.node.peering.change, who=author)
+                await visit.call(visit.node.trading.step, trade["id"], "cancel")
+    result = await visit.call(visit.node.peering.change, who=author)
     for device in result["vouched"]:
-        await visit.ask(visit.node.people.vouch, author=device, stands=False)
+        await visit.call(visit.node.people.vouch, author=device, stands=False)
 
 
 def _avatar_rows(avatar_keys: list[str]) -> list[str]:
@@ -374,8 +374,8 @@ async def code(visit: RequestContext) -> Response:
 
 async def join(visit: RequestContext) -> Response:
     """Redeem the invite link in the submitted form, connecting the user to the inviter."""
-    await visit.ask(visit.node.people.join, address=Invite.link_in(visit.form.get("address", "")))
-    return visit.go("/people")
+    await visit.call(visit.node.people.join, address=Invite.link_in(visit.form.get("address", "")))
+    return visit.redirect("/people")
 
 
 async def state(visit: RequestContext) -> Response:

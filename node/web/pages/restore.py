@@ -13,11 +13,11 @@ from passby.node.clock import machine_clock
 from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.home.data_directory import Home
 from passby.node.home.restore import prepare
-from passby.node.network.known_peers import to_call
-from passby.node.web.backup_upload import UploadedBackup, opened, typed_words
+from passby.node.network.known_peers import bootstrap_addresses_for_backup
+from passby.node.web.backup_upload import UploadedBackup, open_uploaded_backup, typed_words
 from passby.node.web.http_base import RESTORE
 from passby.node.web.request_context import Path, RequestContext
-from passby.node.web.security import keep_pass
+from passby.node.web.security import set_session_cookie
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import SigningKey, root_from_words
@@ -38,7 +38,7 @@ async def ask_for_copy(visit: RequestContext) -> Response:
 async def restore(visit: RequestContext) -> Response:
     """Restore the uploaded backup, restart the node with it, and keep this browser signed in."""
     _refuse_for_guests(visit)
-    uploaded = await opened(visit.copy, visit.form, _stored_phrase(visit))
+    uploaded = await open_uploaded_backup(visit.copy, visit.form, _stored_phrase(visit))
     home, summary = Home(visit.node.home), uploaded.told(visit.now_ms)
     if is_same := _takes_over_this_device(visit, uploaded):
         summary["device"] = visit.node.health.identity()["author"]
@@ -46,7 +46,9 @@ async def restore(visit: RequestContext) -> Response:
     # next start, whatever causes that start.
     response = await visit.page("restored", back=summary, is_same=is_same)
     # Add the currently known peers, because the backup may predate all of them.
-    backup = replace(uploaded.backup, peers=(*uploaded.backup.peers, *to_call(home)))
+    backup = replace(
+        uploaded.backup, peers=(*uploaded.backup.peers, *bootstrap_addresses_for_backup(home))
+    )
     async with _RESTORE_LOCK:
         new_home = await trio.to_thread.run_sync(
             prepare, home, backup, uploaded.root, visit.now_ms, uploaded.unwritten
@@ -56,7 +58,7 @@ async def restore(visit: RequestContext) -> Response:
             name=visit.holder.name, user=visit.holder.user
         )
         is_secure = visit.request.scope["scheme"] == "https"
-        keep_pass(response, new_home.ledger_key().public, token, is_secure=is_secure)
+        set_session_cookie(response, new_home.ledger_key().public, token, is_secure=is_secure)
     return _no_store(response)
 
 
@@ -129,8 +131,8 @@ async def take_over(visit: RequestContext) -> Response:
         revocation = Revocation.issue(
             root, bytes.fromhex(remains["device"]), seq, entry, visit.now_ms
         )
-        await visit.ask(visit.node.entries.state, statement=revocation.raw.hex())
-    result = await visit.ask(visit.node.losses.take_over, remains["device"])
+        await visit.call(visit.node.entries.state, statement=revocation.raw.hex())
+    result = await visit.call(visit.node.losses.take_over, remains["device"])
     return await visit.page("taken_over", done=result)
 
 

@@ -23,7 +23,7 @@ from passby.node.web.trade_view import (
     parties_of,
     trade_view,
 )
-from passby.node.web.witness_indicator import WitnessIndicator, lamp_for
+from passby.node.web.witness_indicator import WitnessIndicator, witness_indicator
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -129,13 +129,13 @@ async def step(visit: RequestContext) -> Response:
     if api_step in {"accept", "place"}:
         await visit.tell_place()
     if api_step == "place":
-        return visit.go(f"/trade/{trade_id}")
+        return visit.redirect(f"/trade/{trade_id}")
     if api_step == "later":
         await _reschedule(visit, trade_id)
     else:
         updated = await visit.do(visit.node.trading.step, trade_id, api_step, **body)
         trade_id = updated["id"]  # accepting at a lower price creates a new trade
-    return visit.go(f"/trade/{trade_id}")
+    return visit.redirect(f"/trade/{trade_id}")
 
 
 class Transfer(NamedTuple):
@@ -244,7 +244,7 @@ async def _witness_indicator(
     ):
         return None
     name = goods["lister_name"] or _("a neighbour")
-    return await lamp_for(visit, trade_json["id"], goods["lister"], name)
+    return await witness_indicator(visit, trade_json["id"], goods["lister"], name)
 
 
 async def talk_in(visit: RequestContext, found: dict[str, Any], view: TradeView) -> dict[str, Any]:

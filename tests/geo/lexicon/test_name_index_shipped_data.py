@@ -9,7 +9,7 @@ from importlib.resources import files
 import pytest
 
 from passby.geo.lexicon.name_index import LANGUAGES, ThingLine, read_lines
-from passby.geo.lexicon.stemming import Spelt, stem, words
+from passby.geo.lexicon.stemming import StemmedNames, stem, words
 
 _FOLDER = files("passby.geo.lexicon")
 SHARED_MAX = 0.03
@@ -49,6 +49,6 @@ def test_things_that_a_table_names_are_listed(table: str) -> None:
 @pytest.mark.slow
 def test_a_whole_list_is_spelt_as_word_by_word() -> None:
     names = [way for line in _lines() for ways in line.ways for way in ways]
-    spelt = Spelt.of("\n".join(names))
+    spelt = StemmedNames.of("\n".join(names))
     assert spelt.written.split("\n") == [" ".join(words(name)) for name in names]
     assert spelt.stems.split("\n") == [" ".join(map(stem, words(name))) for name in names]

@@ -20,7 +20,7 @@ from passby.ledger.store_sqlite import SqliteReader
 from passby.node.api.routing import API_BODY_MAX
 from passby.node.events import EVENT_READERS_MAX
 from passby.node.home.backup import MAGIC
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.node.market.limits import API_LOTS_MAX
 from passby.protocol.errors import Exit, LocalError, RefusedError
 from passby.protocol.keys import SigningKey
@@ -48,11 +48,11 @@ def lot(**changes: Any) -> dict[str, Any]:
 
 
 @pytest.fixture(scope="module")
-def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Household, Household]]:
+def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[LocalNode, LocalNode]]:
     """Give Ann and Ben, who know each other."""
     folder = tmp_path_factory.mktemp("api")
     ann, ben = (
-        Household(folder / name, name, CELL, port, now_ms())
+        LocalNode(folder / name, name, CELL, port, now_ms())
         for name, port in zip(("ann", "ben"), free_ports(2), strict=True)
     )
     for each in (ann, ben):
@@ -71,16 +71,16 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Household, 
 
 
 @pytest.fixture
-def ann(pair: tuple[Household, Household]) -> Household:
+def ann(pair: tuple[LocalNode, LocalNode]) -> LocalNode:
     return pair[0]
 
 
 @pytest.fixture
-def ben(pair: tuple[Household, Household]) -> Household:
+def ben(pair: tuple[LocalNode, LocalNode]) -> LocalNode:
     return pair[1]
 
 
-def post_lot(ann: Household, **changes: Any) -> str:
+def post_lot(ann: LocalNode, **changes: Any) -> str:
     """List one lot; return its id."""
     (result,) = ann.post("/v1/lots", {"lots": [lot(**changes)]})["results"]
     found: str = result["id"]
@@ -88,7 +88,7 @@ def post_lot(ann: Household, **changes: Any) -> str:
 
 
 def raw(
-    node: Household,
+    node: LocalNode,
     method: str,
     target: str,
     body: bytes = b"",
@@ -100,7 +100,7 @@ def raw(
 
 
 def raw_bytes(
-    node: Household,
+    node: LocalNode,
     method: str,
     target: str,
     body: bytes = b"",
@@ -150,7 +150,7 @@ def is_refused(answer: tuple[int, Any], *, status: int = 400, words: str = "") -
 # --- every route -----------------------------------------------------------------------
 
 
-def test_every_route_answers(ann: Household, ben: Household) -> None:
+def test_every_route_answers(ann: LocalNode, ben: LocalNode) -> None:
     me, other = ann.get("/v1/id"), ben.get("/v1/id")
     status = ann.get("/v1/status")
     assert (status["author"], status["peer_id"]) == (me["author"], me["peer_id"])
@@ -184,7 +184,7 @@ def test_every_route_answers(ann: Household, ben: Household) -> None:
     assert ann.post("/v1/notify/test") == {"told": []}
 
 
-def test_a_node_serves_its_street_and_says_how_it_is(ann: Household, ben: Household) -> None:
+def test_a_node_serves_its_street_and_says_how_it_is(ann: LocalNode, ben: LocalNode) -> None:
     assert ann.get("/livez") == {"ok": True}
     ready = {"ok": True, "store": True, "clock": True, "neighbour": True}
     assert ann.get("/readyz") == ready
@@ -202,7 +202,7 @@ def test_a_node_serves_its_street_and_says_how_it_is(ann: Household, ben: Househ
     ben.post("/v1/mailbox/use", {"at": ""})
 
 
-def test_an_offer_is_reported_taken_down_and_shown_again(ann: Household, ben: Household) -> None:
+def test_an_offer_is_reported_taken_down_and_shown_again(ann: LocalNode, ben: LocalNode) -> None:
     lot = post_lot(ben, name="Old ladder")
     wait_for("the lot", lambda: [one for one in _book(ann) if one["id"] == lot])
     said = {"lot": lot, "why": "unsafe", "text": "A rung is broken"}
@@ -228,7 +228,7 @@ def test_an_offer_is_reported_taken_down_and_shown_again(ann: Household, ben: Ho
 
 
 def test_a_thing_s_history_is_seen_by_who_looks_at_its_offer(
-    ann: Household, ben: Household
+    ann: LocalNode, ben: LocalNode
 ) -> None:
     fluid = {"name": "Brake fluid DOT 4", "unit": "MLT", "batch": "L7"}
     new = {"product": fluid, "amount": 946, "notes": {"place": ["Garage"], "paid_minor": 1800}}
@@ -271,7 +271,7 @@ def test_a_thing_s_history_is_seen_by_who_looks_at_its_offer(
     assert [one["id"] for one in ann.get("/v1/things", gone=1)["things"]] == [whole["id"]]
 
 
-def test_things_go_from_home_to_home_in_documents(ann: Household, ben: Household) -> None:
+def test_things_go_from_home_to_home_in_documents(ann: LocalNode, ben: LocalNode) -> None:
     bike = {"name": "Cargo bicycle", "gtin": "4012345111118", "serial": "98", "grams": 25_000}
     (thing,) = ann.post("/v1/things", {"things": [{"product": bike}]})["things"]
     path = f"/v1/things/{thing['id']}"
@@ -311,7 +311,7 @@ def test_things_go_from_home_to_home_in_documents(ann: Household, ben: Household
         ann.post("/v1/things/documents", {"document": [7]})
 
 
-def test_a_maker_reaches_whoever_has_its_things(ann: Household, ben: Household) -> None:
+def test_a_maker_reaches_whoever_has_its_things(ann: LocalNode, ben: LocalNode) -> None:
     product = {"name": "Brake fluid", "gtin": "4012345678901", "batch": "L7"}
     mint = ann.post("/v1/mints", {"product": product, "first": "A0001", "last": "A0300"})
     assert [one["id"] for one in ann.get("/v1/mints")["mints"]] == [mint["id"]]
@@ -347,15 +347,15 @@ def test_a_maker_reaches_whoever_has_its_things(ann: Household, ben: Household) 
     assert ben.get("/v1/muted-makers")["makers"] == [{"maker": _author(ann), "maker_name": "ann"}]
 
 
-def _author(home: Household) -> str:
+def _author(home: LocalNode) -> str:
     return str(home.get("/v1/id")["author"])
 
 
-def _of_kind(home: Household, kind: str) -> list[dict[str, Any]]:
+def _of_kind(home: LocalNode, kind: str) -> list[dict[str, Any]]:
     return [one for one in home.get("/v1/news")["notices"] if one["kind"] == kind]
 
 
-def test_an_export_of_another_program_is_looked_at_and_then_kept(ann: Household) -> None:
+def test_an_export_of_another_program_is_looked_at_and_then_kept(ann: LocalNode) -> None:
     rows = ["HB.name,HB.location,HB.quantity,HB.import_ref", "Saw,Garage / Shelf,2,a", "Vase,,1,b"]
     export = "\n".join([*rows, ",Hall,1,c", "Rope,,0,d"]).encode()
     path = "/v1/things/import?name=homebox.csv&dates=day&currency=chf"
@@ -373,7 +373,7 @@ def test_an_export_of_another_program_is_looked_at_and_then_kept(ann: Household)
     is_refused(raw(ann, "POST", f"{path}&dates=year", export), words="the day or the month")
 
 
-def test_settings_passes_and_a_copy(ann: Household) -> None:
+def test_settings_passes_and_a_copy(ann: LocalNode) -> None:
     settings = {one["key"]: one["value"] for one in ann.get("/v1/settings")["settings"]}
     assert (settings["name"], settings["page_home"]) == ("ann", "off")
     assert ann.post("/v1/settings", {"key": "place", "value": " the blue door "})["value"] == (
@@ -398,7 +398,7 @@ def test_settings_passes_and_a_copy(ann: Household) -> None:
     assert ann.get("/v1/status")["backup"]["copied_ms"]
 
 
-def test_a_question_by_the_api_is_news_until_it_is_read(ann: Household, ben: Household) -> None:
+def test_a_question_by_the_api_is_news_until_it_is_read(ann: LocalNode, ben: LocalNode) -> None:
     lot = post_lot(ann, name="Step ladder")
     wait_for("the lot", lambda: [one for one in _book(ben) if one["id"] == lot])
     asked = ben.post("/v1/questions", {"lot": lot, "text": "How wide is it?"})
@@ -416,7 +416,7 @@ def test_a_question_by_the_api_is_news_until_it_is_read(ann: Household, ben: Hou
     assert ann.get("/v1/news")["new"] == 0
 
 
-def test_a_request_whose_answer_got_lost_is_done_once(ann: Household) -> None:
+def test_a_request_whose_answer_got_lost_is_done_once(ann: LocalNode) -> None:
     body = json.dumps({"lots": [lot(name="Only once")]}).encode()
     key = (("Idempotency-Key", "a" * 32),)
     # The first breaks off in the middle, and nobody waits for the answer to the second.
@@ -434,7 +434,7 @@ def test_a_request_whose_answer_got_lost_is_done_once(ann: Household) -> None:
     is_refused(raw(ann, "POST", "/v1/lots", body, headers=other), words="64 characters")
 
 
-def test_the_24_words_are_answered_to_nobody_once_they_are_put_away(ann: Household) -> None:
+def test_the_24_words_are_answered_to_nobody_once_they_are_put_away(ann: LocalNode) -> None:
     kept = ann.home.unwritten_path
     kept.touch(0o600)
     kept.write_text("abandon " * 23 + "art")
@@ -445,7 +445,7 @@ def test_the_24_words_are_answered_to_nobody_once_they_are_put_away(ann: Househo
     is_refused(after, status=409, words="not here any more")
 
 
-def test_a_copy_of_everything_names_no_topic_at_which_others_could_listen(ann: Household) -> None:
+def test_a_copy_of_everything_names_no_topic_at_which_others_could_listen(ann: LocalNode) -> None:
     for value in ("https://ntfy.example/ann-7f3a", "none"):
         ann.post("/v1/settings", {"key": "ntfy", "value": value})
         told = "".join(map(str, ann.client.lines("/v1/everything")))
@@ -453,7 +453,7 @@ def test_a_copy_of_everything_names_no_topic_at_which_others_could_listen(ann: H
         assert ("since it is secret" in told) == (value != "none")
 
 
-def test_only_its_owner_can_read_a_database_of_the_home(ann: Household) -> None:
+def test_only_its_owner_can_read_a_database_of_the_home(ann: LocalNode) -> None:
     ann.post("/v1/things", {"things": [{"product": {"name": "Diary"}, "amount": 1}]})
     modes = {path.name: path.stat().st_mode & 0o777 for path in ann.home.path.glob("*.db*")}
     assert {"passby.db", "things.db"} <= modes.keys()
@@ -461,7 +461,7 @@ def test_only_its_owner_can_read_a_database_of_the_home(ann: Household) -> None:
 
 
 def test_what_can_be_done_again_without_harm_is_not_held_for_done_after_a_crash(
-    ann: Household,
+    ann: LocalNode,
 ) -> None:
     plain = {"lots": [lot(name="Bolts")]}
     rows = {"source": "bolts.csv", "keys": ["bolts"], "lots": [lot(name="Bolts, long")]}
@@ -472,7 +472,7 @@ def test_what_can_be_done_again_without_harm_is_not_held_for_done_after_a_crash(
         assert [reader.has_called(key * 32) for key in "cd"] == [True, False]
 
 
-def test_an_import_by_the_api_is_taken_back(ann: Household) -> None:
+def test_an_import_by_the_api_is_taken_back(ann: LocalNode) -> None:
     rows = {"source": "shop.csv", "keys": ["nails"]}
     assert ann.post("/v1/imports", rows) == {
         "rows": 1,
@@ -489,16 +489,16 @@ def test_an_import_by_the_api_is_taken_back(ann: Household) -> None:
     assert listed["id"] not in [one["id"] for one in ann.get("/v1/book", own=1)["lots"]]
 
 
-def _threads(home: Household, thing: str) -> list[Any]:
+def _threads(home: LocalNode, thing: str) -> list[Any]:
     return [one for one in home.get("/v1/threads")["threads"] if one["name"] == thing]
 
 
-def _book(node: Household) -> list[Any]:
+def _book(node: LocalNode) -> list[Any]:
     found: list[Any] = node.get("/v1/book")["lots"]
     return found
 
 
-def test_a_trade_by_the_api_from_offer_to_receipt(ann: Household, ben: Household) -> None:
+def test_a_trade_by_the_api_from_offer_to_receipt(ann: LocalNode, ben: LocalNode) -> None:
     offer = post_lot(ann, best_before_ms=now_ms() + 35 * DAY_MS)
     request = post_lot(ben, side="request", amount=473)
     matches = wait_for(
@@ -534,12 +534,12 @@ def test_a_trade_by_the_api_from_offer_to_receipt(ann: Household, ben: Household
     assert [each["remaining"] for each in left] == [473]
 
 
-def _matches(node: Household, lot_id: str) -> list[Any]:
+def _matches(node: LocalNode, lot_id: str) -> list[Any]:
     found: list[Any] = node.get("/v1/matches", lot=lot_id)["matches"]
     return found
 
 
-def _state(node: Household, path: str) -> str | None:
+def _state(node: LocalNode, path: str) -> str | None:
     try:
         state: str = node.get(path)["state"]
     except RefusedError:
@@ -551,7 +551,7 @@ def _state(node: Household, path: str) -> str | None:
     return state
 
 
-def test_the_book_can_be_searched(ann: Household) -> None:
+def test_the_book_can_be_searched(ann: LocalNode) -> None:
     mine = post_lot(ann, name="Blue Bottle", category="household", gtin="4006381333931")
 
     def found(**query: Any) -> list[str]:
@@ -568,7 +568,7 @@ def test_the_book_can_be_searched(ann: Household) -> None:
     assert len(found(limit=1)) == 1
 
 
-def test_events_tell_of_a_new_lot_and_too_many_listeners_are_told_so(ann: Household) -> None:
+def test_events_tell_of_a_new_lot_and_too_many_listeners_are_told_so(ann: LocalNode) -> None:
     links = []
     try:
         for _ in range(EVENT_READERS_MAX + 2):
@@ -647,7 +647,7 @@ BAD_LOTS: dict[str, tuple[dict[str, Any], str]] = {
 }
 
 
-def test_each_bad_lot_has_its_own_clear_error_and_the_good_ones_go_in(ann: Household) -> None:
+def test_each_bad_lot_has_its_own_clear_error_and_the_good_ones_go_in(ann: LocalNode) -> None:
     before = ann.get("/v1/status")["head"]["seq"]
     lots = [lot(**changes) for changes, _ in BAD_LOTS.values()]
     results = ann.post("/v1/lots", {"lots": [lot(), *lots, lot()]})["results"]
@@ -658,7 +658,7 @@ def test_each_bad_lot_has_its_own_clear_error_and_the_good_ones_go_in(ann: House
     assert ann.get("/v1/status")["head"]["seq"] == before + 2
 
 
-def test_text_is_put_into_one_form_and_half_a_surrogate_is_none(ann: Household) -> None:
+def test_text_is_put_into_one_form_and_half_a_surrogate_is_none(ann: LocalNode) -> None:
     name = "Cafe\u0301"
     post_lot(ann, name=name)
     names = [each["name"] for each in ann.get("/v1/book", text="Caf\u00e9")["lots"]]
@@ -692,12 +692,12 @@ POSTS = (
 
 
 @pytest.mark.parametrize("body", BAD_BODIES.values(), ids=BAD_BODIES.keys())
-def test_a_body_that_cannot_be_read_is_refused_on_every_route(ann: Household, body: bytes) -> None:
+def test_a_body_that_cannot_be_read_is_refused_on_every_route(ann: LocalNode, body: bytes) -> None:
     for target in POSTS:
         is_refused(raw(ann, "POST", target, body), words="cannot be read")
 
 
-def test_a_request_too_large_is_refused(ann: Household) -> None:
+def test_a_request_too_large_is_refused(ann: LocalNode) -> None:
     is_refused(raw(ann, "POST", "/v1/lots", b" " * (API_BODY_MAX + 1)), words="may have")
     with pytest.raises(LocalError, match=f"At most {API_LOTS_MAX} lots"):
         ann.post("/v1/lots", {"lots": [{}] * (API_LOTS_MAX + 1)})
@@ -727,13 +727,13 @@ BAD_TARGETS = (
 
 @pytest.mark.parametrize(("method", "target", "status"), BAD_TARGETS)
 def test_what_does_not_exist_is_said_to_be_so(
-    ann: Household, method: str, target: str, status: int
+    ann: LocalNode, method: str, target: str, status: int
 ) -> None:
     is_refused(raw(ann, method, target, b"{}" if method == "POST" else b""), status=status)
 
 
 @pytest.mark.parametrize("name", ["x", "ab", "0" * 64, "%00"])
-def test_an_id_that_nothing_has_is_no_error_of_ours(ann: Household, name: str) -> None:
+def test_an_id_that_nothing_has_is_no_error_of_ours(ann: LocalNode, name: str) -> None:
     asked = [one.split()[1] for one in ROUTES if one.startswith("GET") and "{" in one]
     assert len(asked) > 10
     for path in asked:
@@ -741,7 +741,7 @@ def test_an_id_that_nothing_has_is_no_error_of_ours(ann: Household, name: str) -
         assert status in {200, 400, 404, 409}, (path, answer)
 
 
-def test_odd_numbers_in_a_search_are_no_trouble(ann: Household) -> None:
+def test_odd_numbers_in_a_search_are_no_trouble(ann: LocalNode) -> None:
     for query in (
         "radius_m=9999999999999999",
         "radius_m=0",
@@ -779,7 +779,7 @@ BAD_PROPOSALS: dict[str, tuple[dict[str, Any], str]] = {
 
 @pytest.mark.parametrize("name", BAD_PROPOSALS)
 def test_a_bad_propose_is_refused_and_nothing_is_signed(
-    ann: Household, ben: Household, name: str
+    ann: LocalNode, ben: LocalNode, name: str
 ) -> None:
     offers = [each for each in ben.get("/v1/book", own="0")["lots"] if each["remaining"] == 946]
     found = offers[0]["id"] if offers else post_lot(ann)
@@ -793,7 +793,7 @@ def test_a_bad_propose_is_refused_and_nothing_is_signed(
     assert ben.get("/v1/status")["head"] == before
 
 
-def test_ids_can_be_shortened_until_they_are_ambiguous(ann: Household) -> None:
+def test_ids_can_be_shortened_until_they_are_ambiguous(ann: LocalNode) -> None:
     for _ in range(3):
         ann.post("/v1/lots", {"lots": [lot(name="a lot of lots")] * API_LOTS_MAX})
     entries = [json.loads(line)["record"] for line in ann.client.lines("/v1/ledger/export")]
@@ -811,7 +811,7 @@ def test_ids_can_be_shortened_until_they_are_ambiguous(ann: Household) -> None:
         ann.post(f"/v1/trades/{shared}/accept")
 
 
-def test_a_step_out_of_turn_names_whose_turn_it_is(ann: Household, ben: Household) -> None:
+def test_a_step_out_of_turn_names_whose_turn_it_is(ann: LocalNode, ben: LocalNode) -> None:
     offer = post_lot(ann)
     wait_for("the lot", lambda: ben.get("/v1/book", text="Brake", limit=1000)["lots"])
     trade = wait_for("the propose", lambda: _proposed(ben, offer))
@@ -844,20 +844,20 @@ def test_a_step_out_of_turn_names_whose_turn_it_is(ann: Household, ben: Househol
         ann.post(f"{path}/paid", {"amount_minor": -1})
 
 
-def ben_code(ben: Household, path: str) -> str:
+def ben_code(ben: LocalNode, path: str) -> str:
     wait_for("ben's view", lambda: _state(ben, path) == "CONFIRMED")
     code: str = ben.get(path)["code"]
     return code
 
 
-def _proposed(ben: Household, offer: str) -> Any:
+def _proposed(ben: LocalNode, offer: str) -> Any:
     try:
         return ben.post("/v1/trades", {"lot": offer})
     except LocalError:
         return None
 
 
-def test_garbage_instead_of_http_ends_nothing(ann: Household) -> None:
+def test_garbage_instead_of_http_ends_nothing(ann: LocalNode) -> None:
     for data in (
         b"\x00\xff" * 1000,
         b"GET / HTTP/9.9\r\n\r\n",
@@ -874,7 +874,7 @@ def test_garbage_instead_of_http_ends_nothing(ann: Household) -> None:
 
 @pytest.mark.parametrize("path", ["ledger/export", "everything", "status"])
 @pytest.mark.parametrize("end", ["1.0\r\n\r\n", "1.1\r\nHost: x\r\nConnection: close\r\n\r\n"])
-def test_an_answer_that_ends_with_its_connection_ends(ann: Household, path: str, end: str) -> None:
+def test_an_answer_that_ends_with_its_connection_ends(ann: LocalNode, path: str, end: str) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as link:
         link.settimeout(60)
         link.connect(str(ann.home.socket_path))
@@ -883,7 +883,7 @@ def test_an_answer_that_ends_with_its_connection_ends(ann: Household, path: str,
             assert answer.read().startswith(b"HTTP/1.1 200")
 
 
-def test_many_callers_at_once_are_all_answered(ann: Household) -> None:
+def test_many_callers_at_once_are_all_answered(ann: LocalNode) -> None:
     before = ann.get("/v1/status")["head"]["seq"]
     calls: list[Callable[[], Any]] = [
         lambda: ann.get("/v1/status"),
@@ -898,7 +898,7 @@ def test_many_callers_at_once_are_all_answered(ann: Household) -> None:
     assert ann.get("/v1/status")["head"]["seq"] == before + 8
 
 
-def test_an_address_that_is_none_is_not_joined(ann: Household) -> None:
+def test_an_address_that_is_none_is_not_joined(ann: LocalNode) -> None:
     own = ann.get("/v1/id")["addresses"][0]
     nobody = own.replace(own.split("/")[4], str(free_ports(1)[0]))
     for address in ("", "garbage", "passby://join/AAAA", "/ip4/127.0.0.1/tcp/1", nobody, own):
@@ -908,7 +908,7 @@ def test_an_address_that_is_none_is_not_joined(ann: Household) -> None:
 
 
 def test_who_joined_by_invite_is_vouched_for_and_a_vouch_can_be_taken_back(
-    ann: Household, ben: Household
+    ann: LocalNode, ben: LocalNode
 ) -> None:
     me, other = ann.get("/v1/id")["author"], ben.get("/v1/id")["author"]
     (given,) = ann.get("/v1/vouches")["given"]
@@ -933,14 +933,14 @@ def test_who_joined_by_invite_is_vouched_for_and_a_vouch_can_be_taken_back(
         ("z" * 64, "No author"),
     ],
 )
-def test_a_vouch_for_nobody_is_refused(ann: Household, author: str, message: str) -> None:
+def test_a_vouch_for_nobody_is_refused(ann: LocalNode, author: str, message: str) -> None:
     seq = ann.get("/v1/status")["head"]["seq"]
     with pytest.raises(LocalError, match=message):
         ann.post("/v1/vouches", {"author": author})
     assert ann.get("/v1/status")["head"]["seq"] == seq
 
 
-def test_a_stranger_can_be_vouched_for_by_its_key_and_is_listed_by_it(ann: Household) -> None:
+def test_a_stranger_can_be_vouched_for_by_its_key_and_is_listed_by_it(ann: LocalNode) -> None:
     key = SigningKey(b"a stranger" + bytes(22)).public.hex()
     ann.post("/v1/vouches", {"author": key})
     listed = ann.get("/v1/vouches")["given"][-1]
@@ -949,7 +949,7 @@ def test_a_stranger_can_be_vouched_for_by_its_key_and_is_listed_by_it(ann: House
     assert key not in [found["author"] for found in ann.get("/v1/vouches")["given"]]
 
 
-def test_the_link_says_what_became_of_it(ann: Household, ben: Household) -> None:
+def test_the_link_says_what_became_of_it(ann: LocalNode, ben: LocalNode) -> None:
     link = ann.get("/v1/invite")["link"]
     assert ben.post("/v1/join", {"address": link})["vouched"] is True
     bare = ben.post("/v1/join", {"address": ann.address})

@@ -23,7 +23,7 @@ import pytest
 from tests.node.api.page import ROOT, read_page
 
 from passby.geo.cells import cell_at, cell_text
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
 pytestmark = pytest.mark.e2e
 
@@ -86,12 +86,12 @@ def matches(shown: Any, actual: Any, names: dict[str, str]) -> bool:
     return bool(shown == actual)
 
 
-def connect(node: Household) -> httpx.Client:
+def connect(node: LocalNode) -> httpx.Client:
     transport = httpx.HTTPTransport(uds=str(node.home.socket_path))
     return httpx.Client(transport=transport, timeout=TIMEOUT_S)
 
 
-def check_request(node: Household, example: Example, names: dict[str, str]) -> None:
+def check_request(node: LocalNode, example: Example, names: dict[str, str]) -> None:
     """Send an example's request. A GET is repeated while entries are still propagating."""
     command = example.command
     for shown, actual in names.items():
@@ -124,14 +124,14 @@ def check_stream(lines: Iterator[str], example: Example, names: dict[str, str]) 
         assert any(matches(expected, event, dict(names)) for event in events), shown
 
 
-def python_commands(node: Household) -> list[list[str]]:
+def python_commands(node: LocalNode) -> list[list[str]]:
     programs = re.findall(r"^```python\n(.*?)^```", GUIDE, re.MULTILINE | re.DOTALL)
     assert all(SOCKET_IN_GUIDE in program for program in programs)
     socket = str(node.home.socket_path)
     return [[sys.executable, "-c", text.replace(SOCKET_IN_GUIDE, socket)] for text in programs]
 
 
-def check_offer_watcher(command: list[str], seller: Household, output: Path) -> None:
+def check_offer_watcher(command: list[str], seller: LocalNode, output: Path) -> None:
     """Publish offers until the program, which takes a moment to connect, prints one."""
     price = {"minor": 100, "per_amount": 1, "currency": "EUR"}
     offer = {"side": "offer", "name": "Hammer", "unit": "H87", "amount": 1, "price": price}
@@ -149,11 +149,11 @@ def check_offer_watcher(command: list[str], seller: Household, output: Path) -> 
 
 
 @pytest.fixture
-def nodes(tmp_path: Path) -> Iterator[dict[str, Household]]:
+def nodes(tmp_path: Path) -> Iterator[dict[str, LocalNode]]:
     """Start Anna's and Bo's nodes and connect them."""
     cell, now_ms = cell_text(cell_at(52.375, 4.884)), time.time_ns() // 1_000_000
     anna, bo = (
-        Household(tmp_path / name, name, cell, port, now_ms)
+        LocalNode(tmp_path / name, name, cell, port, now_ms)
         for name, port in zip(("Anna", "Bo"), free_ports(2), strict=True)
     )
     with ExitStack() as stack:
@@ -169,7 +169,7 @@ def nodes(tmp_path: Path) -> Iterator[dict[str, Household]]:
 
 
 def test_the_examples_produce_the_documented_output(
-    nodes: dict[str, Household], tmp_path: Path
+    nodes: dict[str, LocalNode], tmp_path: Path
 ) -> None:
     every = [*examples(GUIDE), *examples(read_page("README.md"))]
     (stream,) = (example for example in every if parse_curl(example.command).is_stream)

@@ -104,9 +104,9 @@ def told_events() -> set[str]:
     told = [
         event
         for source in sources
-        if "events.tell(" in source
+        if "events.emit(" in source
         for call in ast.walk(ast.parse(source))
-        if isinstance(call, ast.Call) and ast.unparse(call.func).endswith("events.tell")
+        if isinstance(call, ast.Call) and ast.unparse(call.func).endswith("events.emit")
         for event in call.args
     ]
     made = ast.walk(ast.parse((ROOT / "node" / "events.py").read_text(encoding="utf-8")))

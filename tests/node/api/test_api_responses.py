@@ -20,7 +20,7 @@ from tests.node.web.asking import entered
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.home.config import with_value
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.protocol.errors import LocalError
 from passby.protocol.keys import Certificate, SigningKey
 
@@ -111,7 +111,7 @@ OFFER: Final[dict[str, Any]] = {
 class Caller:
     """One person's program, which asks a node as the page says."""
 
-    def __init__(self, node: Household, seen: Seen) -> None:
+    def __init__(self, node: LocalNode, seen: Seen) -> None:
         self.node = node
         self.seen = seen
         self.events: list[dict[str, Any]] = []
@@ -147,7 +147,7 @@ def pair(tmp_path: Path) -> Iterator[tuple[Caller, Caller]]:
     """Give Anna, who has something on offer, and her neighbour Bo, who reads the page."""
     seen, now_ms = Seen(), time.time_ns() // 1_000_000
     nodes = [
-        Household(tmp_path / name, name, CELL, port, now_ms)
+        LocalNode(tmp_path / name, name, CELL, port, now_ms)
         for name, port in zip(("Anna", "Bo"), free_ports(2), strict=True)
     ]
     config = nodes[0].home.config_path.read_text()

@@ -18,8 +18,8 @@ from tests.ledger.authors import Author
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import SqliteStore
 from passby.node.cli import run
-from passby.node.cli.fast_path import program
 from passby.node.cli.framework import Session
+from passby.node.cli.offer_fast_path import program
 from passby.node.home.data_directory import Home
 from passby.node.storage.upgrade import Upgrade
 from passby.protocol.keys import Certificate, root_from_words

@@ -10,7 +10,7 @@ from zoneinfo import ZoneInfo
 import pytest
 
 from passby.node.cli import interpret, line_of
-from passby.node.cli.aliases import CommandSuggestionError
+from passby.node.cli.command_suggestions import CommandSuggestionError
 from passby.node.nlu.keyword_intents import nearest_deed
 from passby.node.nlu.time_slots import tells_time
 from passby.node.nlu.tokenizer import words_of

@@ -25,7 +25,7 @@ from passby.node.features.guest_hosting.guest_store import Guests, guest_config
 from passby.node.installation import Snapshot
 from passby.node.lab.bench.harness import LOT
 from passby.node.lab.demo import local_cluster
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.protocol.errors import LocalError
 from passby.protocol.keys import Certificate, SigningKey
 
@@ -33,7 +33,7 @@ _PATIENCE_S = 300
 _RUNNING = "the node is running"
 _REJECTED = "the updated passby cannot start"
 _BROKEN = 'raise RuntimeError("broken release")'
-_Start = Callable[..., Household]
+_Start = Callable[..., LocalNode]
 
 
 @pytest.fixture
@@ -48,16 +48,16 @@ def package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return copy
 
 
-def _household(tmp_path: Path, name: str) -> Household:
+def _household(tmp_path: Path, name: str) -> LocalNode:
     cell, now_ms = cell_text(cell_at(52.375, 4.884)), time.time_ns() // 1_000_000
-    return Household(tmp_path / name, name, cell, free_ports(1)[0], now_ms)
+    return LocalNode(tmp_path / name, name, cell, free_ports(1)[0], now_ms)
 
 
 @pytest.fixture
 def start(package: Path, tmp_path: Path) -> Iterator[_Start]:
-    nodes: list[Household] = []
+    nodes: list[LocalNode] = []
 
-    def start_node(name: str, guests: str = "off") -> Household:
+    def start_node(name: str, guests: str = "off") -> LocalNode:
         node = _household(tmp_path, name)
         nodes.append(node)
         settings = node.home.config_path.read_text()
@@ -71,19 +71,19 @@ def start(package: Path, tmp_path: Path) -> Iterator[_Start]:
         node.stop()
 
 
-def _logged(node: Household, text: str) -> int:
+def _logged(node: LocalNode, text: str) -> int:
     return node.home.log_path.read_text().count(text)
 
 
-def _wait_for_log(node: Household, text: str, count: int = 1) -> None:
+def _wait_for_log(node: LocalNode, text: str, count: int = 1) -> None:
     wait_for(text, lambda: _logged(node, text) >= count, _PATIENCE_S)
 
 
-def _offer(node: Household) -> str:
+def _offer(node: LocalNode) -> str:
     return str(node.post("/v1/lots", {"lots": [LOT]})["results"][0]["id"])
 
 
-def _add_guest(host: Household) -> Client:
+def _add_guest(host: LocalNode) -> Client:
     guests, now_ms = Guests(host.home.path), time.time_ns() // 1_000_000
     invited = guests.invited_by(guests.invite("eva", now_ms), now_ms)
     assert invited is not None
@@ -235,12 +235,12 @@ child = [sys.executable, "-c", "import passby"]
 assert subprocess.run(child, env=environment).returncode == 0
 
 package = installation.PACKAGE_DIRECTORY
-(package / "node/compat/kept_code.py").write_text("")
+(package / "node/compat/code_cache.py").write_text("")
 (package / "node/web/templates/error.html").write_text("")
 (package.parent / "library.py").touch()
 (package.parent / "library-2.dist-info").mkdir()
 
-for module in ("passby.node.compat.kept_code", "library"):
+for module in ("passby.node.compat.code_cache", "library"):
     with pytest.raises(ImportError, match="was replaced"):
         __import__(module)
 with pytest.raises(installation.CodeReplacedError):
@@ -248,7 +248,7 @@ with pytest.raises(installation.CodeReplacedError):
 with pytest.raises(installation.CodeReplacedError):
     installation.child_environment()
 assert subprocess.run(child, env=environment).returncode == 1
-import passby.node.daemon.watchdog, segno  # unchanged files still load
+import passby.node.daemon.supervision, segno  # unchanged files still load
 """
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.home.atomic_files import place_to_write, whole_file
+from passby.node.home.atomic_files import atomic_output, place_to_write
 from passby.node.home.backup import MAGIC, write_backup
 from passby.protocol.errors import LocalError, RefusedError
 
@@ -18,7 +18,7 @@ NOBODY = 65_534
 
 
 def write(path: Path, data: bytes = b"new") -> None:
-    with whole_file(path) as file:
+    with atomic_output(path) as file:
         file.write(data)
 
 
@@ -27,7 +27,7 @@ def test_a_file_appears_when_it_is_complete(tmp_path: Path) -> None:
     write(path, b"old")
 
     def fail() -> None:
-        with whole_file(path) as file:
+        with atomic_output(path) as file:
             file.write(b"half")
             raise KeyboardInterrupt
 

@@ -10,7 +10,7 @@ from tests.shell import run_passby
 
 from passby.ledger.store_sqlite import SqliteStore
 from passby.ledger.write_batch import ListedRow, NoteChanges
-from passby.node.features.items.persistent_maps import KeptMaps
+from passby.node.features.items.persistent_maps import PersistentMaps
 from passby.node.home import backup
 from passby.node.home.atomic_files import write_private
 from passby.node.home.backup import Backup, ListedFile
@@ -78,14 +78,14 @@ async def test_a_maker_s_serial_numbers_come_back(tmp_path: Path) -> None:
     home, words = create_home(
         tmp_path / "home", Config(name="Volt", cell="881969c9b7fffff"), now_ms=NOW_MS
     )
-    root, kept = root_from_words(words), KeptMaps(home.makers_path)
+    root, kept = root_from_words(words), PersistentMaps(home.makers_path)
     kept.map("minted", str, 9).put(b"root", "A1")
     kept.map("mail", str, 9).put(b"id", "on its way")
     await kept.save()
     sealed = Backup.of(home, (), NOW_MS).seal()
     kept.close()
     again, _ = Backup.open(sealed, root).restore(tmp_path / "again", root, NOW_MS)
-    kept = KeptMaps(again.makers_path)
+    kept = PersistentMaps(again.makers_path)
     assert list(kept.map("minted", str, 9).items()) == [(b"root", "A1")]
     assert not kept.map("mail", str, 9)
     kept.close()

@@ -15,7 +15,7 @@ from passby.node.home.config import Config
 from passby.node.home.data_directory import Home
 from passby.node.home.initialize import create_home
 from passby.node.home.restore import prepare, take_prepared
-from passby.node.web.backup_upload import opened, typed_words
+from passby.node.web.backup_upload import open_uploaded_backup, typed_words
 from passby.protocol.errors import DamagedError, UsageError
 from passby.protocol.keys import Certificate, SigningKey, root_from_words
 
@@ -120,11 +120,13 @@ async def test_a_file_that_opens_itself_runs_nothing_and_its_words_are_kept(
     config = Config(name="Eve", cell=CELL, notify_command="ring")
     home, words = create_home(tmp_path / "eve", config, now_ms=0)
     sealed = Backup.of(home, (), 0).seal()
-    brought = await opened(f"passby words 1\n{words}\n".encode() + sealed, {"words": "forgot"})
+    brought = await open_uploaded_backup(
+        f"passby words 1\n{words}\n".encode() + sealed, {"words": "forgot"}
+    )
     assert (brought.backup.config.notify_command, brought.unwritten) == (None, words)
-    brought = await opened(sealed, {"words": words})
+    brought = await open_uploaded_backup(sealed, {"words": words})
     assert (brought.backup.config.notify_command, brought.unwritten) == ("ring", "")
-    assert (await opened(sealed, {"words": words}, kept=words)).unwritten == words
+    assert (await open_uploaded_backup(sealed, {"words": words}, kept=words)).unwritten == words
 
 
 def test_words_are_read_as_people_copy_them() -> None:

@@ -32,7 +32,7 @@ from passby.node.cli import passby
 from passby.node.cli.root_group import run
 from passby.node.home.config import KEYS
 from passby.node.i18n.catalogue import MARKED, catalogue
-from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 from passby.node.parsing.table_loader import lines_of, tables
 from passby.protocol.i18n import use_catalogue
 
@@ -115,7 +115,7 @@ def faults_in(where: str, text: str, own: frozenset[str] = frozenset()) -> list[
 class Street:
     """Homes with a trade, an offer and a thing in each state, whose nodes speak marked German."""
 
-    def __init__(self, homes: list[Household], folder: Path) -> None:
+    def __init__(self, homes: list[LocalNode], folder: Path) -> None:
         self.homes, self.folder = homes, folder
         for home in homes:
             home.post("/v1/settings", {"key": "language", "value": MARKED})
@@ -134,7 +134,7 @@ class Street:
         self.own = frozenset(_WORD.findall(f"{said} {TABLES['own']} {kinds}"))
         """What people have typed themselves, the four words of the door, German categories."""
 
-    def typed(self) -> Iterator[tuple[Household, str]]:
+    def typed(self) -> Iterator[tuple[LocalNode, str]]:
         """Yield who types which line: each trade is shown to each side, then the table is typed."""
         anna, bo, cleo = self.homes
         for home in (anna, bo):
@@ -170,14 +170,14 @@ class Street:
         return [fault for reader in readers for fault in reader.english]
 
 
-def _is_carried(home: Household) -> bool:
+def _is_carried(home: LocalNode) -> bool:
     """Tell whether the trade with a carrier has come to rest."""
     trades = home.get("/v1/trades")["trades"]
     return any(all(leg["committed"] for leg in one["legs"]) for one in trades if one["legs"][1:])
 
 
 class _Reader(Visitor):
-    def __init__(self, home: Household, street: Street, *, sends: bool) -> None:
+    def __init__(self, home: LocalNode, street: Street, *, sends: bool) -> None:
         super().__init__(home, MARKED, everybody_knows(street.homes, street.folder))
         self._own, self._sends = street.own, sends
         self.english: list[str] = []

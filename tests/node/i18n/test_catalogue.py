@@ -12,7 +12,7 @@ from string import Formatter
 import pytest
 from scripts import texts
 
-from passby.node.i18n.catalogue import catalogue, of_system
+from passby.node.i18n.catalogue import catalogue, system_language
 from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import current_language, gettext_plural, use_catalogue
 from passby.protocol.i18n import gettext as _
@@ -39,7 +39,7 @@ def values_in(template: str) -> list[tuple[str, str | None, str]]:
     ],
 )
 def test_the_language_is_the_systems(environment: dict[str, str], tag: str) -> None:
-    assert of_system(environment) == tag
+    assert system_language(environment) == tag
 
 
 UNREADABLE = "{path} cannot be read: {error}."

@@ -15,9 +15,9 @@ from tests.node.i18n.in_german import TABLES, Street, english_in, once_each
 from passby.node.cli import formatting
 from passby.node.home.config import Config
 from passby.node.home.initialize import create_home
-from passby.node.i18n.catalogue import MARKED, HomeLanguage, catalogue
+from passby.node.i18n.catalogue import MARKED, SwitchableCatalogue, catalogue
 from passby.node.parsing.amounts import TypedAmount, parse_amount
-from passby.node.parsing.localised import show_amount
+from passby.node.parsing.display_formatting import show_amount
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural, use_catalogue
 from passby.protocol.units import Unit
@@ -91,7 +91,7 @@ def test_no_german_text_is_english_copied() -> None:
 def test_a_span_is_said_in_the_language_of_the_home_as_that_changes(
     seconds: int, english: str, german: str
 ) -> None:
-    spoken = HomeLanguage("en")
+    spoken = SwitchableCatalogue("en")
     with use_catalogue(spoken):
         assert formatting.span(seconds) == english
         spoken.become("de")

@@ -47,12 +47,12 @@ def books() -> tuple[Book, Book]:
 @pytest.fixture
 def shelved(tmp_path: Path) -> Path:
     path = tmp_path / "books.npz"
-    trio.run(book_snapshot.put_away, path, books())
+    trio.run(book_snapshot.save_snapshot, path, books())
     return path
 
 
 def test_what_is_put_away_is_taken_out(shelved: Path) -> None:
-    found = book_snapshot.take_out(shelved)
+    found = book_snapshot.load_snapshot(shelved)
     assert found is not None
     assert [list(book) for book in found] == [list(book) for book in books()]
 
@@ -71,8 +71,8 @@ async def test_books_that_change_while_they_are_put_away_lack_only_that(
 
     async with trio.open_nursery() as nursery:
         nursery.start_soon(meddle)
-        await book_snapshot.put_away(tmp_path / "books.npz", made)
-    found = book_snapshot.take_out(tmp_path / "books.npz")
+        await book_snapshot.save_snapshot(tmp_path / "books.npz", made)
+    found = book_snapshot.load_snapshot(tmp_path / "books.npz")
     assert found is not None
     ever = {one.id: one for one in (*books()[0], *made[0])}
     assert all(ever[one.id] == one for one in found[0])
@@ -80,8 +80,8 @@ async def test_books_that_change_while_they_are_put_away_lack_only_that(
 
 
 def test_it_is_kept_until_it_is_written_again(shelved: Path) -> None:
-    assert book_snapshot.take_out(shelved) is not None
-    assert book_snapshot.take_out(shelved) is not None
+    assert book_snapshot.load_snapshot(shelved) is not None
+    assert book_snapshot.load_snapshot(shelved) is not None
 
 
 @pytest.mark.parametrize("at", [0.0, 0.1, 0.3, 0.5, 0.7, 0.9, 0.99])
@@ -90,7 +90,7 @@ def test_a_damaged_file_is_no_book_and_goes(shelved: Path, at: float) -> None:
     place = int(at * len(raw))
     raw[place : place + 200] = bytes(byte ^ 0x5A for byte in raw[place : place + 200])
     shelved.write_bytes(raw)
-    assert book_snapshot.take_out(shelved) is None
+    assert book_snapshot.load_snapshot(shelved) is None
     assert not shelved.exists()
 
 
@@ -102,7 +102,7 @@ def test_no_damage_raises_anything(shelved: Path, data: st.DataObject) -> None:
         raw[data.draw(st.integers(0, len(raw) - 1))] ^= 1 << data.draw(st.integers(0, 7))
     damaged = shelved.with_name("damaged.npz")
     damaged.write_bytes(raw)
-    found = book_snapshot.take_out(damaged)
+    found = book_snapshot.load_snapshot(damaged)
     assert found is None or [len(book) for book in found] == [100, 100]
 
 
@@ -113,12 +113,12 @@ def test_an_entry_said_to_be_packed_otherwise_is_no_book(shelved: Path) -> None:
         raw = bytearray(whole)
         raw[entry + 10] = packing
         shelved.write_bytes(raw)
-        assert book_snapshot.take_out(shelved) is None
+        assert book_snapshot.load_snapshot(shelved) is None
 
 
 def test_a_file_cut_off_is_no_book(shelved: Path) -> None:
     shelved.write_bytes(shelved.read_bytes()[:-500])
-    assert book_snapshot.take_out(shelved) is None
+    assert book_snapshot.load_snapshot(shelved) is None
 
 
 def test_nobody_else_may_read_what_is_put_away(shelved: Path) -> None:
@@ -133,7 +133,7 @@ def test_a_disk_that_fails_leaves_what_was_there(
 
     before = shelved.read_bytes()
     monkeypatch.setattr(book_snapshot, "_write", fail)
-    trio.run(book_snapshot.put_away, shelved, books())
+    trio.run(book_snapshot.save_snapshot, shelved, books())
     assert shelved.read_bytes() == before
     assert list(shelved.parent.iterdir()) == [shelved]
 

@@ -23,7 +23,7 @@ from passby.geo.cells import cell_at, topic_cell
 from passby.geo.order_book import Book
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.node.market import book_snapshot
 from passby.node.market.limits import BOOKS_REST_S
 from passby.node.market.market import Market
@@ -252,7 +252,7 @@ def test_books_put_away_at_any_moment_come_back_as_those_that_are_read_anew(
 @pytest.mark.e2e
 def test_a_node_that_is_killed_comes_back_with_the_lots_that_are_open(tmp_path: Path) -> None:
     (port,) = free_ports(1)
-    node = Household(tmp_path / "ada", "ada", f"{HERE:x}", port, NOW_MS)
+    node = LocalNode(tmp_path / "ada", "ada", f"{HERE:x}", port, NOW_MS)
 
     def list_one(name: str) -> str:
         (done,) = node.post("/v1/lots", {"lots": [BRAKE_FLUID | {"name": name}]})["results"]
@@ -310,8 +310,8 @@ async def test_books_of_another_ledger_become_those_of_this_one(tmp_path: Path) 
                 price=Price(1, 1, "EUR"), cell=HERE,
             )
         )  # fmt: skip
-    await book_snapshot.put_away(path, strange)
-    found = book_snapshot.take_out(path)
+    await book_snapshot.save_snapshot(path, strange)
+    found = book_snapshot.load_snapshot(path)
     assert found is not None
     assert len(found[0]) == 10
     market.adopt(*found)

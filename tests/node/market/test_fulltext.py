@@ -11,7 +11,7 @@ from tests.node.street import BRAKE_FLUID, HOME, Household, street
 
 from passby.geo.book_lots import Side
 from passby.geo.cells import cell_at
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.node.market import fulltext as search_module
 from passby.node.market.listing import close, draft_of, read_listed
 

@@ -17,7 +17,7 @@ from tests.ledger.authors import Author
 from passby.geo.cells import cell_at
 from passby.node.cli.lots import offer_command, request_command
 from passby.node.features.imports.export_lots import schemaorg, table
-from passby.node.features.imports.readers import LotDraft, Reading, read_file
+from passby.node.features.imports.readers import LotDraft, ReadOptions, read_file
 from passby.node.features.imports.readers.api_payloads import lot_of
 from passby.node.market.listing import UNSAID, Listing, draft_of, read_listed
 from passby.node.market.offer_entries import as_told, listing_of
@@ -145,7 +145,7 @@ def test_a_lot_that_is_exported_and_imported_says_what_it_said(
         path = Path(folder) / f"lots.{form}"
         text = table([shown], NOW_MS) if form == "csv" else json.dumps(schemaorg([shown], NOW_MS))
         path.write_text(text, encoding="utf-8")
-        (row,) = read_file(path, Reading(NOW_MS))
+        (row,) = read_file(path, ReadOptions(NOW_MS))
     assert isinstance(row, LotDraft), row
     assert told(listed({"category": "goods", **lot_of(row)})) == told(said)
 

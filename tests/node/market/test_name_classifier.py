@@ -15,7 +15,7 @@ from passby.geo.book_lots import BookLot, Side
 from passby.geo.order_book import Book
 from passby.node.features.saved_searches.watcher import Wishes
 from passby.node.market.listing import read_listed
-from passby.node.market.name_classifier import NameClassifier, Naming
+from passby.node.market.name_classifier import BackgroundClassifier, NameClassifier
 from passby.protocol.payloads import Request
 from passby.protocol.price import Price
 
@@ -134,7 +134,9 @@ async def test_of_many_lots_at_once_the_names_are_read_beside_and_then_told_of()
         known = [await ann.list(**PIECE, name=name) for name in ("Step ladder", "Drill") * 50]
         node = ann.participant
         book, told = Book(Side.OFFER), list[BookLot]()
-        naming = Naming(NameClassifier(), node.chains, is_alone=False, tell=told.append)
+        naming = BackgroundClassifier(
+            NameClassifier(), node.chains, is_alone=False, tell=told.append
+        )
         for lot_id in known:
             lot = node.market.offers.get(lot_id)
             assert lot is not None

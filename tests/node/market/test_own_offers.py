@@ -14,7 +14,7 @@ import trio.testing
 from passby.geo.book_lots import Side
 from passby.geo.cells import cell_at, cell_text
 from passby.ledger.entry_drafts import Draft, ReserveStock, Resolve
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.ledger.store_sqlite import MemoryStore
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.rollback_guard import RestoredError
@@ -310,7 +310,7 @@ async def test_offers_come_along_once_a_home_may_write_again(
         raise RestoredError("This home may be a copy.")
 
     with monkeypatch.context() as reading_only:
-        reading_only.setattr(moved.node, "say", refuse)
+        reading_only.setattr(moved.node, "append_drafts", refuse)
         with pytest.raises(RestoredError):
             await moved.offers.move_house()
     assert await moved.offers.move_house() == 1

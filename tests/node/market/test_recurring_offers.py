@@ -8,7 +8,7 @@ from itertools import pairwise
 import pytest
 from tests.node.market.test_own_offers import DAY_MS, Household
 
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.ledger.store_sqlite import MemoryStore
 from passby.node.market.listing import close
 from passby.node.parsing.months import MONTH_S

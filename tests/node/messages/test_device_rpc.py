@@ -13,7 +13,7 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.messages import message_filter, messenger
-from passby.node.participant import Private
+from passby.node.participant import PrivateData
 
 
 @pytest.fixture
@@ -130,7 +130,7 @@ async def test_an_order_that_a_crash_cut_short_is_not_done_twice(
 ) -> None:
     ann, ben = await lane.open("ann"), await lane.open("ben")
     await ann.stop()
-    ann.private = Private(talk_path=tmp_path / "messages")
+    ann.private = PrivateData(talk_path=tmp_path / "messages")
     await ann.start()
     await ann.join(ben)
     lot = await ann.list()

@@ -20,7 +20,7 @@ from passby.node.messages.message_store import MessageLine
 from passby.node.messages.messenger import TALK_PROTOCOL
 from passby.node.messages.retention_limits import TALK_FOR_S
 from passby.node.network.rpc import ask
-from passby.node.participant import Private
+from passby.node.participant import PrivateData
 from passby.protocol.direct_messages import (
     Bid,
     Message,
@@ -86,7 +86,7 @@ async def test_what_is_said_to_a_sleeper_waits_across_a_restart_and_comes_once(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    ben.private = Private(tmp_path / "ben.json")
+    ben.private = PrivateData(tmp_path / "ben.json")
     trade = await proposed(ann, ben)
     await ann.stop()
     await ben.restart()
@@ -108,7 +108,7 @@ async def test_place_and_account_are_told_with_the_confirmed_trade_and_not_befor
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
     account = Payment("Ann", "NL91ABNA0417164300")
-    ann.private = Private(place="Lindengracht 12, bell 3", payment=account)
+    ann.private = PrivateData(place="Lindengracht 12, bell 3", payment=account)
     await ann.restart(ben)
     trade = await proposed(ann, ben)
     assert ann.participant.messenger.about(trade) == []
@@ -127,7 +127,7 @@ async def test_place_and_account_are_told_with_the_confirmed_trade_and_not_befor
 
 async def test_a_trade_that_ends_before_it_is_confirmed_tells_no_place(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    ann.private = Private(place="Lindengracht 12")
+    ann.private = PrivateData(place="Lindengracht 12")
     await ann.restart(ben)
     trade = await proposed(ann, ben)
     await ann.participant.desk.cancel(trade)
@@ -139,7 +139,7 @@ async def test_long_words_make_room_before_their_file_is_too_long_to_be_read(
     lane: Street, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    ben.private = Private(tmp_path / "ben.json")
+    ben.private = PrivateData(tmp_path / "ben.json")
     await ben.restart(ann)
     trade = await proposed(ann, ben)
     monkeypatch.setattr(message_store, "TALK_BYTES_MAX", 4000)
@@ -295,7 +295,7 @@ async def test_the_node_moves_on_while_its_messages_are_written_and_none_leaves_
     lane: Street, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    ben.private = Private(tmp_path / "ben.json")
+    ben.private = PrivateData(tmp_path / "ben.json")
     await ben.restart(ann)
     trade = await proposed(ann, ben)
     reached, may_go_on = threading.Event(), threading.Event()

@@ -14,7 +14,7 @@ from passby.node.api.messages import MessagesApi, ThreadsApi
 from passby.node.messages.message_filter import QUESTIONS_WAITING_MAX
 from passby.node.network.blocklist import Block
 from passby.node.parsing.json_value import Json
-from passby.node.participant import Private
+from passby.node.participant import PrivateData
 from passby.protocol.direct_messages import MessageKind, MessageText, Status, compose, seal_message
 from passby.protocol.errors import RefusedError
 from passby.protocol.trade import TradeState
@@ -80,7 +80,7 @@ async def test_a_question_needs_no_price_and_its_thread_goes_on_into_the_trade(
 
 async def test_what_is_unread_is_unread_after_a_restart(lane: Street, tmp_path: Path) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    ann.private = Private(tmp_path / "ann.json")
+    ann.private = PrivateData(tmp_path / "ann.json")
     await ann.restart(ben)
     await asked(ann, ben, "How wide is it?")
     await ann.restart(ben)

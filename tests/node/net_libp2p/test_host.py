@@ -14,7 +14,7 @@ from tests.node.networks import Ear, eventually
 
 from passby.node.home.config import everywhere
 from passby.node.net_libp2p import Libp2pNetwork
-from passby.node.net_libp2p.addresses import reachable
+from passby.node.net_libp2p.addresses import expand_wildcard
 from passby.protocol import limits
 
 TWO_NODES_MEET_AND_LEAVE = """
@@ -80,8 +80,8 @@ def test_a_seed_gives_always_the_same_peer_id() -> None:
 
 
 def test_a_wildcard_is_shown_as_addresses_that_others_can_dial() -> None:
-    assert reachable("/ip4/192.0.2.7/tcp/4710") == ["/ip4/192.0.2.7/tcp/4710"]
-    own = reachable("/ip4/0.0.0.0/tcp/4710")
+    assert expand_wildcard("/ip4/192.0.2.7/tcp/4710") == ["/ip4/192.0.2.7/tcp/4710"]
+    own = expand_wildcard("/ip4/0.0.0.0/tcp/4710")
     assert own[-1] == "/ip4/127.0.0.1/tcp/4710"
     assert not any(one.startswith("/ip4/0.") for one in own)
 

@@ -31,7 +31,7 @@ from passby.node.network.connection_gate import (
 from passby.node.network.subnets import (
     distance_of_dial,
     ip_in,
-    is_at_home,
+    is_private_address,
     owner_of,
     read_ip,
     read_subnet,
@@ -65,7 +65,9 @@ def test_a_subnet_is_what_one_owner_has() -> None:
     assert str(read_subnet("10.0.0.7/24")) == "10.0.0.0/24"
     assert read_subnet("10.0.0.7") is None
     assert read_subnet("Ben/24") is None
-    assert [is_at_home(ip_address(text)) for text in ("192.168.1.4", "fe80::1", "203.0.113.7")] == [
+    assert [
+        is_private_address(ip_address(text)) for text in ("192.168.1.4", "fe80::1", "203.0.113.7")
+    ] == [
         True,
         True,
         False,
@@ -74,7 +76,7 @@ def test_a_subnet_is_what_one_owner_has() -> None:
 
 def test_an_address_that_a_provider_shares_out_is_not_public() -> None:
     first, last, after = (ip_address(f"100.{end}") for end in ("64.0.1", "127.255.254", "128.0.1"))
-    assert [is_at_home(address) for address in (first, last, after)] == [True, True, False]
+    assert [is_private_address(address) for address in (first, last, after)] == [True, True, False]
     shared, public = "/ip4/100.64.0.1/tcp/4411/p2p/me", "/ip4/203.0.113.7/tcp/4411/p2p/me"
     assert distance_of_dial(shared) > distance_of_dial(public)
 

@@ -28,7 +28,7 @@ from passby.node.network.peer_exchange import (
     EXCHANGE_PROTOCOL,
     EXCHANGE_TAKEN_PER_HOUR,
     PeerExchange,
-    may_hear,
+    may_share_address,
 )
 from passby.node.network.reachability import REACH_PROTOCOL, Reachability, ReachResult
 from passby.node.network.subnets import ip_in, read_ip
@@ -198,12 +198,12 @@ async def test_too_many_questions_get_empty_answers() -> None:
 
 def test_an_address_at_home_is_for_who_is_in_the_same_home() -> None:
     at_home = "/ip4/192.168.1.4/tcp/4411/p2p/x"
-    assert may_hear(read_ip("192.168.1.9"), at_home)
-    assert not may_hear(read_ip("192.168.2.9"), at_home)
-    assert not may_hear(read_ip("203.0.113.7"), at_home)
-    assert not may_hear(None, at_home)
-    assert may_hear(None, "/ip4/203.0.113.7/tcp/4411/p2p/x")
-    assert not may_hear(read_ip("192.168.1.9"), "/dns4/example.org/tcp/1/p2p/x")
+    assert may_share_address(read_ip("192.168.1.9"), at_home)
+    assert not may_share_address(read_ip("192.168.2.9"), at_home)
+    assert not may_share_address(read_ip("203.0.113.7"), at_home)
+    assert not may_share_address(None, at_home)
+    assert may_share_address(None, "/ip4/203.0.113.7/tcp/4411/p2p/x")
+    assert not may_share_address(read_ip("192.168.1.9"), "/dns4/example.org/tcp/1/p2p/x")
 
 
 @pytest.mark.slow

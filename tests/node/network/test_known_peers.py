@@ -13,8 +13,8 @@ from passby.node.network.find_peers import (
     ANCHOR_AFTER_S,
     ConnectedPeer,
     anchors_among,
+    choose_eviction,
     next_to_dial,
-    who_leaves,
 )
 from passby.node.network.known_peers import (
     KNOWN_ADDRESSES_MAX,
@@ -147,7 +147,7 @@ def test_who_has_a_providers_ipv6_net_is_one_place_however_many_subnets_it_makes
     found = [next_to_dial([*liars, honest], (), roll / 100) for roll in range(100)]
     assert found.count(honest) == 50
     here = [ConnectedPeer(one.peer, one.place, float(n)) for n, one in enumerate([*liars, honest])]
-    assert who_leaves(here) == "liar 98"
+    assert choose_eviction(here) == "liar 98"
 
 
 def guests(count: int, subnet: str, since_s: float) -> list[ConnectedPeer]:
@@ -158,19 +158,19 @@ def test_a_flood_from_one_subnet_makes_room_for_itself() -> None:
     here = [ConnectedPeer(f"n{n}", f"net {n}", float(n)) for n in range(10)]
     flood = guests(90, "flood", 100.0)
     for _ in range(80):
-        leaving = who_leaves([*here, *flood])
+        leaving = choose_eviction([*here, *flood])
         assert leaving == flood.pop().peer
     fastest = [ConnectedPeer(one.peer, one.place, one.since_s, 0.1) for one in flood]
-    leaving = who_leaves([*here, *fastest])
+    leaving = choose_eviction([*here, *fastest])
     assert leaving is not None
     assert leaving.startswith("flood")
 
 
 def test_whoever_is_spared_stays_and_nobody_may_be_left() -> None:
     crowd = guests(3, "net", 0.0)
-    assert who_leaves(crowd, [one.peer for one in crowd]) is None
-    assert who_leaves(crowd, [crowd[2].peer]) == crowd[1].peer
-    assert who_leaves([]) is None
+    assert choose_eviction(crowd, [one.peer for one in crowd]) is None
+    assert choose_eviction(crowd, [crowd[2].peer]) == crowd[1].peer
+    assert choose_eviction([]) is None
 
 
 def test_anchors_are_the_oldest_of_those_dialled_each_from_another_place() -> None:

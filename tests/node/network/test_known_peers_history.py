@@ -11,7 +11,7 @@ import trio.testing
 from passby.node.clock import virtual_clock
 from passby.node.lab.simulate.memory_network import MemoryNetwork, MemoryWorld
 from passby.node.network import limits
-from passby.node.network.address_updates import NEWS_AT_ONCE, NEWS_PROTOCOL, NewsExchange
+from passby.node.network.address_updates import NEWS_AT_ONCE, NEWS_PROTOCOL, AddressUpdates
 from passby.node.network.interface import Stream
 from passby.node.network.known_peers import PAST_MAX, KnownPeers, PastNeighbours
 from passby.node.network.reconnect import RECONNECT_SOON_S
@@ -107,14 +107,14 @@ async def test_nobody_can_have_others_dial_a_place_where_it_was_not_seen(
 
     def node(
         name: str, ip: str, lie: str = ""
-    ) -> tuple[MemoryNetwork, PastNeighbours, NewsExchange]:
+    ) -> tuple[MemoryNetwork, PastNeighbours, AddressUpdates]:
         key, past = key_of(name), PastNeighbours()
         network = world.node(peer_id_of(key.public), ip=ip)
 
         def own() -> list[str]:
             return [f"{lie}/p2p/{network.peer_id}"] if lie else network.addresses()
 
-        return network, past, NewsExchange(network, past, own, lambda: key, clock)
+        return network, past, AddressUpdates(network, past, own, lambda: key, clock)
 
     hub, hub_past, _ = node("hub", "192.0.2.1")
     liar, _, liar_news = node("liar", "198.51.100.1", victim)
@@ -136,7 +136,7 @@ async def test_who_waits_for_slow_neighbours_to_be_told_is_not_told_twice(
 ) -> None:
     world = MemoryWorld(1)
     hub = world.node(peer_id_of(key_of("hub").public), ip="192.0.2.1")
-    news = NewsExchange(hub, PastNeighbours(), hub.addresses, lambda: None, virtual_clock(T0))
+    news = AddressUpdates(hub, PastNeighbours(), hub.addresses, lambda: None, virtual_clock(T0))
     asked: list[str] = []
 
     async with AsyncExitStack() as running:

@@ -10,7 +10,7 @@ import pytest
 from tests.node.nlu.test_parser import CLEAR, NOW
 
 from passby.node.cli import line_of
-from passby.node.cli.aliases import CommandSuggestionError, OpenSentenceError
+from passby.node.cli.command_suggestions import CommandSuggestionError, OpenSentenceError
 from passby.node.cli.formatting import every
 from passby.node.nlu.dispatch import meant
 from passby.node.nlu.parser import KnownHere, ReadSentence, read

@@ -7,7 +7,7 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import street
 
 from passby.node.clock import machine_clock
-from passby.node.notifications.from_events import News
+from passby.node.notifications.from_events import NotificationProducer
 from passby.node.notifications.notice_store import NoticeStore
 from passby.protocol.direct_messages import Bid, MessageBody, MessageKind, MessageText
 
@@ -25,7 +25,7 @@ async def test_made_up_money_and_times_are_told_as_they_are(
     async with street(MemoryMaker()) as lane:
         ann, ben = await lane.settle("ann", "ben")
         book = NoticeStore(None, machine_clock)
-        News(ann.participant, book)
+        NotificationProducer(ann.participant, book)
         lot = await ann.list()
         await eventually(lambda: ben.has_lot(lot))
         ben.participant.messenger.say(ann.author, kind, lot, body)

@@ -8,14 +8,14 @@ from tests.node.street import Household, street
 from tests.node.trade.test_trade_service_after_acceptance import bring_back, handed, lent
 
 from passby.node.clock import machine_clock
-from passby.node.notifications.from_events import News
+from passby.node.notifications.from_events import NotificationProducer
 from passby.node.notifications.notice_store import NoticeStore
 from passby.protocol.trade import TradeState
 
 
 def news_of(household: Household) -> NoticeStore:
     book = NoticeStore(None, machine_clock)
-    News(household.participant, book)
+    NotificationProducer(household.participant, book)
     return book
 
 

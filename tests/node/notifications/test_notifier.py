@@ -27,10 +27,10 @@ from passby.node.notifications.notice_store import (
     NOTICES_KEPT_MAX,
     Notice,
     NoticeStore,
-    in_one,
     notice_id,
+    notification_payload,
     shortened,
-    told_as,
+    summarise,
 )
 from passby.node.notifications.notifier import Notifier, is_within
 
@@ -77,7 +77,7 @@ def heard(folder: Path) -> list[list[object]]:
 
 
 async def test_what_others_write_reaches_the_command_as_text(tmp_path: Path, script: Path) -> None:
-    told = told_as([notice(NASTY)])
+    told = notification_payload([notice(NASTY)])
     assert await ways.run_command(f"'{script}' '$HOME' --loud", tmp_path, told) is None
     assert heard(tmp_path) == [[["$HOME", "--loud"], NASTY, told]]
     assert not list(tmp_path.glob("gone"))  # noqa: ASYNC240  # a look into a folder
@@ -180,7 +180,7 @@ def test_what_is_erased_is_in_no_notice_and_comes_not_again() -> None:
 def test_a_long_text_and_controls_are_cut_and_one_kind_is_counted() -> None:
     assert shortened("a\nb\x1b[1m") == "a b [1m"
     assert len(shortened("x" * 5000)) == 300
-    assert in_one([notice("a", "ask"), notice("b", "ask")]) == "2 requests for your things."
+    assert summarise([notice("a", "ask"), notice("b", "ask")]) == "2 requests for your things."
 
 
 # --- a desktop -----------------------------------------------------------------------------
@@ -254,7 +254,7 @@ async def gnome(abilities: Sequence[str] = ("body",)) -> AsyncIterator[list[tupl
 async def test_a_desktop_shows_the_text_and_reads_no_markup_in_it(
     abilities: list[str], text: str
 ) -> None:
-    told = told_as([notice("<b>Hello</b> & bye")])
+    told = notification_payload([notice("<b>Hello</b> & bye")])
     assert "shows no notices" in (await ways.tell_desktop(told) or "")
     async with gnome(abilities) as shown:
         assert await ways.tell_desktop(told) is None
@@ -266,10 +266,10 @@ async def test_a_desktop_shows_the_text_and_reads_no_markup_in_it(
 async def test_notices_stay_on_gnome_while_the_node_runs_and_that_of_a_command_for_good() -> None:
     assert DESKTOP_FILE.is_file()
     async with gnome() as shown:
-        assert await ways.tell_desktop(told_as([notice("It does not start.")])) is None
+        assert await ways.tell_desktop(notification_payload([notice("It does not start.")])) is None
         async with aclosing(ways.Desktop()) as desktop:
             for text in ("One", "Two"):
-                assert await desktop.tell(told_as([notice(text)])) is None
+                assert await desktop.tell(notification_payload([notice(text)])) is None
             assert [one[2] for one in shown] == ["It does not start.", "One", "Two"]
         await eventually(lambda: [one[2] for one in shown] == ["It does not start."])
 
@@ -309,7 +309,7 @@ async def test_a_mac_is_told_the_text_as_an_argument(
     program.chmod(0o700)
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr(ways, "sys", SimpleNamespace(platform="darwin"))
-    assert await ways.tell_desktop(told_as([notice(NASTY)])) is None
+    assert await ways.tell_desktop(notification_payload([notice(NASTY)])) is None
     *script, title, text, _ = (tmp_path / "told").read_text().split("\0")
     assert (title, text) == ("passby", NASTY)
     assert script[::2] == ["-e"] * 3
@@ -318,7 +318,7 @@ async def test_a_mac_is_told_the_text_as_an_argument(
 async def test_a_desktop_that_is_not_there_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ways, "sys", SimpleNamespace(platform="linux"))
     monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", "unix:path=/no/such/bus")
-    fault = await ways.tell_desktop(told_as([notice("Hello")]))
+    fault = await ways.tell_desktop(notification_payload([notice("Hello")]))
     assert "cannot be reached" in (fault or "")
 
 

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.node.parsing.ambiguity import TwoReadings
+from passby.node.parsing.ambiguity import AmbiguousInput
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.offer_edits import LotFacts, TypedChange, read_change
 from passby.node.parsing.times import to_ms
@@ -105,7 +105,7 @@ def test_nothing_else_becomes_a_new_name(text: str) -> None:
 
 
 def test_a_number_alone_is_asked_about_where_there_are_several() -> None:
-    with pytest.raises(TwoReadings) as asked:
+    with pytest.raises(AmbiguousInput) as asked:
         read("4")
     answers = [read(asked.value.answered("4", reading)) for reading in asked.value.readings]
     assert [(one.price is None, one.amount is None) for one in answers] == [

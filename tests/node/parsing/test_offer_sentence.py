@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.node.parsing.ambiguity import TwoReadings, habits_of
+from passby.node.parsing.ambiguity import AmbiguousInput, habits_of
 from passby.node.parsing.offer_sentence import ONE, Sentence, read_sentence
 from passby.node.parsing.prices import TypedPrice
 from passby.node.parsing.times import show_moment, to_ms
@@ -133,7 +133,7 @@ def test_the_command_may_say_that_a_thing_is_lent_or_given() -> None:
     ],
 )
 def test_words_with_two_readings_are_asked_about(text: str, readings: tuple[str, str]) -> None:
-    with pytest.raises(TwoReadings) as asked:
+    with pytest.raises(AmbiguousInput) as asked:
         read(text)
     assert asked.value.readings == readings
     answers = [read(asked.value.answered(text, reading)) for reading in readings]

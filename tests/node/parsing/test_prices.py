@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.node.parsing.ambiguity import TwoReadings, habits_of
+from passby.node.parsing.ambiguity import AmbiguousInput, habits_of
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.prices import TypedPrice, parse_price, show_money, show_price
 from passby.protocol.errors import UsageError
@@ -155,7 +155,7 @@ def test_money_of_several_countries_is_asked_about(text: str) -> None:
     ],
 )
 def test_a_point_before_three_digits_is_asked_about(text: str, readings: tuple[str, str]) -> None:
-    with pytest.raises(TwoReadings) as asked:
+    with pytest.raises(AmbiguousInput) as asked:
         parse_price(text, "EUR")
     assert asked.value.readings == readings
     assert all(reading in asked.value.message for reading in readings)

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.node.parsing.ambiguity import TwoReadings
+from passby.node.parsing.ambiguity import AmbiguousInput
 from passby.node.parsing.times import (
     local_zone,
     parse_moment,
@@ -171,7 +171,7 @@ def test_a_span_is_read_as_people_say_it(text: str, expected: str) -> None:
     ],
 )
 def test_a_day_with_two_readings_is_asked_about(text: str, readings: tuple[str, str]) -> None:
-    with pytest.raises(TwoReadings) as asked:
+    with pytest.raises(AmbiguousInput) as asked:
         parse_until(f"until {text} 18:00", NOW, TZ)
     assert asked.value.readings == readings
     answers = [asked.value.answered(f"until {text} 18:00", one) for one in readings]

@@ -20,8 +20,8 @@ from passby.node.pictures.exchange import (
     PICTURE_KEPT_S,
     PICTURE_PROTOCOL,
     SHRUNK,
+    PhotoResizer,
     Pictures,
-    Shrinking,
 )
 from passby.node.pictures.store import PictureStore
 from passby.protocol.codec import encode_uvarint
@@ -207,7 +207,7 @@ async def test_photos_of_many_kinds_become_plain_jpegs(kind: str) -> None:
         one.save(made, kind, save_all=True, append_images=[one])
     else:
         one.save(made, kind)
-    photo = await Shrinking().photo(made.getvalue())
+    photo = await PhotoResizer().photo(made.getvalue())
     assert Image.open(io.BytesIO(photo.large)).size == (1280, 597)
 
 
@@ -216,8 +216,8 @@ async def test_a_photo_from_a_browser_is_made_plain_and_held_to_its_size() -> No
     notes[271] = "Spycam"
     small, large = jpeg(9, 300, exif=notes), jpeg(9, 1200, exif=notes)
     made = SHRUNK + bytes(12) + len(small).to_bytes(4) + small
-    photo = await Shrinking().photo(made + large)
+    photo = await PhotoResizer().photo(made + large)
     assert b"Spycam" not in photo.small + photo.large
     for wrong in (made, made + large[:-5], made + jpeg(9, 1300), SHRUNK, b"", b"no photo"):
         with pytest.raises(UsageError):
-            await Shrinking().photo(wrong)
+            await PhotoResizer().photo(wrong)

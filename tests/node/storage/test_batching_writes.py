@@ -18,7 +18,7 @@ from passby.node.clock import virtual_clock
 from passby.node.storage.batching import TICK_MAX_S
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import BULK_MIN, TICK_MIN_S
-from passby.node.storage.writer_tasks import Intake, Judged
+from passby.node.storage.writer_tasks import Intake, ValidatedTask
 from passby.node.storage.writer_thread import InlineStorage
 from passby.node.sync.peer_session import IncomingFrames
 from passby.protocol.entry import Record, encode_record
@@ -41,7 +41,7 @@ class Counted(InlineStorage):
         self.takes_s = 0.0
         self.once_stored: Callable[[], None] = lambda: None
 
-    async def write(self, requests: Sequence[Judged[Any]]) -> None:
+    async def write(self, requests: Sequence[ValidatedTask[Any]]) -> None:
         self.together.append(len(requests))
         await trio.sleep(self.takes_s)
         full = [

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import trio
 
-from passby.ledger.frame_ingest import Digest
+from passby.ledger.frame_ingest import IngestSummary
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import SqliteStore
 from passby.node.home.rollback_guard import NAME as GUARD_NAME
@@ -148,7 +148,7 @@ def test_behind_a_refused_frame_nothing_of_its_session_is_read(
     other = writer.Intake(frames)
     Writer(store, NoAppendGuard(), OWN).serve([bad, behind, other])
     assert bad.outcome().fault is not None
-    assert behind.outcome() == Digest()
+    assert behind.outcome() == IngestSummary()
     assert other.outcome().appended == 500
     store.close()
 

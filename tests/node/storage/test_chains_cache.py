@@ -9,14 +9,14 @@ from tests.ledger.authors import Author
 from tests.node.overload import fall_behind
 from tests.node.street import HOME
 
-from passby.ledger.frame_ingest import Places
+from passby.ledger.frame_ingest import AffectedRecords
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import MemoryStore
 from passby.node.clock import virtual_clock
 from passby.node.market.indexing_backlog import BOOKS_LATEST_S
 from passby.node.market.limits import BOOKS_REST_S
 from passby.node.market.market import Market
-from passby.node.storage.callbacks import RECENT_BYTES_MAX, Recent
+from passby.node.storage.callbacks import RECENT_BYTES_MAX, RecentRecords
 from passby.node.storage.chains import Chains
 from passby.node.storage.writer_tasks import Intake
 from passby.node.storage.writer_thread import InlineStorage
@@ -97,7 +97,9 @@ async def test_bulk_that_waits_for_the_books_goes_on_when_they_follow_or_end(
     gone_on: list[int] = []
 
     async def bring(number: int) -> None:
-        await market._see_to_bulk(Places(lots=[(bytes(32), 50 * number + at) for at in range(50)]))
+        await market._see_to_bulk(
+            AffectedRecords(lots=[(bytes(32), 50 * number + at) for at in range(50)])
+        )
         gone_on.append(number)
 
     async with trio.open_nursery() as nursery:
@@ -130,7 +132,7 @@ async def test_a_signature_that_came_with_a_payload_is_not_passed_on(
 
 
 def test_the_chains_longest_silent_make_room() -> None:
-    recent = Recent()
+    recent = RecentRecords()
     payload = b"\xc5\x0f\xa0" + bytes(4000)
     authors = [Author(f"author {number}") for number in range(RECENT_BYTES_MAX // 4000 + 10)]
     for author in authors:

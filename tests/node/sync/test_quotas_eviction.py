@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from passby.ledger.store_types import Footprint
-from passby.node.sync.quotas import CHAIN_WEIGHT_MIN, NEWCOMER_MS, Crowd
+from passby.node.sync.quotas import CHAIN_WEIGHT_MIN, NEWCOMER_MS, StrangerPools
 
 CELL, OTHER = 7, 8
 ROOM = 16 * CHAIN_WEIGHT_MIN
 NOW_MS = 10 * NEWCOMER_MS
 
 
-def come(crowd: Crowd, name: str, count: int, since_ms: int, chains: int = 1) -> list[bytes]:
+def come(
+    crowd: StrangerPools, name: str, count: int, since_ms: int, chains: int = 1
+) -> list[bytes]:
     """Let `count` authors come whose chains weigh as much as so many of the lightest."""
     authors = [f"{name} {number}".encode() for number in range(count)]
     for author in authors:
@@ -18,7 +20,7 @@ def come(crowd: Crowd, name: str, count: int, since_ms: int, chains: int = 1) ->
     return authors
 
 
-def make_room(crowd: Crowd) -> list[bytes]:
+def make_room(crowd: StrangerPools) -> list[bytes]:
     gone: list[bytes] = []
     while leaving := crowd.leaving(ROOM, NOW_MS):
         gone += leaving
@@ -29,7 +31,7 @@ def make_room(crowd: Crowd) -> list[bytes]:
 
 
 def test_a_flood_of_new_keys_drives_out_new_keys_the_first_first() -> None:
-    crowd = Crowd([CELL])
+    crowd = StrangerPools([CELL])
     known = come(crowd, "known", 8, 0)
     flood = come(crowd, "new", 1000, NOW_MS)
     assert make_room(crowd) == flood[:-8]
@@ -37,7 +39,7 @@ def test_a_flood_of_new_keys_drives_out_new_keys_the_first_first() -> None:
 
 
 def test_those_who_are_known_leave_half_of_the_room_to_newcomers() -> None:
-    crowd = Crowd([CELL])
+    crowd = StrangerPools([CELL])
     known = come(crowd, "known", 16, 0)
     new = come(crowd, "new", 3, NOW_MS)
     assert make_room(crowd) == known[:3]
@@ -45,14 +47,14 @@ def test_those_who_are_known_leave_half_of_the_room_to_newcomers() -> None:
 
 
 def test_of_those_who_are_known_whoever_takes_up_most_makes_room() -> None:
-    crowd = Crowd([CELL])
+    crowd = StrangerPools([CELL])
     come(crowd, "small", 12, 0)
     (large,) = come(crowd, "large", 1, 0, chains=6)
     assert make_room(crowd) == [large]
 
 
 def test_each_cell_has_a_room_and_all_places_elsewhere_share_one() -> None:
-    crowd = Crowd([CELL])
+    crowd = StrangerPools([CELL])
     come(crowd, "here", 16, 0)
     crowd.weigh(b"moves", Footprint(0, None), 0)
     crowd.weigh(b"away", Footprint(0, OTHER), 0)

@@ -62,7 +62,7 @@ async def test_one_offer_that_is_gone_keeps_no_other_from_being_agreed_anew(
         taken.append(quote)
 
     old = SimpleNamespace(id=bytes(32))
-    monkeypatch.setattr(anew, "_renewed", lambda: [("gone", old), ("here", old)])
+    monkeypatch.setattr(anew, "_takeover_quotes", lambda: [("gone", old), ("here", old)])
     monkeypatch.setattr(anew, "_take_quote", take)
     await anew._take_quotes()
     assert taken == ["here"]

@@ -16,7 +16,7 @@ from passby.node.api.limits import API_LIST_MAX
 from passby.node.api.messages import MessagesApi
 from passby.node.api.trades import ProposeBody, StepBody, TradesApi
 from passby.node.api.witnesses import WitnessesApi
-from passby.node.participant import Private
+from passby.node.participant import PrivateData
 from passby.protocol.errors import RefusedError
 from passby.protocol.trade import TradeState
 
@@ -171,7 +171,7 @@ async def test_a_request_is_taken_back_although_the_node_stopped_after_the_recei
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
     await ben.stop()
-    ben.private = Private(fulfilled_path=tmp_path / "fulfilled.json")
+    ben.private = PrivateData(fulfilled_path=tmp_path / "fulfilled.json")
     await ben.start()
     await ben.join(ann)
     request = await ben.list(**WANTED)

@@ -10,7 +10,7 @@ import trio
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, street
 
-from passby.node.participant import Private
+from passby.node.participant import PrivateData
 from passby.node.trust.reputation import ratings_of
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.trade import TradeState
@@ -23,7 +23,7 @@ async def agreed(tmp_path: Path) -> AsyncIterator[Agreed]:
     async with street(MemoryMaker()) as lane:
         ann, ben = await lane.settle("ann", "ben")
         await ben.stop()
-        ben.private = Private(ratings_path=tmp_path / "ratings.json")
+        ben.private = PrivateData(ratings_path=tmp_path / "ratings.json")
         await ben.start()
         await ben.join(ann)
         lot = await ann.list()

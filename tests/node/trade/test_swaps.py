@@ -19,7 +19,7 @@ from passby.node.trade.proposal_checks import HANDOVER_WITHIN_S
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.limits import DISPUTE_WITHIN_S
 from passby.protocol.trade import TradeState
-from passby.protocol.trade_parties import custody_of
+from passby.protocol.trade_model import custody_of
 
 HOUR_MS = 60 * MINUTE_MS
 SEATS: dict[str, Any] = {

@@ -21,7 +21,7 @@ from passby.node.api.trades import StepBody, TradesApi
 from passby.node.api.witnesses import WitnessesApi
 from passby.node.storage.trade_queries import offer_of, terms_in
 from passby.node.trade.accept_lowered_price import LoweredPriceError
-from passby.node.trade.terms_check import Seen, as_seen, check_seen, seen_of
+from passby.node.trade.terms_check import DisplayedTerms, as_seen, check_seen, seen_of
 from passby.protocol.errors import ChangedError, RefusedError
 from passby.protocol.trade import Trade, TradeState
 
@@ -40,8 +40,8 @@ SHOWN: Final = {
 }
 
 
-def seen(**changes: Any) -> Seen:
-    return msgspec.convert(SHOWN | changes, Seen)
+def seen(**changes: Any) -> DisplayedTerms:
+    return msgspec.convert(SHOWN | changes, DisplayedTerms)
 
 
 @pytest.mark.parametrize(
@@ -83,9 +83,9 @@ def test_what_is_worse_is_said_and_refused(now: dict[str, Any], said: str) -> No
     assert said in refused.value.message
     assert refused.value.now == [SHOWN | now]
     # A yes to that goes through, and so does one by somebody who was shown nothing of it.
-    check_seen(msgspec.convert(refused.value.now, list[Seen]), [seen(**now)])
+    check_seen(msgspec.convert(refused.value.now, list[DisplayedTerms]), [seen(**now)])
     left = {name: value for name, value in SHOWN.items() if name not in now}
-    check_seen([msgspec.convert(left, Seen)], [seen(**now)])
+    check_seen([msgspec.convert(left, DisplayedTerms)], [seen(**now)])
     check_seen([], [seen(**now)])
 
 
@@ -126,7 +126,7 @@ async def test_a_price_that_falls_or_rises_by_itself_costs_at_most_what_was_seen
         assert offer is not None
         shown = offer.price.total_minor(1, ben.clock())
         lane.pass_time(10 * MINUTE_MS, ann, ben)
-        check = as_seen([Seen(total_minor=shown)])
+        check = as_seen([DisplayedTerms(total_minor=shown)])
         if is_dearer:
             with pytest.raises(ChangedError, match="costs"):
                 await ben.participant.desk.propose(lot, 1, check=check)
@@ -143,10 +143,14 @@ async def test_a_second_yes_is_to_what_was_agreed_and_to_nothing_else(lane: Stre
     await ann.sees(trade, TradeState.PROPOSED)
     node = ann.participant
     trades = TradesApi(node, MessagesApi(node), WitnessesApi(node))
-    asked = msgspec.convert(seen_in_trade(trades.trade(trade.hex())), list[Seen])
+    asked = msgspec.convert(seen_in_trade(trades.trade(trade.hex())), list[DisplayedTerms])
     for _ in range(2):  # the second comes from a page that still shows the question
         assert (await trades.step(trade.hex(), "accept", StepBody(seen=asked)))["id"] == trade.hex()
-    for other in (Seen(total_minor=399), Seen(amount=945), Seen(lot="77aa01bc")):
+    for other in (
+        DisplayedTerms(total_minor=399),
+        DisplayedTerms(amount=945),
+        DisplayedTerms(lot="77aa01bc"),
+    ):
         with pytest.raises(ChangedError):
             await trades.step(trade.hex(), "accept", StepBody(seen=[other]))
 
@@ -157,16 +161,23 @@ async def test_of_several_lots_and_a_carrier_each_is_compared(lane: Street) -> N
     more = await ann.list(name="Funnel", unit="MLT", amount=500)
     room = await cem.list(**ROOM)
     await eventually(lambda: all(map(ben.has_lot, (goods, more, room))))
-    shown = [Seen(total_minor=400), Seen(total_minor=212), Seen(total_minor=318)]
+    shown = [
+        DisplayedTerms(total_minor=400),
+        DisplayedTerms(total_minor=212),
+        DisplayedTerms(total_minor=318),
+    ]
     for number, lot in enumerate(("Brake fluid DOT 4", "Funnel")):
         less = [*shown]
-        less[number] = Seen(total_minor=1)
+        less[number] = DisplayedTerms(total_minor=1)
         with pytest.raises(ChangedError, match=f"“{lot}” costs"):
             await ben.participant.desk.propose(
                 goods, None, more=[(more, None)], carriers=[(room, 1_500)], check=as_seen(less)
             )
     # A sum by itself is for all of it; and who has seen nothing is told what there is.
-    for seen_before, told in (([Seen(total_minor=929)], "costs 9.30 EUR now, not"), (None, "yet")):
+    for seen_before, told in (
+        ([DisplayedTerms(total_minor=929)], "costs 9.30 EUR now, not"),
+        (None, "yet"),
+    ):
         with pytest.raises(ChangedError, match=told) as refused:
             await ben.participant.desk.propose(
                 goods,
@@ -182,7 +193,7 @@ async def test_of_several_lots_and_a_carrier_each_is_compared(lane: Street) -> N
         None,
         more=[(more, None)],
         carriers=[(room, 1_500)],
-        check=as_seen([Seen(total_minor=930)]),
+        check=as_seen([DisplayedTerms(total_minor=930)]),
     )
     assert total(ben, trade.id) == 400 + 212 + 318
 
@@ -256,7 +267,7 @@ class Haste:
         assert record is not None
         return offer_of(record).price.minor
 
-    def look(self, lot: bytes) -> Seen:
+    def look(self, lot: bytes) -> DisplayedTerms:
         """Return what Ben sees of all that is left."""
         node = self.ben.participant
         record, stock = node.chains.reader.record(lot), node.chains.reader.lot(lot)
@@ -285,7 +296,7 @@ class Haste:
                 break
             except ChangedError as changed:
                 self.refused += 1
-                (shown,) = msgspec.convert(changed.now, list[Seen])
+                (shown,) = msgspec.convert(changed.now, list[DisplayedTerms])
             except RefusedError:  # the old one is gone, and the new one on its way
                 await trio.sleep(0.01)
         await ann.sees(trade.id, TradeState.PROPOSED)
@@ -310,7 +321,7 @@ class Haste:
             found.append(seen_of(lot, offer_of(record), leg.amount, 0))
         return found[0] == found[1]
 
-    def hold(self, shown: Seen, now_minor: int) -> None:
+    def hold(self, shown: DisplayedTerms, now_minor: int) -> None:
         """Hold what is owed for a thing to what Ben has seen, and to what it costs now."""
         node = self.ann.participant
         for trade in node.desk.trades():

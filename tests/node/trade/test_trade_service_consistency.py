@@ -15,7 +15,7 @@ from tests.node.street import MINUTE_MS, Household, Street, street
 from passby.node.api.trade_json import shown_trade
 from passby.node.cli.framework import Session
 from passby.node.cli.render_trades import trade_row
-from passby.node.participant import Private
+from passby.node.participant import PrivateData
 from passby.protocol.trade import TradeState
 
 DAY_MS = 24 * 60 * MINUTE_MS
@@ -58,7 +58,7 @@ async def test_a_later_day_stands_though_the_yes_to_it_comes_after_the_first(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    ann.private = Private(talk_path=tmp_path / "talk.json")
+    ann.private = PrivateData(talk_path=tmp_path / "talk.json")
     await ann.restart(ben)
     lot = await ann.list(**ONE)
     soon_ms = lane.clock() + 60 * MINUTE_MS

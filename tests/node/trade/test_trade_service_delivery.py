@@ -13,7 +13,7 @@ from passby.geo.cells import cell_text
 from passby.node.api.lots import LotsJson
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.trade import TradeState
-from passby.protocol.trade_parties import custody_of
+from passby.protocol.trade_model import custody_of
 
 
 @pytest.fixture

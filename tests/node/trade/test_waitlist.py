@@ -9,8 +9,8 @@ import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
-from passby.node.participant import Private
-from passby.node.trade.auto_accept import parse_rules
+from passby.node.participant import PrivateData
+from passby.node.trade.automation_rules import parse_rules
 from passby.node.trade.entry_drafts import CONFIRM_WITHIN_S
 from passby.protocol.errors import ConfigError, RefusedError, UsageError
 from passby.protocol.trade import TradeState
@@ -115,7 +115,7 @@ async def test_the_queue_is_kept_in_its_order_and_across_a_restart(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, ben, cem, dia = await lane.settle("ann", "ben", "cem", "dia")
-    ann.private = Private(queue_path=tmp_path / "queue.json")
+    ann.private = PrivateData(queue_path=tmp_path / "queue.json")
     await ann.restart(ben, cem, dia)
     lot = await ann.list()
     until_ms = ann.clock() + 3 * DAY_MS
@@ -166,7 +166,7 @@ async def test_what_soon_expires_goes_to_the_first_whom_one_follows_by_a_rule(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
-    ann.private = Private(rules_path=tmp_path / "rules.toml")
+    ann.private = PrivateData(rules_path=tmp_path / "rules.toml")
     (tmp_path / "rules.toml").write_text(RULE, encoding="utf-8")
     await ann.restart(ben, cem)
     ann.participant.following.add(cem.author, ann.clock())
@@ -186,7 +186,7 @@ async def test_strangers_starve_no_shelf_however_the_rules_are(
 ) -> None:
     ann, eve, mal = await lane.settle("ann", "eve", "mal")
     (tmp_path / "rules.toml").write_text('[[accept]]\nto = "vouched"\n', encoding="utf-8")
-    ann.private = Private(rules_path=tmp_path / "rules.toml")
+    ann.private = PrivateData(rules_path=tmp_path / "rules.toml")
     await ann.restart(eve, mal)
     lot = await ann.list(price=FREE)
     asked = [await ask(eve, ann, lot, 100), await ask(mal, ann, lot, 100)]
@@ -241,7 +241,7 @@ async def test_a_rule_that_is_broken_while_the_node_runs_is_no_rule_until_it_is_
     ann, ben = await lane.settle("ann", "ben")
     path = tmp_path / "rules.toml"
     path.write_text(RULE.replace("followed", "vouched"), encoding="utf-8")
-    ann.private = Private(rules_path=path)
+    ann.private = PrivateData(rules_path=path)
     await ann.restart(ben)
     await ann.vouch(ben)
     rules = ann.participant.rules

@@ -15,7 +15,7 @@ from passby.ledger.merkle import root_at
 from passby.ledger.witness_policy import Policy, k_of
 from passby.node.api.witnesses import WitnessesApi
 from passby.node.trade.entry_drafts import CONFIRM_WITHIN_S
-from passby.node.trust.quorum import Cover, NoQuorumError
+from passby.node.trust.quorum import NoQuorumError, QuorumStatus
 from passby.protocol.errors import ConfigError, RefusedError
 from passby.protocol.trade import TradeState
 
@@ -53,7 +53,7 @@ async def reserved(ann: Household, ben: Household) -> bytes:
     return trade.id
 
 
-def cover(taker: Household, trade: bytes) -> Cover:
+def cover(taker: Household, trade: bytes) -> QuorumStatus:
     found = taker.participant.quorum.cover(taker.participant.desk.trade(trade))
     assert found is not None
     return found

@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 from tests.node.web.asking import Answer, ask, entered
 
 from passby.geo.cells import cell_at, cell_text
-from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 CELL: Final = cell_text(cell_at(52.375, 4.884))
 
@@ -18,7 +18,7 @@ CELL: Final = cell_text(cell_at(52.375, 4.884))
 class Browser:
     """A browser with the pass of a home."""
 
-    def __init__(self, home: Household, scope: str = "whole") -> None:
+    def __init__(self, home: LocalNode, scope: str = "whole") -> None:
         self.home = home
         self._origin, self._cookie = entered(home.post("/v1/page", {"scope": scope})["link"])
 

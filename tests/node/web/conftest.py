@@ -10,7 +10,7 @@ import pytest
 from tests.node.web.browsers import CELL, Browser
 
 from passby.node.home.config import with_value
-from passby.node.lab.demo.local_cluster import Household, free_ports
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports
 
 
 @pytest.fixture(scope="module")
@@ -23,7 +23,7 @@ def both(
     """
     folder, now_ms = tmp_path_factory.mktemp("w"), time.time_ns() // 1_000_000
     homes = [
-        Household(Path(folder) / name, name, CELL, port, now_ms)
+        LocalNode(Path(folder) / name, name, CELL, port, now_ms)
         for name, port in zip(("Anna", "Bo"), free_ports(2), strict=True)
     ]
     for home in homes:

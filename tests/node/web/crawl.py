@@ -23,8 +23,8 @@ from tests.node.web.asking import Answer, ask, entered
 from tests.node.web.every_state import fill, neighbours
 from tests.node.web.read_page import Field, Form, Page, examples, route, same_on
 
-from passby.node.home.pending_phrase import UnwrittenWords
-from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.home.pending_phrase import StoredRecoveryPhrase
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 from passby.node.trust.invite_link import seal_link
 from passby.protocol.errors import LocalError
 from passby.protocol.root_statements import Revocation, parse_statement
@@ -58,7 +58,7 @@ LATER: Final = frozenset(
 """Forms that take away what others are about."""
 BAD: Final = "≠ §§"
 
-Knows = Callable[[Household, Form, Field], str | None]
+Knows = Callable[[LocalNode, Form, Field], str | None]
 """What somebody types at a home whom no example helps; None for nothing of this kind."""
 
 
@@ -81,7 +81,7 @@ class Visitor:
 
     def __init__(
         self,
-        home: Household,
+        home: LocalNode,
         language: str,
         knows: Knows,
         scope: str = "whole",
@@ -279,7 +279,7 @@ class Visitor:
         return answer
 
 
-def everybody_knows(homes: list[Household], folder: Path) -> Knows:
+def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
     """Return what people know whom a page gives no example: codes of others, their town."""
     vectors = json.loads((VECTORS / "statements.json").read_text())["sets"]
     seal = parse_statement(bytes.fromhex(vectors[1]["statements"][0]))
@@ -299,12 +299,12 @@ def everybody_knows(homes: list[Household], folder: Path) -> Knows:
                     return str(found)
         return ""
 
-    def word(home: Household, name: str) -> str:
+    def word(home: LocalNode, name: str) -> str:
         """Return what the paper of a home says."""
-        kept = UnwrittenWords(home.home.unwritten_path)
+        kept = StoredRecoveryPhrase(home.home.unwritten_path)
         return kept.read()[kept.asked()[int(name[-1]) - 1] - 1]
 
-    def knows(home: Household, form: Form, field: Field) -> str | None:
+    def knows(home: LocalNode, form: Form, field: Field) -> str | None:
         _, part, *rest = urlsplit(form.action).path.split("/")
         match part, field.name:
             case "trade", "code":

@@ -13,7 +13,7 @@ from typing import Any, Final, NamedTuple
 from tests.node.web.browsers import CELL
 
 from passby.node.home.config import with_value
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.protocol.errors import LocalError
 
 DAY_MS: Final = 24 * 3600 * 1000
@@ -51,14 +51,14 @@ def lot(name: str, **more: Any) -> dict[str, Any]:
     return {"side": "offer", "name": name, "unit": "H87", "amount": 1, "price": price, **more}
 
 
-def listed(home: Household, *lots: dict[str, Any]) -> list[str]:
+def listed(home: LocalNode, *lots: dict[str, Any]) -> list[str]:
     """List lots; return their ids."""
     results = home.post("/v1/lots", {"lots": list(lots)})["results"]
     assert all("id" in one for one in results), results
     return [str(one["id"]) for one in results]
 
 
-def trade(giver: Household, taker: Household) -> list[str]:
+def trade(giver: LocalNode, taker: LocalNode) -> list[str]:
     """Have all stories happen between two neighbours."""
     lots = listed(giver, *(lot(one.name, **one.lot) for one in STORIES))
     for one in lots:
@@ -75,7 +75,7 @@ def trade(giver: Household, taker: Household) -> list[str]:
     return trades
 
 
-def do(giver: Household, taker: Household, trade: str, step: str) -> None:
+def do(giver: LocalNode, taker: LocalNode, trade: str, step: str) -> None:
     """Take a step as soon as that is possible: the other one's must have come."""
     actor, other = (taker, giver) if step.startswith("<") else (giver, taker)
     step = step.removeprefix("<")
@@ -98,7 +98,7 @@ def do(giver: Household, taker: Household, trade: str, step: str) -> None:
     wait_for(f"{step} of {trade}", is_done)
 
 
-def furnish(home: Household, other: Household, folder: Path) -> None:
+def furnish(home: LocalNode, other: LocalNode, folder: Path) -> None:
     """Give a home things, sensors, rules, words and offers in every state."""
     now_ms = time.time_ns() // 1_000_000
     soon = now_ms + DAY_MS
@@ -172,13 +172,13 @@ def furnish(home: Household, other: Household, folder: Path) -> None:
 
 
 @contextmanager
-def neighbours(folder: Path, *names: str) -> Iterator[list[Household]]:
+def neighbours(folder: Path, *names: str) -> Iterator[list[LocalNode]]:
     """Have neighbours who have not met yet, until the end; `fill` is for Anna, Bo and Cleo."""
     now_ms = time.time_ns() // 1_000_000
     with ExitStack() as ends:
         homes = []
         for name, port in zip(names, free_ports(len(names)), strict=True):
-            home = Household(folder / name, name, CELL, port, now_ms)
+            home = LocalNode(folder / name, name, CELL, port, now_ms)
             (pages,) = free_ports(1)  # the same after a restart
             text = with_value(home.home.config_path.read_text(), "page", f"127.0.0.1:{pages}")
             text = with_value(text, "page_home", "127.0.0.1:0")
@@ -200,7 +200,7 @@ def neighbours(folder: Path, *names: str) -> Iterator[list[Household]]:
         yield homes
 
 
-def fill(homes: list[Household], folder: Path, *, is_mutual: bool = False) -> None:
+def fill(homes: list[LocalNode], folder: Path, *, is_mutual: bool = False) -> None:
     """Have them meet, and live for some years.
 
     Args:

@@ -6,13 +6,13 @@ import trio
 from trio.testing import wait_all_tasks_blocked
 
 from passby.node.events import Event
-from passby.node.web.live_updates import KINDS, Live
+from passby.node.web.live_updates import KINDS, LiveUpdates
 
 
 def test_who_breaks_off_between_two_events_hears_both_again() -> None:
     async def main() -> list[bytes]:
         told, events = trio.open_memory_channel[Event](8)
-        live = Live(lambda: events, "run")
+        live = LiveUpdates(lambda: events, "run")
         seen = live.seen
         async with trio.open_nursery() as nursery:
             nursery.start_soon(live.run)
@@ -35,9 +35,9 @@ def test_who_breaks_off_between_two_events_hears_both_again() -> None:
 
 
 def test_a_page_is_told_what_has_changed_since_it_was_made() -> None:
-    async def main() -> tuple[Live, str, str]:
+    async def main() -> tuple[LiveUpdates, str, str]:
         told, events = trio.open_memory_channel[Event](8)
-        live = Live(lambda: events, "run")
+        live = LiveUpdates(lambda: events, "run")
         made = [live.seen]
         async with trio.open_nursery() as nursery:
             nursery.start_soon(live.run)

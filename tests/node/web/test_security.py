@@ -17,7 +17,7 @@ from tests.node.web.asking import ask, entered
 from passby.geo.cells import cell_at, cell_text
 from passby.node.home.browser_sessions import LINK_VALID_MS, PASS_VALID_MS, BrowserSessions
 from passby.node.home.config import with_value
-from passby.node.lab.demo.local_cluster import Household, free_ports
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports
 from passby.node.web.request_context import forwarded
 from passby.node.web.security import PageNames, hosts_of, is_called, is_here
 from passby.node.web.server import address_at_home
@@ -26,9 +26,9 @@ from passby.protocol.errors import RefusedError
 
 
 @pytest.fixture(scope="module")
-def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Household]:
+def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalNode]:
     cell, now_ms = cell_text(cell_at(52.375, 4.884)), time.time_ns() // 1_000_000
-    made = Household(tmp_path_factory.mktemp("g") / "a", "Anna", cell, free_ports(1)[0], now_ms)
+    made = LocalNode(tmp_path_factory.mktemp("g") / "a", "Anna", cell, free_ports(1)[0], now_ms)
     # Before its first start: phones call another port.
     text = made.home.config_path.read_text()
     made.home.write_config(with_value(text, "page_home", "127.0.0.1:0"))
@@ -41,7 +41,7 @@ def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Household]:
 
 
 @pytest.fixture(scope="module")
-def owner(anna: Household) -> tuple[str, str]:
+def owner(anna: LocalNode) -> tuple[str, str]:
     return entered(anna.post("/v1/page")["link"])
 
 
@@ -56,7 +56,7 @@ def test_without_a_pass_there_is_nothing_to_see(owner: tuple[str, str]) -> None:
 
 
 @pytest.mark.e2e
-def test_a_link_works_once_and_not_for_who_only_looks(anna: Household) -> None:
+def test_a_link_works_once_and_not_for_who_only_looks(anna: LocalNode) -> None:
     link = anna.post("/v1/page")["link"]
     origin, _, key = link.partition("/enter/")
     called = HTTPConnection(origin.removeprefix("http://"))
@@ -84,7 +84,7 @@ def test_a_link_works_once_and_not_for_who_only_looks(anna: Household) -> None:
     ],
 )
 def test_a_link_on_a_page_from_elsewhere_finds_the_pass_that_is_there(
-    anna: Household, said: dict[str, str]
+    anna: LocalNode, said: dict[str, str]
 ) -> None:
     origin, _, key = anna.post("/v1/page")["link"].partition("/enter/")
     first = ask(origin, f"/enter/{key}", None, **said)
@@ -108,7 +108,7 @@ BY_A_HOST = forwarded("https", "elm-street.test")
 @pytest.mark.e2e
 @ONLY_ROOT
 def test_another_user_of_the_machine_has_nothing_of_a_pass(
-    anna: Household, owner: tuple[str, str]
+    anna: LocalNode, owner: tuple[str, str]
 ) -> None:
     origin, cookie = owner
     proof = f"{origin}/here/{anna.get('/v1/passes')['passes'][-1]['id']}/00"
@@ -120,7 +120,7 @@ def test_another_user_of_the_machine_has_nothing_of_a_pass(
 
 @pytest.mark.e2e
 @ONLY_ROOT
-def test_a_guest_is_let_in_whichever_user_runs_the_host_by_now(anna: Household) -> None:
+def test_a_guest_is_let_in_whichever_user_runs_the_host_by_now(anna: LocalNode) -> None:
     origin, _, key = anna.post("/v1/page")["link"].partition("/enter/")
     cookie = ask(origin, f"/enter/{key}", Forwarded=BY_A_HOST).cookie
     for user in (0, 65534):
@@ -155,7 +155,7 @@ def test_a_full_disk_keeps_nobody_out(tmp_path: Path) -> None:
 
 
 @pytest.mark.e2e
-def test_a_browser_that_comes_is_given_its_pass_anew(anna: Household) -> None:
+def test_a_browser_that_comes_is_given_its_pass_anew(anna: LocalNode) -> None:
     origin, cookie = entered(anna.post("/v1/page")["link"])
     assert ask(origin, "/", Cookie=cookie).cookie == cookie
     assert ask(origin, "/", Cookie=cookie).cookie == ""  # in a month again
@@ -205,7 +205,7 @@ def test_a_form_from_another_page_is_refused(owner: tuple[str, str]) -> None:
 
 
 @pytest.mark.e2e
-def test_a_phone_does_what_it_is_for(anna: Household) -> None:
+def test_a_phone_does_what_it_is_for(anna: LocalNode) -> None:
     link = anna.post("/v1/page", {"scope": "door", "name": "Phone"})["link"]
     origin, cookie = entered(link)
     assert ask(origin, "/", Cookie=cookie).status == 200
@@ -258,7 +258,7 @@ def test_a_server_with_a_certificate_may_lead_here() -> None:
 
 
 @pytest.mark.e2e
-def test_people_and_settings_are_changed_by_forms(anna: Household, owner: tuple[str, str]) -> None:
+def test_people_and_settings_are_changed_by_forms(anna: LocalNode, owner: tuple[str, str]) -> None:
     origin, cookie = owner
     wrong = ask(origin, "/node", {"pay_to": "DE00 1234"}, Cookie=cookie)
     assert wrong.status == 422
@@ -272,7 +272,7 @@ def test_people_and_settings_are_changed_by_forms(anna: Household, owner: tuple[
 
 
 @pytest.mark.e2e
-def test_a_street_is_served_by_a_button(anna: Household, owner: tuple[str, str]) -> None:
+def test_a_street_is_served_by_a_button(anna: LocalNode, owner: tuple[str, str]) -> None:
     origin, cookie = owner
     assert "Serve my street" in ask(origin, "/street", Cookie=cookie).page
     assert ask(origin, "/street/serve", {"on": "yes"}, Cookie=cookie).goes_to == "/street"
@@ -285,7 +285,7 @@ def test_a_street_is_served_by_a_button(anna: Household, owner: tuple[str, str])
 
 
 @pytest.mark.e2e
-def test_a_link_clicked_twice_leads_home(anna: Household) -> None:
+def test_a_link_clicked_twice_leads_home(anna: LocalNode) -> None:
     link = anna.post("/v1/page")["link"]
     origin, cookie = entered(link)
     again = ask(origin, link.removeprefix(origin), Cookie=cookie)

@@ -25,8 +25,8 @@ from tests.shell import run_passby
 from passby.node.api.client import Client
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.home.config import with_value
-from passby.node.home.tls_certificate import PageCertificate, check_certificate
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.home.tls_certificate import WebCertificate, check_certificate
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.protocol.keys import Certificate, root_from_words, root_words
 
 NAME = "home.test"
@@ -84,10 +84,10 @@ def service() -> Iterator[PushService]:
 @pytest.fixture(scope="module")
 def anna(
     tmp_path_factory: pytest.TempPathFactory, files: tuple[Path, Path], service: PushService
-) -> Iterator[Household]:
+) -> Iterator[LocalNode]:
     """Give a household whose pages at home, and those of its guests, have a certificate."""
     port, guests = free_ports(2)
-    home = Household(tmp_path_factory.mktemp("s") / "a", "Anna", CELL, port, _now_ms())
+    home = LocalNode(tmp_path_factory.mktemp("s") / "a", "Anna", CELL, port, _now_ms())
     text = home.home.config_path.read_text()
     chain, key = map(str, files)
     for name, value in {
@@ -114,7 +114,7 @@ def _now_ms() -> int:
 
 @pytest.mark.e2e
 def test_a_phone_may_do_everything_by_https_and_its_cookie_goes_no_other_way(
-    anna: Household, files: tuple[Path, Path]
+    anna: LocalNode, files: tuple[Path, Path]
 ) -> None:
     link = anna.post("/v1/page", {"name": "Anna’s phone"})["link"]
     origin, _, key = link.partition("/enter/")
@@ -137,7 +137,7 @@ def test_a_phone_may_do_everything_by_https_and_its_cookie_goes_no_other_way(
 
 @pytest.mark.e2e
 def test_a_phone_is_told_until_its_pass_is_taken_back(
-    anna: Household, files: tuple[Path, Path], service: PushService
+    anna: LocalNode, files: tuple[Path, Path], service: PushService
 ) -> None:
     link = anna.post("/v1/page", {"scope": "door", "name": "Phone"})["link"]
     origin, _, key = link.partition("/enter/")
@@ -165,7 +165,7 @@ def test_a_phone_is_told_until_its_pass_is_taken_back(
 
 
 @pytest.mark.e2e
-def test_guests_are_answered_by_https(anna: Household, files: tuple[Path, Path]) -> None:
+def test_guests_are_answered_by_https(anna: LocalNode, files: tuple[Path, Path]) -> None:
     guests = Guests(anna.home.path)
     wait_for("the host", guests.launcher)
     phone = Phone(int(anna.home.config().guests.rpartition(":")[2]), files[0])
@@ -186,7 +186,7 @@ LADDER = {
 
 @pytest.mark.e2e
 def test_a_guest_shows_an_offer_to_the_street_and_who_has_a_pass_asks_at_once(
-    anna: Household, files: tuple[Path, Path]
+    anna: LocalNode, files: tuple[Path, Path]
 ) -> None:
     guests = Guests(anna.home.path)
     wait_for("the host", guests.launcher)
@@ -239,7 +239,7 @@ def test_a_guest_shows_an_offer_to_the_street_and_who_has_a_pass_asks_at_once(
 
 
 @pytest.mark.e2e
-def test_an_offer_is_shared_by_a_command(anna: Household, files: tuple[Path, Path]) -> None:
+def test_an_offer_is_shared_by_a_command(anna: LocalNode, files: tuple[Path, Path]) -> None:
     anna.post("/v1/lots", {"lots": [LADDER]})
 
     def share(*words: str) -> Any:
@@ -257,7 +257,7 @@ def test_an_offer_is_shared_by_a_command(anna: Household, files: tuple[Path, Pat
 
 @pytest.mark.e2e
 def test_a_renewed_certificate_counts_at_once_and_half_a_one_never(
-    anna: Household, files: tuple[Path, Path], tmp_path: Path
+    anna: LocalNode, files: tuple[Path, Path], tmp_path: Path
 ) -> None:
     port = int(anna.get("/v1/passes")["home_address"].rpartition(":")[2])
     chain, key = files
@@ -287,7 +287,7 @@ def test_a_certificate_that_nobody_renews_is_told_of(
     chain, key = tmp_path / "chain", tmp_path / "key"
     write_certificate(chain, key, NAME, days)
     now = datetime.now(UTC)
-    found, detail, mend = check_certificate(PageCertificate(chain, key), now)
+    found, detail, mend = check_certificate(WebCertificate(chain, key), now)
     assert (found, bool(mend)) == (is_fine, not is_fine)
     assert says in detail
     assert f"{now + timedelta(days=days):%Y-%m-%d}" in detail
@@ -295,6 +295,6 @@ def test_a_certificate_that_nobody_renews_is_told_of(
 
 @pytest.mark.slow
 def test_a_certificate_that_is_missing_is_named(tmp_path: Path) -> None:
-    certificate = PageCertificate(tmp_path / "none", tmp_path / "none")
+    certificate = WebCertificate(tmp_path / "none", tmp_path / "none")
     assert "cannot be read" in check_certificate(certificate, datetime.now(UTC))[1]
     assert certificate.address(443) is None

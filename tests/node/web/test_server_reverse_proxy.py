@@ -19,7 +19,7 @@ from tests.node.web.own_certificate import write_certificate
 
 from passby.node.clock import machine_clock
 from passby.node.home.config import with_value
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
 pytestmark = pytest.mark.e2e
 
@@ -51,7 +51,7 @@ class Led:
         self.folder, self.host = folder, f"{NAME}:8443"
         self.ports = dict(zip(SETUPS, ports, strict=False))
         self.guest_ports = dict(zip(SETUPS, ports[len(SETUPS) :], strict=True))
-        self.home = Household(folder / "a", "Anna", CELL, listen, machine_clock())
+        self.home = LocalNode(folder / "a", "Anna", CELL, listen, machine_clock())
         text, link = self.home.home.config_path.read_text(), f"https://{self.host}"
         settings = {"page_home": f"127.0.0.1:{pages}", "guests": f"127.0.0.1:{guests}"}
         for name, value in {**settings, "page_link": link, "guests_link": link}.items():

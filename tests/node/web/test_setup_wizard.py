@@ -16,7 +16,7 @@ from tests.node.web.asking import ask, entered
 from tests.shell import run_passby
 
 from passby.node.home.data_directory import Home
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
 pytestmark = pytest.mark.e2e
 
@@ -137,7 +137,7 @@ def test_words_are_kept_for_later_until_two_of_them_come_from_paper(home: Path) 
 
 def test_who_has_a_link_moves_in_beside_a_neighbour(home: Path, tmp_path: Path) -> None:
     (port,) = free_ports(1)
-    anna = Household(tmp_path / "a", "Anna", "881969c9d9fffff", port, time.time_ns() // 1_000_000)
+    anna = LocalNode(tmp_path / "a", "Anna", "881969c9d9fffff", port, time.time_ns() // 1_000_000)
     anna.start()
     try:
         anna.wait_until_up()

@@ -12,21 +12,21 @@ from tests.node.web.browsers import CELL
 
 from passby.node.api.client import Client
 from passby.node.home.initialize import create_home
-from passby.node.lab.demo.local_cluster import Household, free_ports
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports
 
 
 class Person(NamedTuple):
     """Somebody's node, and the paper with their 24 words."""
 
-    node: Household
+    node: LocalNode
     words: str
 
 
 @contextmanager
 def living(folder: Path, name: str, *module: str) -> Iterator[Person]:
-    """Have such a node until the end; `module` runs it, as for `Household.start`."""
+    """Have such a node until the end; `module` runs it, as for `LocalNode.start`."""
     now_ms = time.time_ns() // 1_000_000
-    node = Household(folder / f"{name}-0", name, CELL, *free_ports(1), now_ms)
+    node = LocalNode(folder / f"{name}-0", name, CELL, *free_ports(1), now_ms)
     node.home, words = create_home(folder / name, node.home.config(), now_ms=now_ms)
     node.client = Client(node.home, "passby up")
     node.start(*module)

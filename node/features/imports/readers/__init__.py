@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from passby.node.features.imports.readers.lot_draft import BadRow, GoneRow, LotDraft, Reading
+from passby.node.features.imports.readers.lot_draft import BadRow, GoneRow, LotDraft, ReadOptions
 from passby.node.features.imports.readers.merchant_feed import read_merchant_feed
 from passby.node.features.imports.readers.rows import UnreadRow
 from passby.node.features.imports.readers.schemaorg import read_schemaorg
@@ -25,7 +25,7 @@ __all__ = [
     "Columns",
     "GoneRow",
     "LotDraft",
-    "Reading",
+    "ReadOptions",
     "TableLots",
     "UnreadRow",
     "line_count",
@@ -35,7 +35,7 @@ __all__ = [
 
 
 def read_file(
-    path: Path, reading: Reading, columns: Columns | None = None
+    path: Path, reading: ReadOptions, columns: Columns | None = None
 ) -> Iterator[LotDraft | BadRow]:
     """Return an iterator over the listings in a file, using the reader for the file's suffix.
 

@@ -88,7 +88,7 @@ ONLY_ONE: Final = _words("ONLY_ONE")
 Share = Literal["", "one", "all"]
 
 
-class Title(NamedTuple):
+class ColumnHeader(NamedTuple):
     """The interpretation of one column header.
 
     Args:
@@ -143,18 +143,22 @@ _LOOSE_RANK: Final = 1000
 
 
 @lru_cache(maxsize=1024)
-def read_title(text: str) -> Title:
+def read_title(text: str) -> ColumnHeader:
     """Parse a column header. The result has no `fields` if the header is not recognised."""
     header = " ".join(text.split())
     field_name = re.sub("[- ]", "_", header.casefold())
     if field_name in FIELDS:
-        return Title(header, ((field_name, 0), *(_RANKS.get(field_name.replace("_", " "), ()))))
+        return ColumnHeader(
+            header, ((field_name, 0), *(_RANKS.get(field_name.replace("_", " "), ())))
+        )
     words = folded(header)
     is_reorder = any(word in REORDER for word in words)
     words, currency = _split_currency(header, words)
     words, rental_period = _find_rental_period(words)
     if rental_period is not None:
-        return Title(header, (("price", _LOOSE_RANK),), currency, rental_period, is_rent=True)
+        return ColumnHeader(
+            header, (("price", _LOOSE_RANK),), currency, rental_period, is_rent=True
+        )
     words, per = _split_price_unit(words)
     words, is_net = _split_tax(words)
     plain_words = [word for word in words if word not in _SYMBOLS]
@@ -176,7 +180,7 @@ def read_title(text: str) -> Title:
         candidates = []
     if is_net:
         candidates = [(field, rank + _NET_PRICE_PENALTY) for field, rank in candidates]
-    return Title(
+    return ColumnHeader(
         header,
         tuple(candidates),
         currency,
@@ -403,7 +407,7 @@ _EXACT_POINTS: Final = 2
 """Points that a candidate header row scores for an exact match. A loose match scores 1."""
 
 
-class Heading(NamedTuple):
+class HeaderRow(NamedTuple):
     """The header row of a table.
 
     Args:
@@ -413,7 +417,7 @@ class Heading(NamedTuple):
         points: a score for how well the headers are recognised.
     """
 
-    titles: tuple[Title, ...]
+    titles: tuple[ColumnHeader, ...]
     line: int
     points: int = 0
 
@@ -424,7 +428,7 @@ def is_value(cell: str) -> bool:
     return _VALUE.fullmatch(text) is not None or text.casefold() in GIFTS
 
 
-def find_heading(rows: Sequence[GridRow], mapped: Collection[str] = ()) -> Heading | None:
+def find_heading(rows: Sequence[GridRow], mapped: Collection[str] = ()) -> HeaderRow | None:
     """Find the header row among the first rows of a table, or return None if it is unclear.
 
     If the table evidently starts with data, the result has `line` 0 and empty headers.
@@ -434,7 +438,7 @@ def find_heading(rows: Sequence[GridRow], mapped: Collection[str] = ()) -> Headi
         mapped: headers that are known to name columns, such as those given with `--map`.
     """
     non_blank = [row for row in rows if not row.is_blank]
-    best: Heading | None = None
+    best: HeaderRow | None = None
     for index, row in enumerate(non_blank):
         this_row = _score_row(row.cells, row.line, mapped)
         if this_row.points >= _EXACT_POINTS and (best is None or this_row.points > best.points):
@@ -458,7 +462,7 @@ def find_heading(rows: Sequence[GridRow], mapped: Collection[str] = ()) -> Headi
     return best or _heading_from_values(non_blank)
 
 
-def _score_row(cells: Sequence[str], line: int, mapped: Collection[str]) -> Heading:
+def _score_row(cells: Sequence[str], line: int, mapped: Collection[str]) -> HeaderRow:
     titles = tuple(read_title(cell) for cell in cells)
     points_by_field: dict[str, int] = {}
     points = 0
@@ -472,7 +476,7 @@ def _score_row(cells: Sequence[str], line: int, mapped: Collection[str]) -> Head
             )
         elif is_value(title.text):
             points -= _EXACT_POINTS
-    return Heading(titles, line, points + sum(points_by_field.values()))
+    return HeaderRow(titles, line, points + sum(points_by_field.values()))
 
 
 def _merge_header_lines(upper: Sequence[str], lower: Sequence[str]) -> list[str]:
@@ -490,7 +494,7 @@ def _merge_header_lines(upper: Sequence[str], lower: Sequence[str]) -> list[str]
     return headers
 
 
-def _lacks_name(heading: Heading, below: Sequence[str]) -> bool:
+def _lacks_name(heading: HeaderRow, below: Sequence[str]) -> bool:
     """Return whether the row `below` the header is blank in every name column, like a row of units.
 
     Returns False if the header has no name column.
@@ -505,7 +509,7 @@ def _lacks_name(heading: Heading, below: Sequence[str]) -> bool:
     )
 
 
-def _heading_from_values(rows: Sequence[GridRow]) -> Heading | None:
+def _heading_from_values(rows: Sequence[GridRow]) -> HeaderRow | None:
     """Infer the header row from the cell contents when no header is recognised.
 
     The first row is the header if it has text above a column of mostly numbers. If the first row
@@ -518,7 +522,7 @@ def _heading_from_values(rows: Sequence[GridRow]) -> Heading | None:
     if any(map(is_value, first.cells)):
         if len(first.cells) == 1:
             return None
-        return Heading(tuple(Title("") for _ in first.cells), 0)
+        return HeaderRow(tuple(ColumnHeader("") for _ in first.cells), 0)
     for index, cell in enumerate(first.cells):
         column_cells = [
             row.cells[index] for row in data_rows if index < len(row.cells) and row.cells[index]
@@ -528,5 +532,5 @@ def _heading_from_values(rows: Sequence[GridRow]) -> Heading | None:
             and column_cells
             and sum(map(is_value, column_cells)) > len(column_cells) // 2
         ):
-            return Heading(tuple(map(read_title, first.cells)), first.line)
+            return HeaderRow(tuple(map(read_title, first.cells)), first.line)
     return None

@@ -26,8 +26,8 @@ from passby.node.features.imports.readers.column_headers import (
     VARIATIONS,
     VARYING,
     WANTED,
-    Heading,
-    Title,
+    ColumnHeader,
+    HeaderRow,
     is_value,
 )
 from passby.node.features.imports.readers.lot_draft import SideName, exported_id
@@ -51,7 +51,7 @@ class Column(NamedTuple):
     """
 
     place: int
-    title: Title
+    title: ColumnHeader
     is_own: bool = False
 
 
@@ -82,7 +82,7 @@ class Layout(NamedTuple):
 
 
 def layout_of(
-    heading: Heading,
+    heading: HeaderRow,
     rows: Sequence[GridRow],
     names: Mapping[str, str],
     constants: Mapping[str, str],
@@ -159,7 +159,11 @@ def layout_of(
     )
     # If there is another status column, "on sale" means "discounted" rather than "available".
     states = (
-        tuple(column for column in states if not said(column.title.text).startswith("onsale"))
+        tuple(
+            column
+            for column in states
+            if not normalise_cell(column.title.text).startswith("onsale")
+        )
         or states
     )
     used |= {column.place for column in states}
@@ -196,7 +200,7 @@ _EMPTY_COLUMN_RANK: Final = 999
 
 
 def _is_content_unit(
-    columns: Mapping[str, Column], titles: Sequence[Title], cells: Sequence[Sequence[str]]
+    columns: Mapping[str, Column], titles: Sequence[ColumnHeader], cells: Sequence[Sequence[str]]
 ) -> bool:
     """Return whether the unit column describes each piece's content rather than the stock."""
     left_index, amount = columns["unit"].place - 1, columns.get("amount")
@@ -207,7 +211,7 @@ def _is_content_unit(
     return not is_used and bool(cells[left_index]) and bool(words) and words[0] in CONTENTS
 
 
-def _is_status_column(title: Title, cells: Sequence[str]) -> bool:
+def _is_status_column(title: ColumnHeader, cells: Sequence[str]) -> bool:
     """Return whether a column shows the availability of each product."""
     if cells and asks_for_whom(title.text):
         return True
@@ -218,7 +222,7 @@ def _is_status_column(title: Title, cells: Sequence[str]) -> bool:
     return title.is_state and not any(map(_has_digits, cells))  # "Sold quantity" is a count
 
 
-def _variant_columns(titles: Sequence[Title], used: set[int]) -> tuple[int, ...]:
+def _variant_columns(titles: Sequence[ColumnHeader], used: set[int]) -> tuple[int, ...]:
     """Return the indexes of the columns that distinguish the variants of an article.
 
     Shops use pairs such as "Option 1 Name" (size) and "Option 1 Value" (M). Only the value column
@@ -258,7 +262,7 @@ def columns_of(rows: Sequence[GridRow], width: int) -> list[list[str]]:
     return [[cell for row in rows if (cell := unquoted(row.cell(place)))] for place in range(width)]
 
 
-def _join_headers(titles: Sequence[Title]) -> str:
+def _join_headers(titles: Sequence[ColumnHeader]) -> str:
     return ", ".join(shown(title.text) for title in titles if title.text) or "the columns"
 
 
@@ -267,7 +271,7 @@ def _inventory_hint() -> str:
 
 
 def _missing_field_hint(
-    titles: Sequence[Title], cells: Sequence[Sequence[str]], field: str, example: str
+    titles: Sequence[ColumnHeader], cells: Sequence[Sequence[str]], field: str, example: str
 ) -> str:
     """Return a hint on how to supply a missing field with `--map` or `--set`.
 
@@ -301,7 +305,7 @@ _HINT_COLUMNS_MAX: Final = 8
 
 
 def _mapped_columns(
-    titles: Sequence[Title], names: Mapping[str, str], path: Path
+    titles: Sequence[ColumnHeader], names: Mapping[str, str], path: Path
 ) -> dict[str, Column]:
     columns: dict[str, Column] = {}
     texts = [title.text for title in titles]
@@ -336,7 +340,7 @@ def _is_plausible(field: str, cells: Sequence[str]) -> bool:
 
 
 @lru_cache(maxsize=4096)
-def said(cell: str) -> str:
+def normalise_cell(cell: str) -> str:
     """Normalise a cell for lookup in the word lists of `column_headers`.
 
     Removes accents, case, most punctuation and spaces, so "Sold out" becomes "soldout".
@@ -346,7 +350,7 @@ def said(cell: str) -> str:
 
 def is_there(cell: str) -> bool:
     """Return whether a cell means "in stock" in words, without giving a quantity."""
-    return _has_letters(cell) and said(cell) in THERE
+    return _has_letters(cell) and normalise_cell(cell) in THERE
 
 
 _CROSSES: Final = frozenset({"✗", "✘", "✖", "❌", "☒"})
@@ -372,14 +376,14 @@ def condition_in(cell: str) -> str | None:
 
 def side_in(cell: str) -> SideName | None:
     """Return "offer" or "request" if a cell marks its row as offered or wanted, else None."""
-    word = said(cell)
+    word = normalise_cell(cell)
     return "offer" if word in OFFERED else "request" if word in WANTED else None
 
 
 def _is_status(cell: str) -> bool:
     return (
         is_gone(cell)
-        or said(cell) in THERE
+        or normalise_cell(cell) in THERE
         or left_in(cell) is not None
         or not any(map(str.isalnum, cell))
     )
@@ -423,14 +427,14 @@ _CHECKS: Final = {
     "lat": _has_digits,
     "lon": _has_digits,
     "cell": lambda cell: re.fullmatch("8[0-9a-f]{14}", cell) is not None,
-    "format": lambda cell: said(cell) in AUCTIONS or said(cell) in FIXED,
+    "format": lambda cell: normalise_cell(cell) in AUCTIONS or normalise_cell(cell) in FIXED,
 }
 """Plausibility check for one cell of each field, to confirm what a column's header suggests."""
 
 
 def _detect_by_content(
     columns: dict[str, Column],
-    heading: Heading,
+    heading: HeaderRow,
     cells: Sequence[Sequence[str]],
     constants: Mapping[str, str],
 ) -> None:

@@ -18,7 +18,7 @@ from typing import Any, Final, Literal, NamedTuple, TextIO
 import msgspec
 
 from passby.geo.categories import is_joined, parse_category
-from passby.node.parsing.ambiguity import UNKNOWN, Habits
+from passby.node.parsing.ambiguity import UNKNOWN, LocaleConventions
 from passby.node.parsing.amounts import Measure, TypedAmount, parse_amount
 from passby.node.parsing.html_text import NAME_MAX, WORD_MAX, clean
 from passby.node.parsing.import_files import IMPORT_FILE_MAX
@@ -218,7 +218,7 @@ class GoneRow(BadRow):
         return row
 
 
-class Reading(NamedTuple):
+class ReadOptions(NamedTuple):
     """Context and defaults that a reader needs for values which the file does not specify.
 
     Args:
@@ -239,7 +239,7 @@ class Reading(NamedTuple):
     measure: Measure | None = None
     currency: str | None = None
     until: str = "30 days"
-    habits: Habits = UNKNOWN
+    habits: LocaleConventions = UNKNOWN
     cell_of: Callable[[str], int] | None = None
     rows_max: int | None = None
 
@@ -389,7 +389,7 @@ def swap_of(text: str, measure: Measure | None) -> tuple[Swapped, ...]:
     return tuple(swaps)
 
 
-def until_of(text: str, reading: Reading) -> int:
+def until_of(text: str, reading: ReadOptions) -> int:
     """Parse a listing's expiry time as Unix milliseconds. Empty text means `reading.until`."""
     month_first = reading.habits.month_first
     return parse_until(text or reading.until, reading.now_ms, reading.tz, month_first=month_first)

@@ -28,7 +28,7 @@ from passby.node.features.imports.readers.lot_draft import (
     BadRow,
     GoneRow,
     LotDraft,
-    Reading,
+    ReadOptions,
     category_of,
     condition_of,
     draft_lot,
@@ -57,7 +57,7 @@ _NO_PRODUCTS: Final = "it holds no products"
 _NO_PRODUCTS_HINT: Final = "give a feed with an <item> or <entry> for each product"
 
 
-def read_merchant_feed(path: Path, reading: Reading) -> Iterator[LotDraft | BadRow]:
+def read_merchant_feed(path: Path, reading: ReadOptions) -> Iterator[LotDraft | BadRow]:
     """Return an iterator over the products in a Google Merchant feed.
 
     Malformed XML or a feed without products gives a single `BadRow`.
@@ -95,7 +95,7 @@ def _records(path: Path) -> Iterator[XmlRecord]:
 
 
 def _drafts(
-    path: Path, reading: Reading, title_counts: Counter[str]
+    path: Path, reading: ReadOptions, title_counts: Counter[str]
 ) -> Iterator[LotDraft | BadRow]:
     for record in _records(path):
         try:
@@ -126,7 +126,9 @@ def _title(fields: Mapping[str, str]) -> str:
     return fields.get("title") or fields.get("structured_title/content", "")
 
 
-def _draft(record: XmlRecord, reading: Reading, title_counts: Counter[str]) -> LotDraft | GoneRow:
+def _draft(
+    record: XmlRecord, reading: ReadOptions, title_counts: Counter[str]
+) -> LotDraft | GoneRow:
     fields = record.fields
     name = name_of(_title(fields))
     if title_counts[_title(fields)] > 1:
@@ -176,7 +178,7 @@ def _draft(record: XmlRecord, reading: Reading, title_counts: Counter[str]) -> L
     )
 
 
-def _price(fields: Mapping[str, str], reading: Reading) -> tuple[str, int | None]:
+def _price(fields: Mapping[str, str], reading: ReadOptions) -> tuple[str, int | None]:
     """Return a product's current price, and the Unix milliseconds when it changes or None."""
     price, sale = fields.get("price", ""), fields.get("sale_price", "")
     if not (price or sale):

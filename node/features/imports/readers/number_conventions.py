@@ -17,7 +17,7 @@ from itertools import chain
 from typing import Final, NamedTuple
 
 from passby.node.features.imports.readers.column_headers import HAGGLING
-from passby.node.parsing.ambiguity import Habits, Mark
+from passby.node.parsing.ambiguity import LocaleConventions, Mark
 from passby.node.parsing.amount_words import CONTAINERS, UNITS
 from passby.node.parsing.calendar_words import MONTHS
 from passby.node.parsing.day_phrases import month_first_of
@@ -257,7 +257,7 @@ Times that end in +00:00 do not match, because passby exports exact times in tha
 _THREE_DECIMALS: Final = re.compile(r"[0-9]+([.,])[0-9]{3}")
 
 
-class TableHabits(NamedTuple):
+class TableConventions(NamedTuple):
     """The conventions for numbers, dates and prices that were inferred for a table.
 
     Args:
@@ -267,13 +267,13 @@ class TableHabits(NamedTuple):
         prices: how to interpret prices that omit their unit or currency.
     """
 
-    money: Habits
-    amounts: Habits
+    money: LocaleConventions
+    amounts: LocaleConventions
     days: frozenset[str]
     prices: BarePrices = BarePrices()
 
 
-def habits_in(cells: Mapping[str, Collection[str]], known: Habits) -> TableHabits:
+def habits_in(cells: Mapping[str, Collection[str]], known: LocaleConventions) -> TableConventions:
     """Infer a table's decimal separator and date order from its cells.
 
     Args:
@@ -290,13 +290,13 @@ def habits_in(cells: Mapping[str, Collection[str]], known: Habits) -> TableHabit
         month_first = (
             False if table_mark == "," and known.month_first is None else known.month_first
         )
-    money = Habits(mark, month_first, known.has_gaps)
+    money = LocaleConventions(mark, month_first, known.has_gaps)
     days = frozenset(
         field
         for field in ("until", "best_before")
         if cells.get(field) and all(map(_MIDNIGHT.search, cells[field]))
     )
-    return TableHabits(money, money._replace(mark=amount_mark or mark), days)
+    return TableConventions(money, money._replace(mark=amount_mark or mark), days)
 
 
 def _mark_of_thousandths(amounts: Collection[str]) -> Mark | None:

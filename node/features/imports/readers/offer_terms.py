@@ -25,7 +25,7 @@ from passby.node.features.imports.readers.jsonld_graph import (
     term,
     text_in,
 )
-from passby.node.features.imports.readers.lot_draft import Reading, SideName, naming, span_s_of
+from passby.node.features.imports.readers.lot_draft import ReadOptions, SideName, naming, span_s_of
 from passby.node.parsing.amounts import TypedAmount, amount_in
 from passby.node.parsing.numbers import shown
 from passby.node.parsing.prices import TypedPrice, parse_price
@@ -122,7 +122,9 @@ def deal_of(terms: Mapping[str, Any], item: Mapping[str, Any]) -> OfferDeal:
             return OfferDeal("request" if is_demand else "offer", is_lent=False)
 
 
-def asked(terms: Mapping[str, Any], deal: OfferDeal, lend: str, reading: Reading) -> AskedPrice:
+def current_price(
+    terms: Mapping[str, Any], deal: OfferDeal, lend: str, reading: ReadOptions
+) -> AskedPrice:
     """Return the price that currently applies to a purchase of one unit of an offer.
 
     Args:
@@ -183,7 +185,7 @@ def _price_text(terms: Mapping[str, Any], deal: OfferDeal) -> str:
     return low or high
 
 
-def _current_specification(terms: Mapping[str, Any], reading: Reading) -> Mapping[str, Any]:
+def _current_specification(terms: Mapping[str, Any], reading: ReadOptions) -> Mapping[str, Any]:
     """Return the price specification for buying one unit now, or `{}` if there is none."""
     candidates = [
         spec
@@ -193,7 +195,7 @@ def _current_specification(terms: Mapping[str, Any], reading: Reading) -> Mappin
     return min(candidates, key=_rank, default={})
 
 
-def _is_inapplicable(spec: Mapping[str, Any], reading: Reading) -> bool:
+def _is_inapplicable(spec: Mapping[str, Any], reading: ReadOptions) -> bool:
     """Return whether a price specification is a fee, for members only, or not valid now."""
     if kinds(spec) & _CHARGES or spec.get("validForMemberTier") is not None:
         return True
@@ -205,7 +207,7 @@ def _is_inapplicable(spec: Mapping[str, Any], reading: Reading) -> bool:
         )
 
 
-def begins_ms(text: str, reading: Reading) -> int:
+def begins_ms(text: str, reading: ReadOptions) -> int:
     """Parse a start time as Unix milliseconds. A plain date means the start of that day."""
     at_ms = parse_moment(text, reading.now_ms, reading.tz)
     return at_ms - _DAY_MS + 1 if _ISO_DATE.fullmatch(text) else at_ms
@@ -259,7 +261,7 @@ def _priced_amount(spec: Mapping[str, Any]) -> TypedAmount | None:
 
 
 def _lent_s(
-    terms: Mapping[str, Any], spec: Mapping[str, Any], lend: str, reading: Reading
+    terms: Mapping[str, Any], spec: Mapping[str, Any], lend: str, reading: ReadOptions
 ) -> int | None:
     """Return the rental period in seconds that an offer's price covers.
 
@@ -290,7 +292,7 @@ def _lent_s(
     return said_lent_s(lend, reading)
 
 
-def said_lent_s(lend: str, reading: Reading) -> int | None:
+def said_lent_s(lend: str, reading: ReadOptions) -> int | None:
     """Convert a rental period such as "1 day" to seconds. Returns None for "", meaning a sale."""
     return span_s_of(
         lend, lambda text: parse_until(text, reading.now_ms, reading.tz), reading.now_ms

@@ -15,17 +15,17 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from passby.node.features.imports.readers.cell_grid import GridRow
-from passby.node.features.imports.readers.column_headers import Heading, Title
+from passby.node.features.imports.readers.column_headers import ColumnHeader, HeaderRow
 from passby.node.features.imports.readers.column_mapping import Column, Layout, side_in
-from passby.node.features.imports.readers.lot_draft import BadRow, LotDraft, Reading
+from passby.node.features.imports.readers.lot_draft import BadRow, LotDraft, ReadOptions
 from passby.node.features.imports.readers.number_conventions import (
-    TableHabits,
+    TableConventions,
     bare_prices_in,
     has_dollars,
 )
 from passby.node.features.imports.readers.rows import RowReader
 from passby.node.features.imports.readers.status_remarks import unmarked
-from passby.node.parsing.ambiguity import Habits, TwoReadings
+from passby.node.parsing.ambiguity import AmbiguousInput, LocaleConventions
 from passby.node.parsing.amounts import TypedAmount, show_amount
 from passby.node.parsing.money_words import GIFTS
 from passby.node.parsing.numbers import shown
@@ -59,7 +59,7 @@ _CURRENCY: Final = re.compile(rf"[€$£]|[0-9,.-]{_MONEY}", re.IGNORECASE)
 _TRAILING_NUMBER: Final = re.compile(rf"(?<![\w.,]){_NUMBER}$")
 
 
-def is_list(lines: Sequence[str], heading: Heading | None) -> bool:
+def is_list(lines: Sequence[str], heading: HeaderRow | None) -> bool:
     """Return whether a text file is a plain list rather than a table with columns.
 
     Args:
@@ -84,13 +84,13 @@ def is_list(lines: Sequence[str], heading: Heading | None) -> bool:
     return not commas or line_count < len(non_blank) * _UNIFORM_SHARE
 
 
-def dollar_in(lines: Sequence[str], reading: Reading) -> str | None:
+def dollar_in(lines: Sequence[str], reading: ReadOptions) -> str | None:
     """Return the currency code that "$" stands for in a list, or None if it is ambiguous."""
     return bare_prices_in({"price": lines}, (), reading.currency).dollar
 
 
 def read_list(
-    lines: Sequence[str], reading: Reading, constants: Mapping[str, str]
+    lines: Sequence[str], reading: ReadOptions, constants: Mapping[str, str]
 ) -> Iterator[LotDraft | BadRow]:
     """Yield a listing or a bad row for each item line of a plain-text list.
 
@@ -103,14 +103,17 @@ def read_list(
         constants: the default text of each field, for lines that do not specify it.
     """
     lines = _numbers_to_dashes(lines)
-    titles = {field: Title(field, ((field, 0),)) for field in _FIELDS}
+    titles = {field: ColumnHeader(field, ((field, 0),)) for field in _FIELDS}
     columns = {
         field: Column(index, titles[field], is_own=True) for index, field in enumerate(_FIELDS)
     }
     status_column = columns.pop("availability")
     layout = Layout(columns, (), len(_FIELDS), (status_column,))
     reader = RowReader(
-        layout, TableHabits(Habits(".", None), Habits("."), frozenset()), reading, constants
+        layout,
+        TableConventions(LocaleConventions(".", None), LocaleConventions("."), frozenset()),
+        reading,
+        constants,
     )
     has_bullets = _most(_has_bullet, lines)
     has_bare_prices = _ends_in_prices(lines)
@@ -182,7 +185,7 @@ def _ends_in_prices(lines: Sequence[str]) -> bool:
     return _most(lambda line: _TRAILING_NUMBER.search(line) is not None, lines)
 
 
-def _parse_line(text: str, reading: Reading, *, is_bare: bool) -> Sentence:
+def _parse_line(text: str, reading: ReadOptions, *, is_bare: bool) -> Sentence:
     normalised = text
     if is_bare and reading.currency and not _CURRENCY.search(text):
         normalised = _TRAILING_NUMBER.sub(
@@ -192,7 +195,7 @@ def _parse_line(text: str, reading: Reading, *, is_bare: bool) -> Sentence:
     for __ in range(2):
         try:
             return _sentence(normalised, reading)
-        except TwoReadings as error:
+        except AmbiguousInput as error:
             preceding = normalised.casefold().partition(error.words.casefold())[0]
             if not _EACH.search(preceding) or not error.readings[0].startswith(error.words):
                 raise
@@ -200,7 +203,7 @@ def _parse_line(text: str, reading: Reading, *, is_bare: bool) -> Sentence:
     return _sentence(normalised, reading)
 
 
-def _sentence(text: str, reading: Reading) -> Sentence:
+def _sentence(text: str, reading: ReadOptions) -> Sentence:
     return read_sentence(
         text, reading.now_ms, reading.tz, reading.currency, reading.measure, reading.habits
     )
@@ -215,7 +218,7 @@ def _split_free_suffix(name: str) -> tuple[str, str]:
     return name, ""
 
 
-def _to_cells(sentence: Sentence, reading: Reading) -> dict[str, str]:
+def _to_cells(sentence: Sentence, reading: ReadOptions) -> dict[str, str]:
     """Convert a parsed sentence to the text cells of a table row, keyed by field."""
 
     def iso_time(at_ms: int) -> str:

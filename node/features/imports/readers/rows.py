@@ -8,13 +8,13 @@ from fractions import Fraction
 from typing import Any, Final
 
 from passby.node.features.imports.readers.cell_grid import GridRow, unquoted
-from passby.node.features.imports.readers.column_headers import AUCTIONS, TOTALS, Title
+from passby.node.features.imports.readers.column_headers import AUCTIONS, TOTALS, ColumnHeader
 from passby.node.features.imports.readers.column_mapping import (
     Layout,
     condition_in,
     is_gone,
     is_there,
-    said,
+    normalise_cell,
     side_in,
 )
 from passby.node.features.imports.readers.lot_draft import (
@@ -23,7 +23,7 @@ from passby.node.features.imports.readers.lot_draft import (
     GoneRow,
     LatLon,
     LotDraft,
-    Reading,
+    ReadOptions,
     SideName,
     condition_of,
     draft_lot,
@@ -37,7 +37,7 @@ from passby.node.features.imports.readers.lot_draft import (
     text_of,
 )
 from passby.node.features.imports.readers.number_conventions import (
-    TableHabits,
+    TableConventions,
     is_bare,
     joined,
     plain_date,
@@ -50,9 +50,9 @@ from passby.node.features.imports.readers.number_conventions import (
 )
 from passby.node.features.imports.readers.photo_paths import photos_in
 from passby.node.features.imports.readers.status_remarks import (
+    is_taken_remark,
     left_in,
     priced_taken,
-    says_taken,
     unmarked,
     without_count,
     without_remark,
@@ -66,11 +66,11 @@ from passby.node.features.imports.readers.table_cells import (
     pack_in,
 )
 from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.csv_escaping import plain_text
 from passby.node.parsing.html_text import WORD_MAX, clean
 from passby.node.parsing.money_words import CURRENCIES, WHOLE
 from passby.node.parsing.numbers import shown
-from passby.node.parsing.sentence_loans import is_work
-from passby.node.parsing.spreadsheet import plain_text
+from passby.node.parsing.sentence_loan_periods import is_work
 from passby.node.parsing.table_loader import folded
 from passby.node.parsing.table_loader import folded_words as words
 from passby.node.parsing.times import from_ms
@@ -124,8 +124,8 @@ class RowReader:
     def __init__(
         self,
         layout: Layout,
-        habits: TableHabits,
-        reading: Reading,
+        habits: TableConventions,
+        reading: ReadOptions,
         constants: Mapping[str, str],
     ) -> None:
         self._layout = layout
@@ -245,7 +245,7 @@ class RowReader:
                 return True
             if status == "2" and index in self._numeric_status_columns:
                 return True
-        return any(map(says_taken, self._remarks(row)))
+        return any(map(is_taken_remark, self._remarks(row)))
 
     def _deposit(self, row: GridRow) -> str:
         """Return the row's deposit as text for the description, such as "Deposit: 50 €", or ""."""
@@ -342,7 +342,7 @@ class RowReader:
         def cell(field: str) -> str:
             return self._cell(values, field)
 
-        if said(cell("format")) in AUCTIONS:
+        if normalise_cell(cell("format")) in AUCTIONS:
             raise UsageError("it is in an auction, and its price only a bid", "offer it by hand")
         parse = self._parsers
         with naming("amount"):
@@ -445,7 +445,9 @@ class RowReader:
         starts += _ISO_DATE.findall(values.get("sale_from", ""))
         return bool(max(starts, default="") <= self._today <= end)
 
-    def _price_suffix(self, values: Mapping[str, str], title: Title, amount: TypedAmount) -> str:
+    def _price_suffix(
+        self, values: Mapping[str, str], title: ColumnHeader, amount: TypedAmount
+    ) -> str:
         """Return the suffix that completes a bare price, such as " each" or " per kg", or "".
 
         The price column's header takes precedence over the unit of the amount.
@@ -534,5 +536,5 @@ _FORMULA_ERROR: Final = re.compile(r"#(?:N/A|NV|[A-ZÄÖÜ0/]+[!?])")
 _ISO_DATE: Final = re.compile("[0-9]{4}-[0-9]{2}-[0-9]{2}")
 _CORRUPTED_DEGREES: Final = re.compile(r"-?(?:[0-9]{4,}|[0-9]{1,3}(?:\.[0-9]{3})+)")
 """Matches a coordinate whose decimal point a spreadsheet read as grouping, like 5.237.512."""
-_UNTITLED: Final = Title("")
+_UNTITLED: Final = ColumnHeader("")
 _SIDES: Final = ("offer", "request")

@@ -24,7 +24,7 @@ fits, lend ("1 day"), perPerson, perDay, carryTo and priceTerms. The last descri
 changes over time, and overrides all other prices.
 
 Times may be relative, so that a document stays valid. An ISO 8601 duration ("P5W") counts from
-`Reading.now_ms`, and phrases are parsed as on the command line ("tomorrow 18:00-20:00").
+`ReadOptions.now_ms`, and phrases are parsed as on the command line ("tomorrow 18:00-20:00").
 
 Numbers are parsed exactly from their text, never as floats.
 """
@@ -62,7 +62,7 @@ from passby.node.features.imports.readers.lot_draft import (
     GoneRow,
     LatLon,
     LotDraft,
-    Reading,
+    ReadOptions,
     SideName,
     category_of,
     condition_of,
@@ -78,11 +78,11 @@ from passby.node.features.imports.readers.lot_draft import (
     until_of,
     way_of,
 )
-from passby.node.features.imports.readers.number_conventions import TableHabits
+from passby.node.features.imports.readers.number_conventions import TableConventions
 from passby.node.features.imports.readers.offer_terms import (
-    asked,
     begins_ms,
     code_in,
+    current_price,
     deal_of,
     gone,
     measured,
@@ -105,7 +105,7 @@ from passby.protocol.units import SYMBOL, Unit
 _GTINS: Final = ("gtin", "gtin13", "gtin14", "gtin12", "gtin8")
 
 
-def read_schemaorg(path: Path, reading: Reading) -> Iterator[LotDraft | BadRow]:
+def read_schemaorg(path: Path, reading: ReadOptions) -> Iterator[LotDraft | BadRow]:
     """Return an iterator over the listings in a JSON-LD file, or in HTML that embeds JSON-LD.
 
     Raises:
@@ -143,7 +143,7 @@ def _has_more_offers(text: str, most: int) -> bool:
     return next(islice(offers, most, None), None) is not None
 
 
-def _drafts(text: str, reading: Reading) -> Iterator[LotDraft | BadRow]:
+def _drafts(text: str, reading: ReadOptions) -> Iterator[LotDraft | BadRow]:
     """Yield a parsed row for each offer or demand in a JSON-LD document.
 
     A listing that repeats with the same `@id` and content is yielded once. If the document has no
@@ -154,7 +154,7 @@ def _drafts(text: str, reading: Reading) -> Iterator[LotDraft | BadRow]:
         text,
         (top_level.value for top_level in json_entries(text) if isinstance(top_level, JsonEntry)),
     )
-    parse = CellParsers(reading, TableHabits(UNKNOWN, UNKNOWN, frozenset()))
+    parse = CellParsers(reading, TableConventions(UNKNOWN, UNKNOWN, frozenset()))
     seen: set[tuple[tuple[str, int], LotDraft]] = set()
     no_offer_error: BadRow | None = None
     is_empty = True
@@ -205,7 +205,7 @@ def _offers_in(value: Any, graph: JsonGraph) -> Iterator[Offered]:
 
 
 def _parse_offer(
-    line: int, number: int, offered: Offered, reading: Reading, parse: CellParsers
+    line: int, number: int, offered: Offered, reading: ReadOptions, parse: CellParsers
 ) -> LotDraft | BadRow:
     """Convert an offer or demand to a listing draft, or to a `BadRow` that explains the error."""
     try:
@@ -229,7 +229,7 @@ def _export_id(terms: Mapping[str, Any]) -> str | None:
 
 
 def _draft(
-    line: int, number: int, offered: Offered, reading: Reading, parse: CellParsers
+    line: int, number: int, offered: Offered, reading: ReadOptions, parse: CellParsers
 ) -> LotDraft | GoneRow:
     offer = offered.terms
     item = _item(offer) or offered.item
@@ -256,7 +256,7 @@ def _draft(
     with naming("price"):
         asked_price = None
         if not extra.get("priceterms"):
-            asked_price = asked(offer, deal, extra.get("lend", ""), reading)
+            asked_price = current_price(offer, deal, extra.get("lend", ""), reading)
     amount, minimum = _quantity(offer, item, side, asked_price.price.per if asked_price else None)
     with naming("price"):
         price = (
@@ -394,7 +394,7 @@ def _sold_out_reason(offer: Mapping[str, Any], item: Mapping[str, Any]) -> str |
     return f"nothing is left of it: 0 {SYMBOL[_unit(offer, item)]}"
 
 
-def _out_of_period_reason(offer: Mapping[str, Any], reading: Reading) -> str | None:
+def _out_of_period_reason(offer: Mapping[str, Any], reading: ReadOptions) -> str | None:
     """Return a message if an offer has expired or is not valid yet, or None if it is current."""
     begins = text_in(offer.get("validFrom"))
     with naming("validFrom"):
@@ -411,14 +411,16 @@ def _out_of_period_reason(offer: Mapping[str, Any], reading: Reading) -> str | N
 _END_PROPERTIES: Final = ("validThrough", "availabilityEnds", "priceValidUntil")
 
 
-def _end_ms(field: str, text: str, reading: Reading) -> int:
+def _end_ms(field: str, text: str, reading: ReadOptions) -> int:
     if field == "priceValidUntil":
         # https://schema.org/priceValidUntil is a date, so a time of 00:00 means the whole day.
         text = re.sub(r"[T ]00:00(?::00(?:\.0+)?)?(?:Z|[+-][0-9:]+)?$", "", text)
     return parse_moment(text, reading.now_ms, reading.tz)
 
 
-def _until_ms(offer: Mapping[str, Any], price_until: str, side: SideName, reading: Reading) -> int:
+def _until_ms(
+    offer: Mapping[str, Any], price_until: str, side: SideName, reading: ReadOptions
+) -> int:
     """Return a listing's expiry in Unix milliseconds, or the default if none is given.
 
     An offer expires when its validity, its availability or its price ends, whichever is first.
@@ -438,7 +440,7 @@ def _until_ms(offer: Mapping[str, Any], price_until: str, side: SideName, readin
     return min(end_times) if end_times else until_of("", reading)
 
 
-def _parse_price_terms(text: str, amount: TypedAmount, reading: Reading) -> Price:
+def _parse_price_terms(text: str, amount: TypedAmount, reading: ReadOptions) -> Price:
     """Parse the `priceTerms` property, which describes a price that changes over time."""
     return parse_terms(text, amount, reading.now_ms, reading.tz, reading.currency, reading.measure)
 
@@ -473,7 +475,7 @@ def _location(offer: Mapping[str, Any]) -> tuple[LatLon | None, int | None]:
     return None, None
 
 
-def _window(offer: Mapping[str, Any], reading: Reading) -> Window | None:
+def _window(offer: Mapping[str, Any], reading: ReadOptions) -> Window | None:
     starts, ends = text_in(offer.get("availabilityStarts")), text_in(offer.get("availabilityEnds"))
     if not (starts and ends):
         return None

@@ -54,7 +54,7 @@ _BULLET: Final = re.compile(
 
 
 @lru_cache(maxsize=4096)
-def says_taken(cell: str) -> bool:
+def is_taken_remark(cell: str) -> bool:
     """Return whether a remark marks an item as sold or reserved, as in "reserved (Tom)"."""
     if not cell:
         return False
@@ -79,7 +79,7 @@ def without_remark(name: str) -> tuple[str, bool]:
     close it.
     """
     match = _REMARK_IN_NAME.search(name)
-    if match is None or not says_taken(next(filter(None, match.groups()))):
+    if match is None or not is_taken_remark(next(filter(None, match.groups()))):
         return name, False
     return (name[: match.start()] + name[match.end() :]).strip(), True
 
@@ -104,12 +104,12 @@ _MONEY: Final = re.compile(
 def priced_taken(price: str) -> bool:
     """Return whether a price is followed by a sold or reserved remark: "40 € (reserved)"."""
     match = _MONEY.match(price)
-    return match is not None and says_taken(price[match.end() :])
+    return match is not None and is_taken_remark(price[match.end() :])
 
 
 def asks_for_whom(title: str) -> bool:
     """Return whether a header introduces the name of a buyer, as in "Reserved for"."""
-    return len(folded(title)) > 1 and says_taken(title)
+    return len(folded(title)) > 1 and is_taken_remark(title)
 
 
 @lru_cache(maxsize=4096)

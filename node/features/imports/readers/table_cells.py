@@ -9,7 +9,7 @@ from typing import Any, Final, TypeVar
 
 from passby.node.features.imports.readers.column_mapping import Column
 from passby.node.features.imports.readers.lot_draft import (
-    Reading,
+    ReadOptions,
     category_of,
     fits_of,
     naming,
@@ -20,7 +20,7 @@ from passby.node.features.imports.readers.lot_draft import (
 from passby.node.features.imports.readers.number_conventions import (
     DOLLARS,
     SHORTENED,
-    TableHabits,
+    TableConventions,
     has_dollars,
     unit_code,
 )
@@ -87,7 +87,7 @@ T = TypeVar("T")
 class CellParsers:
     """The cell parsers for one table. They cache results, because cells repeat across rows."""
 
-    def __init__(self, reading: Reading, habits: TableHabits) -> None:
+    def __init__(self, reading: ReadOptions, habits: TableConventions) -> None:
         def amount(text: str, unit: str) -> TypedAmount:
             mark = habits.amounts.mark
             if not unit or unit[0].isdecimal():  # 12 with the unit "100 g" means 12 packets

@@ -39,8 +39,8 @@ from passby.node.features.imports.readers.cell_grid import (
 )
 from passby.node.features.imports.readers.column_headers import (
     ONLY_ONE,
-    Heading,
-    Title,
+    ColumnHeader,
+    HeaderRow,
     find_heading,
     read_title,
 )
@@ -50,20 +50,20 @@ from passby.node.features.imports.readers.column_mapping import (
     Layout,
     is_gone,
     layout_of,
-    said,
+    normalise_cell,
 )
 from passby.node.features.imports.readers.lot_draft import (
     DEFAULTS,
     FIELDS,
     BadRow,
     LotDraft,
-    Reading,
+    ReadOptions,
     reading_of,
 )
 from passby.node.features.imports.readers.number_conventions import (
     COMPARED,
     SHORTENED,
-    TableHabits,
+    TableConventions,
     bare_prices_in,
     habits_in,
     has_dollars,
@@ -72,7 +72,7 @@ from passby.node.features.imports.readers.number_conventions import (
 from passby.node.features.imports.readers.passby_export import as_lots
 from passby.node.features.imports.readers.rows import RowReader
 from passby.node.features.imports.readers.table_cells import is_mistyped
-from passby.node.features.imports.readers.unrelated_tables import doubt_of
+from passby.node.features.imports.readers.unrelated_tables import not_goods_warning
 from passby.node.parsing.numbers import shown
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -128,7 +128,7 @@ class TableLots(Iterator[LotDraft | BadRow]):
         return next(self._rows)
 
 
-def read_csv(path: Path, reading: Reading, columns: Columns) -> TableLots:
+def read_csv(path: Path, reading: ReadOptions, columns: Columns) -> TableLots:
     """Return an iterator over the listings in a text table, plain list, .xlsx or .ods file.
 
     Raises:
@@ -161,9 +161,9 @@ def read_csv(path: Path, reading: Reading, columns: Columns) -> TableLots:
             )
         # The first row could be headers or data, so rely on the user's mapping alone.
         titles = (read_title(cell)._replace(is_other=True) for cell in first_row.cells)
-        heading = Heading(tuple(titles), first_row.line)
+        heading = HeaderRow(tuple(titles), first_row.line)
     data_rows = [row for row in sample if row.line > heading.line and not row.is_blank]
-    doubt = private_warning or doubt_of(heading, data_rows)
+    doubt = private_warning or not_goods_warning(heading, data_rows)
     plain_list = (
         None
         if columns.names or doubt
@@ -209,7 +209,7 @@ def _sample(grid: TableSource) -> list[GridRow]:
 
 
 def _read_plain_list(
-    grid: TableSource, heading: Heading | None, reading: Reading, columns: Columns
+    grid: TableSource, heading: HeaderRow | None, reading: ReadOptions, columns: Columns
 ) -> TableLots | None:
     """Read the file as a plain list with one item per line.
 
@@ -223,7 +223,7 @@ def _read_plain_list(
     lines = list(islice(grid.lines(), LIST_LINES_MAX + 1))
     if len(lines) > LIST_LINES_MAX or not is_list(lines[:_SAMPLE_ROWS], heading):
         return None
-    habits = TableHabits(reading.habits, reading.habits, frozenset())
+    habits = TableConventions(reading.habits, reading.habits, frozenset())
     _check_constants(columns.constants, reading, habits)
     notes = [
         _("{form}, one thing on each line", form=grid.letters),
@@ -263,7 +263,7 @@ def find_table(
 
 
 def _scan_cells(
-    grid: TableSource, heading: Heading, layout: Layout, rows_max: int
+    grid: TableSource, heading: HeaderRow, layout: Layout, rows_max: int
 ) -> tuple[dict[str, set[str]], list[str], int]:
     """Scan a table and return its distinct cells per field, invalid GTINs and row count.
 
@@ -296,7 +296,9 @@ def _scan_cells(
     return distinct_cells, mistyped, count
 
 
-def _check_constants(constants: Mapping[str, str], reading: Reading, habits: TableHabits) -> None:
+def _check_constants(
+    constants: Mapping[str, str], reading: ReadOptions, habits: TableConventions
+) -> None:
     """Raise a `UsageError` if a `--set` value is invalid, because it would make every row fail."""
     fields = {"name": "any", "price": "free", **constants}
     reader = RowReader(Layout({}, (), 0), habits, reading, fields)
@@ -306,13 +308,13 @@ def _check_constants(constants: Mapping[str, str], reading: Reading, habits: Tab
 
 
 def _lots(
-    grid: TableSource, heading: Heading, layout: Layout, reader: RowReader
+    grid: TableSource, heading: HeaderRow, layout: Layout, reader: RowReader
 ) -> Iterator[LotDraft | BadRow]:
     for row in with_articles(_data_rows(grid, heading), layout):
         yield row if isinstance(row, BadRow) else reader.read(row)
 
 
-def _data_rows(grid: TableSource, heading: Heading) -> Iterator[GridRow | BadRow]:
+def _data_rows(grid: TableSource, heading: HeaderRow) -> Iterator[GridRow | BadRow]:
     """Yield the non-blank rows below the header row, and any rows that cannot be split."""
     titles = [title.text for title in heading.titles]
     for row in grid.rows():
@@ -326,7 +328,7 @@ def _data_rows(grid: TableSource, heading: Heading) -> Iterator[GridRow | BadRow
 
 
 def _format_notes(
-    source: TableSource, heading: Heading, layout: Layout, habits: TableHabits
+    source: TableSource, heading: HeaderRow, layout: Layout, habits: TableConventions
 ) -> list[str]:
     """Return phrases that tell the user the table's format, column mapping and conventions."""
     notes = [
@@ -352,7 +354,7 @@ def _format_notes(
 
 
 def _price_notes(
-    layout: Layout, cells: Mapping[str, set[str]], habits: TableHabits, reading: Reading
+    layout: Layout, cells: Mapping[str, set[str]], habits: TableConventions, reading: ReadOptions
 ) -> list[str]:
     """Return phrases that tell the user what was assumed about incomplete prices."""
     notes = []
@@ -368,7 +370,7 @@ def _price_notes(
     return [*notes, *_dollar_note(prices.dollar, money_cells, reading)]
 
 
-def _dollar_note(dollar: str | None, money: Iterable[str], reading: Reading) -> list[str]:
+def _dollar_note(dollar: str | None, money: Iterable[str], reading: ReadOptions) -> list[str]:
     """Return a note on which currency "$" was taken to be, unless it is the user's own."""
     if not dollar or dollar == reading.currency or not has_dollars(money):
         return []
@@ -421,7 +423,7 @@ def _column_label(column: Column) -> str:
     return f'"{shown(text)}"' if text else _("column {number}", number=column.place + 1)
 
 
-def _header_details(field: str, title: Title) -> str:
+def _header_details(field: str, title: ColumnHeader) -> str:
     """Return the unit or currency in a column's header as a suffix such as " (kg)", or ""."""
     if field == "amount" and title.unit:
         return f" ({title.unit})"
@@ -508,7 +510,7 @@ def with_articles(rows: Iterable[GridRow | BadRow], layout: Layout) -> Iterator[
 def _variant_label(row: GridRow, layout: Layout) -> str:
     """Return the values that distinguish a variant from the others, such as "M, red"."""
     values = map(row.cell, layout.varying)
-    return ", ".join(value for value in values if value and said(value) not in ONLY_ONE)
+    return ", ".join(value for value in values if value and normalise_cell(value) not in ONLY_ONE)
 
 
 def _inherit_from_article(row: GridRow, article_row: GridRow, layout: Layout) -> GridRow:

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from passby.node.features.imports.readers.cell_grid import GridRow
-from passby.node.features.imports.readers.column_headers import Heading, Title
+from passby.node.features.imports.readers.column_headers import ColumnHeader, HeaderRow
 from passby.node.features.imports.readers.column_mapping import columns_of
 from passby.node.parsing.table_loader import folded, phrases, tables
 from passby.protocol.i18n import gettext as _
@@ -43,7 +43,7 @@ _GENERIC_HEADERS: Final = frozenset({"name", "naam", "nom", "nombre", "title", "
 """Generic headers that can label people, payments or appointments as well as goods."""
 
 
-def doubt_of(heading: Heading, rows: Sequence[GridRow]) -> str:
+def not_goods_warning(heading: HeaderRow, rows: Sequence[GridRow]) -> str:
     """Return a warning if a table does not look like a list of goods, or else "".
 
     Args:
@@ -89,7 +89,7 @@ def doubt_of(heading: Heading, rows: Sequence[GridRow]) -> str:
     return warnings[kind] if points[kind] >= _EVIDENCE_MIN + len(goods_fields) else ""
 
 
-def _suggests(kind: str, title: Title, cells: Sequence[str]) -> bool:
+def _suggests(kind: str, title: ColumnHeader, cells: Sequence[str]) -> bool:
     words = f"| {' '.join(folded(title.text))} |"
     if any(keyword in words for keyword in _KEYWORDS[kind]):
         return True
@@ -104,7 +104,7 @@ def _has_expenses(cells: Sequence[str]) -> bool:
     return sum(_NEGATIVE_MONEY.fullmatch(cell) is not None for cell in cells) * 4 > len(cells)
 
 
-def _goods_fields(title: Title) -> list[str]:
+def _goods_fields(title: ColumnHeader) -> list[str]:
     """Return the goods-specific fields, such as price or GTIN, that a header clearly names."""
     if " ".join(folded(title.text)) in _GENERIC_HEADERS or _suggests("payments", title, ()):
         return []

@@ -68,7 +68,7 @@ def prove(document: Mapping[str, Any], key: SigningKey, at_ms: int) -> Json:
     return {**unsigned, "proof": proof}
 
 
-def proven_by(document: Mapping[str, Any]) -> bytes | None:
+def verify_proof(document: Mapping[str, Any]) -> bytes | None:
     """Verify a document's proof and return the signer's public key, or None if it is invalid.
 
     The key must be embedded in the proof as a `did:key`, because no network lookup is made. The

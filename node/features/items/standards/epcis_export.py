@@ -25,7 +25,14 @@ from passby.node.features.items.standards.epcis_vocabulary import (
 )
 from passby.node.parsing.epoch_ms import from_ms
 from passby.node.parsing.json_value import Json
-from passby.protocol.item_events import LEAVING, Happened, Life, LifeStep, encode_steps, live
+from passby.protocol.item_events import (
+    LEAVING,
+    ItemEventKind,
+    ItemState,
+    LifeStep,
+    encode_steps,
+    replay_item_events,
+)
 from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import Unit
 
@@ -57,10 +64,10 @@ def epcis_document(
     Raises:
         RemoteError: the steps do not form a valid history.
     """
-    life: Life | None = None
+    life: ItemState | None = None
     events: list[Json] = []
     for step in steps:
-        previous, life = life, live((step,), life)
+        previous, life = life, replay_item_events((step,), life)
         events.append(_event(step, previous or life, life))
     document: Json = {
         "@context": [CONTEXT, dict(NAMESPACES)],
@@ -74,7 +81,7 @@ def epcis_document(
     return document
 
 
-def _event(step: LifeStep, previous: Life, life: Life) -> Json:
+def _event(step: LifeStep, previous: ItemState, life: ItemState) -> Json:
     wording = WORDINGS[step.event.kind]
     event: Json = {
         "type": wording.event,
@@ -85,7 +92,7 @@ def _event(step: LifeStep, previous: Life, life: Life) -> Json:
         "disposition": wording.disposition,
     }
     event |= _subject_fields(step, previous, life)
-    if step.event.kind is Happened.USED and life.amount == 0:
+    if step.event.kind is ItemEventKind.USED and life.amount == 0:
         event |= {"action": "DELETE", "disposition": "dispensed"}
     event |= _payload_fields(step)
     event[STEP] = to_base64(encode_steps([step]))
@@ -93,15 +100,20 @@ def _event(step: LifeStep, previous: Life, life: Life) -> Json:
     return {"eventID": event_id(event, NAMESPACES), **event}
 
 
-def _subject_fields(step: LifeStep, previous: Life, life: Life) -> Json:
+def _subject_fields(step: LifeStep, previous: ItemState, life: ItemState) -> Json:
     """Return the EPCIS fields that identify an event's item, quantity and owners."""
     kind, amount = step.event.kind, step.event.amount
     match kind:
-        case Happened.SPLIT | Happened.SPLIT_OFF | Happened.MERGED | Happened.MERGED_INTO:
+        case (
+            ItemEventKind.SPLIT
+            | ItemEventKind.SPLIT_OFF
+            | ItemEventKind.MERGED
+            | ItemEventKind.MERGED_INTO
+        ):
             return _transformation_fields(step, previous, life)
-        case Happened.PART_IN | Happened.PART_OUT:
+        case ItemEventKind.PART_IN | ItemEventKind.PART_OUT:
             return _association_fields(step, life)
-        case Happened.RECEIVED:
+        case ItemEventKind.RECEIVED:
             owner = named(life.thing) + "#owner-"
             return _things(life, amount) | {
                 "bizTransactionList": [
@@ -113,7 +125,7 @@ def _subject_fields(step: LifeStep, previous: Life, life: Life) -> Json:
                     {"type": "owning_party", "destination": f"{owner}{life.owners}"}
                 ],
             }
-        case Happened.HANDED_ON:
+        case ItemEventKind.HANDED_ON:
             owner = f"{named(previous.thing)}#owner-{previous.owners}"
             return _things(previous, amount) | {
                 "sourceList": [{"type": "possessing_party", "source": owner}]
@@ -122,7 +134,7 @@ def _subject_fields(step: LifeStep, previous: Life, life: Life) -> Json:
             return _things(previous, amount if kind in LEAVING else life.amount)
 
 
-def _things(life: Life, amount: int) -> Json:
+def _things(life: ItemState, amount: int) -> Json:
     """Return `epcList` for a serialised or single item, and `quantityList` for any other."""
     product = life.product
     if product and (product.serial or (product.unit is Unit.PIECE and life.whole == 1)):
@@ -131,7 +143,7 @@ def _things(life: Life, amount: int) -> Json:
     return {"quantityList": [_quantity(life, kind_uri(product, life.thing), amount)]}
 
 
-def _quantity(life: Life, uri: str, amount: int) -> Json:
+def _quantity(life: ItemState, uri: str, amount: int) -> Json:
     if life.product is None:
         return {"epcClass": uri}  # The description is withheld, so the unit is unknown.
     unit = life.product.unit
@@ -140,19 +152,19 @@ def _quantity(life: Life, uri: str, amount: int) -> Json:
     return {"epcClass": uri, "quantity": amount, **unit_field}
 
 
-def _transformation_fields(step: LifeStep, previous: Life, life: Life) -> Json:
+def _transformation_fields(step: LifeStep, previous: ItemState, life: ItemState) -> Json:
     """Return the EPCIS input and output lists for a split or merge, with items named by id."""
     kind, amount, refs = step.event.kind, step.event.amount, step.event.refs
     other_side = [_quantity(previous, named(ref), amount) for ref in refs[:1]]
     own_side = [_quantity(life, named(previous.thing), amount)]
     match kind:
-        case Happened.SPLIT_OFF:
+        case ItemEventKind.SPLIT_OFF:
             sides = own_side, [_quantity(life, named(life.thing), amount)]
-        case Happened.MERGED:
+        case ItemEventKind.MERGED:
             sides = other_side, own_side
         case _:
             sides = own_side, other_side
-    transformation_id = refs[0] if kind is Happened.SPLIT and refs else step.id
+    transformation_id = refs[0] if kind is ItemEventKind.SPLIT and refs else step.id
     return {
         "inputQuantityList": sides[0],
         "outputQuantityList": sides[1],
@@ -160,7 +172,7 @@ def _transformation_fields(step: LifeStep, previous: Life, life: Life) -> Json:
     }
 
 
-def _association_fields(step: LifeStep, life: Life) -> Json:
+def _association_fields(step: LifeStep, life: ItemState) -> Json:
     """Return the EPCIS parent and child for an event that fits or removes a part.
 
     A part that is not an item itself is identified by the event's id.
@@ -186,7 +198,7 @@ def _payload_fields(step: LifeStep) -> Json:
                 "cbvmda:bestBeforeDate": _iso_date(payload.best_before_ms),
             }
             fields = {name: value for name, value in fields.items() if value}
-            return {"ilmd": fields} if step.event.kind is Happened.MADE else fields
+            return {"ilmd": fields} if step.event.kind is ItemEventKind.MADE else fields
         case Detail():
             return {
                 "passby:text": payload.text,
@@ -198,7 +210,7 @@ def _payload_fields(step: LifeStep) -> Json:
 
 
 def _sensor_fields(step: LifeStep, detail: Detail) -> Json:
-    if step.event.kind is not Happened.MEASURED or detail.value is None:
+    if step.event.kind is not ItemEventKind.MEASURED or detail.value is None:
         return {}
     unit = detail.unit or ""
     report = {"type": MEASURES.get(unit, "passby:measurement"), "value": detail.value, "uom": unit}

@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import replace
 
 from passby.ledger.item_provenance import ThingHistory, read_history
-from passby.node.features.items.standards.data_integrity import did_of, key_of, proven_by
+from passby.node.features.items.standards.data_integrity import did_of, key_of, verify_proof
 from passby.node.features.items.standards.epcis_event_hash import event_id
 from passby.node.features.items.standards.epcis_export import PROOF, epcis_document
 from passby.node.features.items.standards.epcis_items import things_in
@@ -28,8 +28,8 @@ from passby.node.features.items.standards.epcis_vocabulary import (
     named,
 )
 from passby.node.features.items.standards.item_draft import (
-    BadThing,
     DraftEvent,
+    RejectedRow,
     ThingDraft,
     ThingNotes,
 )
@@ -37,7 +37,7 @@ from passby.node.parsing.json_value import Json
 from passby.protocol.errors import RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
-from passby.protocol.item_events import Happened, LifeStep, live, read_steps
+from passby.protocol.item_events import ItemEventKind, LifeStep, read_steps, replay_item_events
 from passby.protocol.keys import verify
 from passby.protocol.product_description import Detail
 
@@ -59,7 +59,7 @@ class EpcisContent(NamedTuple):
     steps: Sequence[LifeStep]
     proof: ThingHistory | None
     drafts: Sequence[ThingDraft]
-    refused: Sequence[BadThing]
+    refused: Sequence[RejectedRow]
 
 
 def read_epcis(document: Any, zone: tzinfo = UTC) -> EpcisContent:
@@ -129,7 +129,7 @@ def _embedded_history(events: Sequence[Json], namespaces: Mapping[str, str]) -> 
         steps = _in_link_order(
             step for event in events for step in read_steps(from_base64(event[STEP]))
         )
-        live(steps)
+        replay_item_events(steps)
         expected_ids = {event[STEP]: event["eventID"] for event in _reexported_events(steps)}
     except (RemoteError, ValueError):
         raise UsageError(
@@ -187,13 +187,13 @@ def _read_proof(document: Mapping[str, Any], steps: Sequence[LifeStep]) -> Thing
 
 _COPIED_KINDS: Final = frozenset(
     {
-        Happened.OPENED,
-        Happened.MEASURED,
-        Happened.REPAIRED,
-        Happened.PART_IN,
-        Happened.PART_OUT,
-        Happened.LOST,
-        Happened.FOUND,
+        ItemEventKind.OPENED,
+        ItemEventKind.MEASURED,
+        ItemEventKind.REPAIRED,
+        ItemEventKind.PART_IN,
+        ItemEventKind.PART_OUT,
+        ItemEventKind.LOST,
+        ItemEventKind.FOUND,
     }
 )
 """Event kinds that are copied on import, because they describe the item's current condition.
@@ -211,7 +211,7 @@ def draft_of(steps: Sequence[LifeStep]) -> ThingDraft:
         UsageError: the history is invalid, nothing is left of the item, or it has no description.
     """
     try:
-        life = live(steps)
+        life = replay_item_events(steps)
     except RemoteError as error:
         raise UsageError(_("The history of this is false: {why}.", why=error.detail)) from None
     if not life.amount:
@@ -319,7 +319,7 @@ def _check_embedded_proof(document: Any) -> Unwrapped:
         return Unwrapped(document)
     is_known = mapping(proof).get("cryptosuite") == "eddsa-jcs-2022"
     key = key_of(mapping(proof).get("verificationMethod")) if is_known else None
-    return _with_signature_status(document, key, is_right=proven_by(document) is not None)
+    return _with_signature_status(document, key, is_right=verify_proof(document) is not None)
 
 
 def _unwrap_jwt(token: str) -> Unwrapped:

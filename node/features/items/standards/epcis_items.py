@@ -34,8 +34,8 @@ from passby.node.features.items.standards.gs1_keys import (
     link_path,
 )
 from passby.node.features.items.standards.item_draft import (
-    BadThing,
     DraftEvent,
+    RejectedRow,
     ThingDraft,
     ThingNotes,
 )
@@ -44,7 +44,7 @@ from passby.node.parsing.gtin import gtin_or_none
 from passby.node.parsing.json_value import Json
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import LEAVING, Happened
+from passby.protocol.item_events import LEAVING, ItemEventKind
 from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX
 from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import TO_BASE, Unit, to_base
@@ -62,20 +62,20 @@ _KIND_BY_BIZ_STEP: Final = {
     for kind, wording in WORDINGS.items()
     if kind
     in {
-        Happened.OPENED,
-        Happened.REPAIRED,
-        Happened.PART_IN,
-        Happened.PART_OUT,
-        Happened.RECYCLED,
+        ItemEventKind.OPENED,
+        ItemEventKind.REPAIRED,
+        ItemEventKind.PART_IN,
+        ItemEventKind.PART_OUT,
+        ItemEventKind.RECYCLED,
     }
-} | {"destroying": Happened.WASTED, "replacing": Happened.REPAIRED}
+} | {"destroying": ItemEventKind.WASTED, "replacing": ItemEventKind.REPAIRED}
 """Maps an EPCIS business step (`bizStep`) to the kind of item event that it becomes."""
-_PART_KINDS: Final = frozenset({Happened.PART_IN, Happened.PART_OUT})
+_PART_KINDS: Final = frozenset({ItemEventKind.PART_IN, ItemEventKind.PART_OUT})
 _NON_ITEM_KEYS: Final = frozenset({"00", "253", "255", "401", "402", "414", "417", "8017", "8018"})
 """GS1 application identifiers of shipments, documents, places and people, which are not items."""
 _ITEM_LISTS: Final = (
-    ("inputEPCList", "inputQuantityList", Happened.USED),
-    ("outputEPCList", "outputQuantityList", Happened.MADE),
+    ("inputEPCList", "inputQuantityList", ItemEventKind.USED),
+    ("outputEPCList", "outputQuantityList", ItemEventKind.MADE),
     ("epcList", "quantityList", None),
     ("childEPCs", "childQuantityList", None),
 )
@@ -108,7 +108,7 @@ class _ItemReport:
 
 def things_in(
     events: Iterable[tuple[int, Json]], document: Any, zone: tzinfo
-) -> tuple[list[ThingDraft], list[BadThing]]:
+) -> tuple[list[ThingDraft], list[RejectedRow]]:
     """Return a draft for each item in the events, and the reasons for any rejected events.
 
     Args:
@@ -117,7 +117,7 @@ def things_in(
         zone: the time zone of dates that have no time.
     """
     reports: dict[str, _ItemReport] = {}
-    refused: list[BadThing] = []
+    refused: list[RejectedRow] = []
     events = list(events)
     retracted = {
         key
@@ -134,18 +134,20 @@ def things_in(
             at_ms = _at_ms(event)
             references = list(_items_in_event(event))
         except UsageError as error:
-            refused.append(BadThing(line=number, reason=error.message))
+            refused.append(RejectedRow(line=number, reason=error.message))
             continue
-        output_uris = {reference.uri for reference, role in references if role is Happened.MADE}
+        output_uris = {
+            reference.uri for reference, role in references if role is ItemEventKind.MADE
+        }
         for reference, role in dict.fromkeys(references):
-            if role is Happened.USED and reference.uri in output_uris:
+            if role is ItemEventKind.USED and reference.uri in output_uris:
                 continue  # Both input and output: the item was processed, not consumed.
             try:
                 report = reports.get(reference.uri) or _new_report(reference, len(reports))
                 _apply_event(report, event, at_ms, reference, role, zone)
                 reports[reference.uri] = report
             except UsageError as error:
-                refused.append(BadThing(line=number, reason=error.message))
+                refused.append(RejectedRow(line=number, reason=error.message))
     names = _product_names(document)
     return [_draft(report, names, zone) for report in reports.values()], refused
 
@@ -161,7 +163,7 @@ def _event_keys(event: Json) -> list[str]:
 _RECORD_METADATA: Final = frozenset({"errorDeclaration", "recordTime"})
 
 
-def _items_in_event(event: Json) -> Iterator[tuple[_ItemReference, Happened | None]]:
+def _items_in_event(event: Json) -> Iterator[tuple[_ItemReference, ItemEventKind | None]]:
     """Yield the items in an event, each with its role: `USED` input, `MADE` output or None."""
     is_empty = True
     if isinstance(parent := event.get("parentID"), str):
@@ -234,16 +236,16 @@ def _apply_event(
     event: Json,
     at_ms: int,
     reference: _ItemReference,
-    role: Happened | None,
+    role: ItemEventKind | None,
     zone: tzinfo,
 ) -> None:
     """Apply one EPCIS event to the accumulated record of an item."""
     if reference.unit is not report.named.unit:
         raise UsageError("This event counts a thing in another unit than the one before.")
     step, action = term(event.get("bizStep")), term(event.get("action"))
-    _collect_attributes(report, event, is_input=role is Happened.USED)
+    _collect_attributes(report, event, is_input=role is ItemEventKind.USED)
     report.amount = max(report.amount, reference.amount)
-    is_beginning = role is Happened.MADE or (action == "add" and step == "commissioning")
+    is_beginning = role is ItemEventKind.MADE or (action == "add" and step == "commissioning")
     if is_beginning:
         report.begun_ms = at_ms if report.begun_ms is None else min(report.begun_ms, at_ms)
         return
@@ -255,7 +257,7 @@ def _apply_event(
     if kind:
         report.events.append(DraftEvent(kind=kind, at_ms=at_ms, amount=amount))
     for detail in readings:
-        report.events.append(DraftEvent(kind=Happened.MEASURED, at_ms=at_ms, detail=detail))
+        report.events.append(DraftEvent(kind=ItemEventKind.MEASURED, at_ms=at_ms, detail=detail))
     if not kind and not readings:
         day = from_ms(at_ms, zone).strftime("%Y-%m-%d")
         words = [step, term(event.get("disposition"))]

@@ -13,7 +13,7 @@ from typing import Any, Final, NamedTuple
 from passby.node.features.items.standards.gs1_keys import BATCH, GTIN, HOST, SERIAL, path_of
 from passby.node.parsing.epoch_ms import to_ms
 from passby.node.parsing.table_loader import meanings_of, tables
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.product_description import Product
 
 _TABLES: Final = tables(__file__)
@@ -46,25 +46,25 @@ class Wording(NamedTuple):
 
 _OBJECT, _TRANSFORMATION = "ObjectEvent", "TransformationEvent"
 WORDINGS: Final = {
-    Happened.MADE: Wording(_OBJECT, "ADD", "commissioning", "active"),
-    Happened.REGISTERED: Wording(_OBJECT, "OBSERVE", "stock_taking", "active"),
-    Happened.RECEIVED: Wording("TransactionEvent", "ADD", "retail_selling", "retail_sold"),
-    Happened.HANDED_ON: Wording(_OBJECT, "OBSERVE", "shipping", "in_transit"),
-    Happened.SPLIT: Wording(_TRANSFORMATION, "", "repackaging"),
-    Happened.SPLIT_OFF: Wording(_TRANSFORMATION, "", "repackaging"),
-    Happened.MERGED: Wording(_TRANSFORMATION, "", "repackaging"),
-    Happened.MERGED_INTO: Wording(_TRANSFORMATION, "", "repackaging"),
-    Happened.USED: Wording(_OBJECT, "OBSERVE", "dispensing", "partially_dispensed"),
-    Happened.WASTED: Wording(_OBJECT, "DELETE", "decommissioning", "disposed"),
-    Happened.RECYCLED: Wording(_OBJECT, "DELETE", "decommissioning", "destroyed"),
-    Happened.OPENED: Wording(_OBJECT, "OBSERVE", "unpacking", "container_open"),
-    Happened.MEASURED: Wording(_OBJECT, "OBSERVE", "sensor_reporting"),
-    Happened.REPAIRED: Wording(_OBJECT, "OBSERVE", "repairing"),
-    Happened.PART_IN: Wording("AssociationEvent", "ADD", "installing"),
-    Happened.PART_OUT: Wording("AssociationEvent", "DELETE", "removing"),
-    Happened.LOST: Wording(_OBJECT, "OBSERVE", "stock_taking", "unavailable"),
-    Happened.FOUND: Wording(_OBJECT, "OBSERVE", "stock_taking", "available"),
-    Happened.DESCRIBED: Wording(_OBJECT, "OBSERVE", "inspecting"),
+    ItemEventKind.MADE: Wording(_OBJECT, "ADD", "commissioning", "active"),
+    ItemEventKind.REGISTERED: Wording(_OBJECT, "OBSERVE", "stock_taking", "active"),
+    ItemEventKind.RECEIVED: Wording("TransactionEvent", "ADD", "retail_selling", "retail_sold"),
+    ItemEventKind.HANDED_ON: Wording(_OBJECT, "OBSERVE", "shipping", "in_transit"),
+    ItemEventKind.SPLIT: Wording(_TRANSFORMATION, "", "repackaging"),
+    ItemEventKind.SPLIT_OFF: Wording(_TRANSFORMATION, "", "repackaging"),
+    ItemEventKind.MERGED: Wording(_TRANSFORMATION, "", "repackaging"),
+    ItemEventKind.MERGED_INTO: Wording(_TRANSFORMATION, "", "repackaging"),
+    ItemEventKind.USED: Wording(_OBJECT, "OBSERVE", "dispensing", "partially_dispensed"),
+    ItemEventKind.WASTED: Wording(_OBJECT, "DELETE", "decommissioning", "disposed"),
+    ItemEventKind.RECYCLED: Wording(_OBJECT, "DELETE", "decommissioning", "destroyed"),
+    ItemEventKind.OPENED: Wording(_OBJECT, "OBSERVE", "unpacking", "container_open"),
+    ItemEventKind.MEASURED: Wording(_OBJECT, "OBSERVE", "sensor_reporting"),
+    ItemEventKind.REPAIRED: Wording(_OBJECT, "OBSERVE", "repairing"),
+    ItemEventKind.PART_IN: Wording("AssociationEvent", "ADD", "installing"),
+    ItemEventKind.PART_OUT: Wording("AssociationEvent", "DELETE", "removing"),
+    ItemEventKind.LOST: Wording(_OBJECT, "OBSERVE", "stock_taking", "unavailable"),
+    ItemEventKind.FOUND: Wording(_OBJECT, "OBSERVE", "stock_taking", "available"),
+    ItemEventKind.DESCRIBED: Wording(_OBJECT, "OBSERVE", "inspecting"),
 }
 
 MEASURES: Final = meanings_of(_TABLES["measures"])

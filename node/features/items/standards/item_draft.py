@@ -9,7 +9,7 @@ from msgspec import Meta
 
 from passby.node.parsing.json_value import Json
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.product_description import Detail, Product
 
 ScannedPart = Literal["name", "best_before", "repairs", "recalls", "battery", "give_back", "offer"]
@@ -59,7 +59,7 @@ class DraftEvent(msgspec.Struct, frozen=True, kw_only=True):
     See `protocol.item_events`.
     """
 
-    kind: Happened
+    kind: ItemEventKind
     at_ms: int
     amount: int = 0
     detail: Detail = Detail()
@@ -82,7 +82,7 @@ class ThingDraft(msgspec.Struct, frozen=True, kw_only=True):
     """
 
 
-class BadThing(msgspec.Struct, frozen=True):
+class RejectedRow(msgspec.Struct, frozen=True):
     """A row or event that could not be imported as an item, with its number and the reason."""
 
     line: int
@@ -90,7 +90,7 @@ class BadThing(msgspec.Struct, frozen=True):
     row: dict[str, Any] = {}
 
 
-class NothingThere(BadThing, frozen=True):
+class NothingThere(RejectedRow, frozen=True):
     """An import row skipped because its item is used up, sold or discarded. It is not an error."""
 
 

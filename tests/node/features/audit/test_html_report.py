@@ -17,16 +17,16 @@ from tests.ledger.people import Person, state
 from tests.protocol.chains import Deal, Party
 
 from passby.ledger.audit import audit
-from passby.ledger.audit_chain import Finding, Report, RootWord, Severity
+from passby.ledger.audit_chain import DeviceStatusSummary, Finding, Report, Severity
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
 from passby.node.features.audit.diagram_layout import (
     COLUMNS,
     PICTURE_LINKS_MAX,
     PICTURE_MARKS_MAX,
+    DiagramLayout,
     DrawnMark,
     DrawnMarkKind,
-    Picture,
     lay_out,
 )
 from passby.node.features.audit.diagram_selection import (
@@ -34,15 +34,20 @@ from passby.node.features.audit.diagram_selection import (
     PICTURE_READ_MAX,
     REPORT_FINDINGS_MAX,
     ChainTrace,
+    DiagramSelection,
     DrawnEntry,
     Gap,
     GapKind,
-    Traced,
     trace_bundle,
     trace_store,
 )
 from passby.node.features.audit.html_report import Drawing, compact, moment, page
-from passby.node.features.audit.proof_bundle import About, check_bundle, encode_bundle, gather
+from passby.node.features.audit.proof_bundle import (
+    BundleSubject,
+    check_bundle,
+    encode_bundle,
+    gather,
+)
 from passby.protocol.entry import Entry, Record
 from passby.protocol.entry_types import EntryType
 
@@ -90,7 +95,7 @@ def town() -> MemoryStore:
     return store
 
 
-def drawn(store: MemoryStore | SqliteStore) -> tuple[Report, Traced, Picture]:
+def drawn(store: MemoryStore | SqliteStore) -> tuple[Report, DiagramSelection, DiagramLayout]:
     report = audit(store, LATER)
     traced = trace_store(store, report)
     return report, traced, lay_out(traced)
@@ -100,7 +105,7 @@ def place(mark: DrawnMark) -> int:
     return mark.strip * COLUMNS + mark.column
 
 
-def check(picture: Picture) -> None:
+def check(picture: DiagramLayout) -> None:
     """Hold a picture against what every picture promises."""
     for lane, trace in enumerate(picture.traces):
         chain = [
@@ -232,7 +237,7 @@ def test_a_bundle_is_drawn_with_what_it_leaves_out() -> None:
     lister.offer(3)
     deal.reserve(1)
     hold(store, deal.taker.chain, lister.chain)
-    bundle = gather(store, About.TRADE, deal.propose.id)
+    bundle = gather(store, BundleSubject.TRADE, deal.propose.id)
     checked = check_bundle(encode_bundle(bundle), LATER)
     traced = trace_bundle(checked.bundle, checked.report)
     assert traced.traces[0].author == lister.public
@@ -278,7 +283,7 @@ def chains(count: int, length: int, dice: random.Random) -> Iterator[ChainTrace]
             points.append(DrawnEntry(seq, at_ms, kind, named(f"{number} {seq}"), refs, "x"))
             ids.append(points[-1].id)
         strays = (DrawnEntry(length, NOW_MS, 2, named(f"stray {number}")),)
-        word = RootWord(named(str(number)), sealed_at=length // 2, healed_at=1)
+        word = DeviceStatusSummary(named(str(number)), sealed_at=length // 2, healed_at=1)
         yield ChainTrace(named(str(number)), length, tuple(points), tuple(gaps), strays, "n", word)
 
 
@@ -288,7 +293,7 @@ def test_any_ledger_gives_a_picture_within_its_bounds(seed: int, count: int, len
     findings = tuple(
         Finding(Severity.PROVEN, "f", trace.author, (1 + seed % length,)) for trace in traces
     )
-    picture = lay_out(Traced(traces, 7, findings))
+    picture = lay_out(DiagramSelection(traces, 7, findings))
     check(picture)
     drawing = Drawing(picture, findings)
     for strip in picture.strips:
@@ -303,7 +308,7 @@ def test_runs_that_name_each_other_in_a_circle_are_drawn() -> None:
         ]
         return ChainTrace(named(name), 8, tuple(points))
 
-    picture = lay_out(Traced((trace("a", "b"), trace("b", "a")), 0, ()))
+    picture = lay_out(DiagramSelection((trace("a", "b"), trace("b", "a")), 0, ()))
     check(picture)
     assert picture.links
 

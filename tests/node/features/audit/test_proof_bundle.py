@@ -17,9 +17,9 @@ from passby.ledger.fraud_proof import ProofKind
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
 from passby.node.features.audit.proof_bundle import (
-    About,
     Bundle,
-    Checked,
+    BundleSubject,
+    VerifiedBundle,
     check_bundle,
     decode_bundle,
     encode_bundle,
@@ -45,11 +45,11 @@ def held(*parties: Party | Author, store: Store | None = None) -> Store:
     return store
 
 
-def made(store: Store, about: About, subject: bytes) -> bytes:
+def made(store: Store, about: BundleSubject, subject: bytes) -> bytes:
     return encode_bundle(gather(store, about, subject))
 
 
-def checked(store: Store, about: About, subject: bytes) -> Checked:
+def checked(store: Store, about: BundleSubject, subject: bytes) -> VerifiedBundle:
     """Go by way of the file."""
     data = made(store, about, subject)
     bundle = decode_bundle(data)
@@ -88,7 +88,7 @@ def test_a_lot_is_shown_from_its_offer_to_its_last_entry(tmp_path: Path, sqlite:
     anna, lot = shop()
     store = held(anna, store=SqliteStore.open(tmp_path / "db") if sqlite else None)
     try:
-        shown = checked(store, About.LOT, lot.entry.id)
+        shown = checked(store, BundleSubject.LOT, lot.entry.id)
         assert shown.lots == (store.lot(lot.entry.id),)
     finally:
         store.close()
@@ -99,7 +99,7 @@ def test_a_lot_is_shown_from_its_offer_to_its_last_entry(tmp_path: Path, sqlite:
 
 def test_an_entry_brings_its_payload_and_its_genesis() -> None:
     anna, _ = shop()
-    shown = checked(held(anna), About.ENTRY, anna.records[4].entry.id)
+    shown = checked(held(anna), BundleSubject.ENTRY, anna.records[4].entry.id)
     records = [record for run in shown.bundle.runs for record in run]
     assert [record.entry.seq for record in records] == [1, 5]
     assert records[1].payload == b"\x80"
@@ -110,7 +110,7 @@ def test_an_erased_payload_is_counted_and_leaves_nothing_unproven() -> None:
     anna, _ = shop()
     store = held(anna)
     assert store.erase_payload(anna.records[4].entry.id)
-    shown = checked(store, About.ENTRY, anna.records[4].entry.id)
+    shown = checked(store, BundleSubject.ENTRY, anna.records[4].entry.id)
     assert shown.report.erased == 1
     assert shown.report.exit_code is AuditExit.CLEAN
 
@@ -119,7 +119,7 @@ def test_an_entry_inside_a_run_brings_the_run_that_vouches_for_it() -> None:
     anna, _ = shop()
     store = MemoryStore()
     bring(store, anna.records, SignatureCheck.RUNS)
-    shown = checked(store, About.ENTRY, anna.records[4].entry.id)
+    shown = checked(store, BundleSubject.ENTRY, anna.records[4].entry.id)
     assert [[record.entry.seq for record in run] for run in shown.bundle.runs] == [
         list(range(1, 9))
     ]
@@ -128,7 +128,7 @@ def test_an_entry_inside_a_run_brings_the_run_that_vouches_for_it() -> None:
 
 def test_a_trade_is_shown_with_its_offers_and_its_state() -> None:
     agreed = deal()
-    shown = checked(held(*parties(agreed)), About.TRADE, agreed.propose.id)
+    shown = checked(held(*parties(agreed)), BundleSubject.TRADE, agreed.propose.id)
     assert shown.state is TradeState.CONFIRMED
     assert shown.report.exit_code is AuditExit.CLEAN
     assert shown.report.trades == 1
@@ -138,7 +138,7 @@ def test_a_trade_is_shown_with_its_offers_and_its_state() -> None:
 
 def test_a_trade_whose_offer_is_not_held_is_incomplete() -> None:
     agreed = deal()
-    shown = checked(held(agreed.taker), About.TRADE, agreed.propose.id)
+    shown = checked(held(agreed.taker), BundleSubject.TRADE, agreed.propose.id)
     assert shown.report.exit_code is AuditExit.INCOMPLETE
     assert shown.report.missing == 1
 
@@ -147,7 +147,7 @@ def test_a_breach_of_a_trade_is_shown_with_it() -> None:
     broken = deal()
     broken.release(1)
     store = held(*parties(broken))
-    shown = checked(store, About.TRADE, broken.propose.id)
+    shown = checked(store, BundleSubject.TRADE, broken.propose.id)
     assert shown.report.exit_code is AuditExit.PROVEN
     assert [finding.text for finding in shown.report.findings] == ["released after commit"]
 
@@ -157,7 +157,7 @@ def test_a_goods_return_brings_the_adjust_that_puts_it_back() -> None:
     back.handover(1)
     returned = back.give_back(1)
     back.adjust(1, 473, returned.id)
-    shown = checked(held(*parties(back)), About.TRADE, back.propose.id)
+    shown = checked(held(*parties(back)), BundleSubject.TRADE, back.propose.id)
     assert shown.state is TradeState.RETURNED
     ids = {record.entry.id for run in shown.bundle.runs for record in run}
     assert back.entries[-1].id in ids
@@ -170,7 +170,7 @@ def test_a_liar_is_shown_with_every_proof_there_is() -> None:
     fork = Party("anna")
     store = held(*parties(broken))
     bring(store, [Record(fork.chain[0]), Record(fork.write(200))])
-    shown = checked(store, About.AUTHOR, anna.public)
+    shown = checked(store, BundleSubject.AUTHOR, anna.public)
     assert {(at.author, at.kind) for at in shown.proven} == {
         (anna.public, ProofKind.FORK),
         (anna.public, ProofKind.TRADE),
@@ -182,7 +182,7 @@ def test_an_oversold_lot_brings_the_proof_against_its_author() -> None:
     anna, lot = shop()
     anna.adjust(lot, 1)
     replace_stock(anna, -1, remaining=99)
-    shown = checked(held(anna), About.LOT, lot.entry.id)
+    shown = checked(held(anna), BundleSubject.LOT, lot.entry.id)
     assert [at.kind for at in shown.proven] == [ProofKind.STOCK]
     assert shown.report.exit_code is AuditExit.PROVEN
 
@@ -191,10 +191,10 @@ def test_nothing_is_made_of_what_is_not_there() -> None:
     anna, lot = shop()
     store = held(anna)
     cases = [
-        (About.AUTHOR, anna.public),
-        (About.ENTRY, bytes(32)),
-        (About.LOT, anna.records[0].entry.id),
-        (About.TRADE, lot.entry.id),
+        (BundleSubject.AUTHOR, anna.public),
+        (BundleSubject.ENTRY, bytes(32)),
+        (BundleSubject.LOT, anna.records[0].entry.id),
+        (BundleSubject.TRADE, lot.entry.id),
     ]
     for about, subject in cases:
         with pytest.raises(RefusedError):
@@ -213,7 +213,7 @@ def test_a_store_with_holes_makes_no_bundle() -> None:
             return None if seq == 6 else store.record_at(author, seq)
 
     with pytest.raises(DamagedError):
-        gather(Holed(), About.LOT, lot.entry.id)  # type: ignore[arg-type]  # a reader by delegation
+        gather(Holed(), BundleSubject.LOT, lot.entry.id)  # type: ignore[arg-type]  # a reader by delegation
 
 
 # --- what is refused ---------------------------------------------------------------------
@@ -242,9 +242,9 @@ def samples() -> dict[str, bytes]:
     broken.release(1)
     store = held(*parties(broken))
     return {
-        "lot": made(runs, About.LOT, lot.entry.id),
-        "fork": made(liar, About.AUTHOR, anna.public),
-        "breach of a trade": made(store, About.AUTHOR, broken.listers[0].public),
+        "lot": made(runs, BundleSubject.LOT, lot.entry.id),
+        "fork": made(liar, BundleSubject.AUTHOR, anna.public),
+        "breach of a trade": made(store, BundleSubject.AUTHOR, broken.listers[0].public),
     }
 
 
@@ -337,7 +337,7 @@ def test_entries_in_another_order_or_left_out_are_refused(
     store = MemoryStore()
     for party in parties(agreed):
         bring(store, [Record(entry) for entry in party.chain], SignatureCheck.RUNS)
-    bundle = gather(store, About.TRADE, agreed.propose.id)
+    bundle = gather(store, BundleSubject.TRADE, agreed.propose.id)
     assert len(bundle.runs) > 1
     check_bundle(encode_bundle(bundle), T0)
     with pytest.raises(RemoteError):
@@ -346,7 +346,7 @@ def test_entries_in_another_order_or_left_out_are_refused(
 
 def test_a_whole_run_left_out_shows_less_and_nothing_false() -> None:
     anna, lot = shop()
-    bundle = gather(held(anna), About.LOT, lot.entry.id)
+    bundle = gather(held(anna), BundleSubject.LOT, lot.entry.id)
     for at in range(len(bundle.runs)):
         less = msgspec.structs.replace(bundle, runs=bundle.runs[:at] + bundle.runs[at + 1 :])
         try:
@@ -362,13 +362,13 @@ def test_two_branches_of_a_chain_are_no_bundle() -> None:
     other = anna.fork(5)
     other.note(b"\x81\xa1a\x01")
     bundles = [
-        gather(held(author), About.ENTRY, author.records[at].entry.id)
+        gather(held(author), BundleSubject.ENTRY, author.records[at].entry.id)
         for author, at in ((anna, 3), (other, 4))
     ]
     one, two = bundles
     mixed = msgspec.structs.replace(two, runs=one.runs + two.runs[1:])
     check_bundle(encode_bundle(mixed), T0)
-    later = gather(held(anna), About.ENTRY, anna.records[5].entry.id)
+    later = gather(held(anna), BundleSubject.ENTRY, anna.records[5].entry.id)
     mixed = msgspec.structs.replace(two, runs=two.runs + later.runs[1:])
     with pytest.raises(RemoteError):
         check_bundle(encode_bundle(mixed), T0)
@@ -377,7 +377,7 @@ def test_two_branches_of_a_chain_are_no_bundle() -> None:
 def test_a_trades_state_moves_with_the_clock_and_its_faults_do_not() -> None:
     broken = deal()
     broken.cancel(broken.commits[1].id, at_ms=CONFIRM_BY + 1)
-    data = made(held(*parties(broken)), About.TRADE, broken.propose.id)
+    data = made(held(*parties(broken)), BundleSubject.TRADE, broken.propose.id)
     early, late = check_bundle(data, T0), check_bundle(data, T0 * 2)
     assert early.report.findings == late.report.findings
     assert early.report.exit_code is AuditExit.PROVEN
@@ -392,9 +392,9 @@ def test_a_healed_fork_is_in_no_bundle() -> None:
     store = MemoryStore()
     for records in (phone.records, other.records[1:]):
         store.commit([admit(store.view(records), records, SignatureCheck.EACH)], durable=False)
-    assert gather(store, About.AUTHOR, phone.public).proofs
-    assert gather(store, About.ENTRY, kept.entry.id).proofs
+    assert gather(store, BundleSubject.AUTHOR, phone.public).proofs
+    assert gather(store, BundleSubject.ENTRY, kept.entry.id).proofs
     store.add_statement(person.heal(kept))
-    assert not gather(store, About.ENTRY, kept.entry.id).proofs
+    assert not gather(store, BundleSubject.ENTRY, kept.entry.id).proofs
     with pytest.raises(RefusedError, match="Nothing is proven"):
-        gather(store, About.AUTHOR, phone.public)
+        gather(store, BundleSubject.AUTHOR, phone.public)

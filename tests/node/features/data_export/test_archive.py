@@ -8,16 +8,16 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.features.data_export.archive import COPY_PAGE_MAX, CopyFiles
-from passby.node.features.data_export.record_text import CopyWords
-from passby.node.parsing.spreadsheet import cell
+from passby.node.features.data_export.archive import COPY_PAGE_MAX, ExportWriter
+from passby.node.features.data_export.record_text import ExportFormatter
+from passby.node.parsing.csv_escaping import cell
 
-WORDS = CopyWords()
+WORDS = ExportFormatter()
 
 
 def test_many_entries_become_pages_that_lead_to_each_other(tmp_path: Path) -> None:
     count = 2 * COPY_PAGE_MAX + 1
-    with CopyFiles(tmp_path, WORDS, "Ada", 0) as files:
+    with ExportWriter(tmp_path, WORDS, "Ada", 0) as files:
         for number in range(count):
             files.add("things", {"id": str(number), "name": f"Thing {number}"})
         files.add("news", {"from": "a later version"})

@@ -10,7 +10,12 @@ from trio.testing import MockClock
 
 from passby.node.features.discovery import port_mapping
 from passby.node.features.discovery.port_mapping import PortState, RouterPorts
-from passby.node.network.port_mapping_state import AskedBy, NotOpened, OpenedPort, WantedPort
+from passby.node.network.port_mapping_state import (
+    MappingProtocol,
+    NotOpened,
+    OpenedPort,
+    WantedPort,
+)
 from passby.node.network.routing_table import Router
 
 OUTER = IPv4Address("80.1.0.2")
@@ -34,18 +39,18 @@ class Asked:
         self.keeper = RouterPorts(list, bytes(32), lambda: round(trio.current_time() * 1000))
         monkeypatch.setattr(self.keeper, "_look", self._look)
         monkeypatch.setattr(port_mapping, "open_port", self._open)
-        monkeypatch.setattr(port_mapping, "give_back", self._give_back)
+        monkeypatch.setattr(port_mapping, "close_port", self._give_back)
 
     async def _look(self) -> list[WantedPort]:
         return self.wanted
 
     async def _open(
-        self, wanted: WantedPort, _nonce: bytes, outer_port: int, _first: AskedBy
+        self, wanted: WantedPort, _nonce: bytes, outer_port: int, _first: MappingProtocol
     ) -> OpenedPort | NotOpened:
         self.questions.append((trio.current_time(), wanted.own.packed[2], outer_port))
         if isinstance(self.answer, NotOpened):
             return self.answer
-        return OpenedPort(wanted, AskedBy.PCP, OUTER, 8080, self.answer)
+        return OpenedPort(wanted, MappingProtocol.PCP, OUTER, 8080, self.answer)
 
     async def _give_back(self, opened: OpenedPort, _nonce: bytes) -> None:
         self.given_back.append(opened)

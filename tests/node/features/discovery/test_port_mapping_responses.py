@@ -19,7 +19,7 @@ from passby.node.features.discovery.pcp_messages import (
 )
 from passby.node.features.discovery.upnp import read_location
 from passby.node.network.port_mapping_state import (
-    AskedBy,
+    MappingProtocol,
     NotOpened,
     OpenedPort,
     WantedPort,
@@ -97,13 +97,13 @@ def test_a_router_is_talked_to_nowhere_but_at_its_own_address() -> None:
 def test_a_router_that_says_what_cannot_be_has_opened_nothing(
     outer: str, port: int, lifetime_s: int
 ) -> None:
-    said = read_opened(WANTED, AskedBy.PCP, ip_address(outer), port, lifetime_s)
+    said = read_opened(WANTED, MappingProtocol.PCP, ip_address(outer), port, lifetime_s)
     assert said is NotOpened.REFUSED
 
 
 @pytest.mark.parametrize("outer", ["192.168.178.20", "100.64.3.4", "10.0.0.2"])
 def test_a_router_behind_another_one_lets_nobody_in(outer: str) -> None:
-    said = read_opened(WANTED, AskedBy.UPNP, ip_address(outer), 4411, 1200)
+    said = read_opened(WANTED, MappingProtocol.UPNP, ip_address(outer), 4411, 1200)
     assert isinstance(said, OpenedPort)
     assert not said.is_outside
 

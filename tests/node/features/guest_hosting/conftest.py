@@ -17,11 +17,11 @@ from tests.shell import run_passby
 from passby.node.api.client import Client
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.home.config import with_value
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.protocol.errors import LocalError
 
 
-class Operator(Household):
+class Operator(LocalNode):
     """A household whose node takes guests."""
 
     def __init__(self, folder: Path) -> None:

@@ -17,7 +17,7 @@ from tests.node.web.browsers import CELL, Browser, seen
 
 from passby.node.api.client import Client
 from passby.node.clock import machine_clock
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.protocol.errors import LocalError
 
 pytestmark = pytest.mark.e2e
@@ -118,7 +118,7 @@ def test_a_trade_with_a_neighbour_elsewhere_outlives_the_host(ada: Operator) -> 
         offered(node, "Rocking horse", times=201)
     lot = offered(node, "Rocking horse")
 
-    bo = Household(ada.home.path.parent / "bo", "Bo", CELL, *free_ports(1), machine_clock())
+    bo = LocalNode(ada.home.path.parent / "bo", "Bo", CELL, *free_ports(1), machine_clock())
     bo.start()
     try:
         bo.wait_until_up()
@@ -154,7 +154,7 @@ def test_with_the_words_alone_a_guest_goes_on_elsewhere_when_the_host_is_gone(
     ada: Operator, tmp_path: Path, neighbours_keep: str
 ) -> None:
     eva = Operator(tmp_path / "eva")
-    bo = Household(tmp_path / "bo", "Bo", CELL, *free_ports(1), machine_clock())
+    bo = LocalNode(tmp_path / "bo", "Bo", CELL, *free_ports(1), machine_clock())
     for each in (eva, bo):
         each.start()
     try:

@@ -14,8 +14,8 @@ from passby.node.features.guest_hosting.guest_store import (
     _CHOSEN,
     _HELD,
     Guests,
+    enforce_settings,
     guest_config,
-    hold_settings,
     moved_out,
 )
 from passby.node.features.guest_hosting.limits import (
@@ -23,7 +23,7 @@ from passby.node.features.guest_hosting.limits import (
     COMING_MAX,
     GUESTS_MAX,
     KEPT_FREE,
-    MachineRoom,
+    MachineResources,
     check_load,
     check_space,
 )
@@ -54,7 +54,7 @@ def test_a_home_from_elsewhere_brings_no_program_folder_or_address_along(tmp_pat
     )
     home, _ = create_home(tmp_path / "eva", brought, now_ms=1)
     home.sources_path.write_text("{}")
-    hold_settings(home, NEIGHBOUR)
+    enforce_settings(home, NEIGHBOUR)
     held = home.config()
     assert (held.name, held.place) == ("Eva", "the blue door")
     assert held.listen == ("/ip4/127.0.0.1/tcp/0",)
@@ -79,7 +79,7 @@ def test_a_guest_who_moves_to_a_machine_of_their_own_is_reached_there(tmp_path: 
 
 
 def test_a_machine_that_is_full_or_busy_takes_nobody_more(tmp_path: Path) -> None:
-    fine = MachineRoom(load=4.9, memory=200 * 2**20, disk=2**30)
+    fine = MachineResources(load=4.9, memory=200 * 2**20, disk=2**30)
     check_load(fine)
     check_space(fine)
     with pytest.raises(RefusedError, match="too busy"):
@@ -99,7 +99,7 @@ def test_a_machine_that_is_full_or_busy_takes_nobody_more(tmp_path: Path) -> Non
 def test_few_come_at_a_time_whom_nobody_has_invited(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    roomy = MachineRoom(load=0, memory=2**40, disk=2**40)
+    roomy = MachineResources(load=0, memory=2**40, disk=2**40)
     monkeypatch.setattr("passby.node.features.guest_hosting.signup.room_at", lambda _: roomy)
     guests = Guests(tmp_path)
     kept = guests.invite("Eva", 1)

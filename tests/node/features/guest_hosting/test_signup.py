@@ -13,8 +13,8 @@ from starlette.applications import Starlette
 
 from passby.node.clock import machine_clock
 from passby.node.features.guest_hosting.guest_store import Guests, guest_config
-from passby.node.features.guest_hosting.limits import MachineRoom
-from passby.node.features.guest_hosting.reverse_proxy import PassesOfGuests
+from passby.node.features.guest_hosting.limits import MachineResources
+from passby.node.features.guest_hosting.reverse_proxy import GuestSessions
 from passby.node.features.guest_hosting.signup import SignupPage, let_come
 from passby.node.home.config import Config
 from passby.node.web.http_base import make_environment
@@ -31,7 +31,7 @@ ROOT = root_from_words(root_words(bytes(32)))
 def test_whoever_says_the_name_of_an_invited_guest_does_not_end_that_link(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, invited: str, typed: str
 ) -> None:
-    roomy = MachineRoom(load=0, memory=2**40, disk=2**40)
+    roomy = MachineResources(load=0, memory=2**40, disk=2**40)
     monkeypatch.setattr("passby.node.features.guest_hosting.signup.room_at", lambda _: roomy)
     guests = Guests(tmp_path)
     key = guests.invite(invited, 1)
@@ -50,7 +50,7 @@ def test_however_many_cookies_are_made_up_the_homes_are_read_once(
 
     monkeypatch.setattr(guests, "names", names)
     made_up = {f"passby-{number:08x}": "x" for number in range(99)}
-    assert PassesOfGuests(guests).holder(made_up) is None
+    assert GuestSessions(guests).holder(made_up) is None
     assert len(looks) == 1
 
 

@@ -22,7 +22,7 @@ from passby.node.features.imports.api import STOCK_ROWS_MAX
 from passby.node.features.imports.readers.cell_grid import GridRow
 from passby.node.features.imports.readers.rows import RowReader
 from passby.node.features.imports.upload import BATCH
-from passby.node.features.sensors.registry import SensorSaid
+from passby.node.features.sensors.registry import SensorSettings
 from passby.protocol.keys import SigningKey
 
 pytestmark = pytest.mark.e2e
@@ -264,7 +264,7 @@ def test_a_sensor_that_is_renamed_keeps_its_thing_and_its_key(
         anna.says(capsys, "sensor", "add", "shelf", *words)
         with closing(sqlite3.connect(anna.path / "series.db")) as db:
             (raw,) = db.execute("SELECT said FROM sensors").fetchone()
-        kept = msgspec.msgpack.decode(raw, type=SensorSaid)
+        kept = msgspec.msgpack.decode(raw, type=SensorSettings)
         return kept.title, kept.thing is not None, kept.key
 
     (tmp_path / "things.csv").write_text("name,amount\nVinegar,1 l\n")

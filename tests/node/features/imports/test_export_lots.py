@@ -12,7 +12,7 @@ import pytest
 
 from passby.geo.cells import cell_at, cell_text, resolution_of
 from passby.node.features.imports.export_lots import schemaorg, table
-from passby.node.features.imports.readers import LotDraft, Reading, read_file
+from passby.node.features.imports.readers import LotDraft, ReadOptions, read_file
 from passby.node.features.imports.readers.api_payloads import lot_of
 from passby.node.market.listing import draft_of, read_listed
 from passby.protocol.payloads import (
@@ -84,7 +84,7 @@ OIL: dict[str, Any] = EGGS | {
 
 
 def read(path: Path) -> list[LotDraft]:
-    found = list(read_file(path, Reading(NOW_MS)))
+    found = list(read_file(path, ReadOptions(NOW_MS)))
     drafts = [row for row in found if isinstance(row, LotDraft)]
     assert drafts == found
     return drafts

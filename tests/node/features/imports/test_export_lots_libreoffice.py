@@ -16,7 +16,7 @@ import pytest
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.features.imports.export_lots import table
-from passby.node.features.imports.readers import LotDraft, Reading, read_file
+from passby.node.features.imports.readers import LotDraft, ReadOptions, read_file
 
 SAVED = Path(__file__).parent / "libreoffice"
 NOW_MS: Final = 1_800_000_000_000
@@ -84,7 +84,7 @@ LOTS: Final = [
 
 
 def offers(path: Path) -> list[LotDraft]:
-    found = [row for row in read_file(path, Reading(NOW_MS)) if isinstance(row, LotDraft)]
+    found = [row for row in read_file(path, ReadOptions(NOW_MS)) if isinstance(row, LotDraft)]
     # A text over several lines may move the lines below it.
     return [msgspec.structs.replace(row, line=0) for row in found]
 

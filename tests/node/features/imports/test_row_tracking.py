@@ -10,19 +10,19 @@ from typing import Any
 
 import pytest
 import trio
-from tests.node.features.imports.test_stock_files import EGGS, MILK, NOW_MS, Shop
+from tests.node.features.imports.test_listing_sync import EGGS, MILK, NOW_MS, Shop
 
 from passby.geo.book_lots import Side
 from passby.ledger.entry_drafts import Draft, ReserveStock
 from passby.ledger.ingest import SignatureCheck
-from passby.ledger.lot_views import Skipped, open_lots, open_requests
+from passby.ledger.open_lots import Skipped, open_lots, open_requests
 from passby.ledger.store_sqlite import SqliteStore
 from passby.ledger.write_batch import Batch, NoteChanges
 from passby.node.api.lots import LotsJson
-from passby.node.features.imports import stock_files as stock_module
+from passby.node.features.imports import listing_sync as stock_module
 from passby.node.features.imports.export_lots import table
 from passby.node.features.imports.import_undo import ImportUndo
-from passby.node.features.imports.readers import LotDraft, Reading, read_file
+from passby.node.features.imports.readers import LotDraft, ReadOptions, read_file
 from passby.node.features.imports.readers.api_payloads import keys_of, lot_of
 from passby.node.market.listing import close
 from passby.protocol.entry_types import EntryType
@@ -274,7 +274,7 @@ async def test_an_exported_table_that_was_edited_changes_the_offers_that_it_came
 
     async def come_back(text: str) -> list[str]:
         file.write_text(text)
-        drafts = list(read_file(file, Reading(NOW_MS, currency="EUR")))
+        drafts = list(read_file(file, ReadOptions(NOW_MS, currency="EUR")))
         lots = [lot_of(one) if isinstance(one, LotDraft) else dict(one.lot) for one in drafts]
         results = await shop.stock.take("exported.csv", list(zip(keys_of(lots), lots, strict=True)))
         return [str(result["done"]) for result in results]

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from tests.node.features.imports.test_listing_sync import EGGS, MILK, NOW_MS, Shop
 from tests.node.features.imports.test_row_tracking import DEARER, market
-from tests.node.features.imports.test_stock_files import EGGS, MILK, NOW_MS, Shop
 
 from passby.ledger.entry_drafts import Draft, ReserveStock, Resolve
 from passby.node.features.imports.import_undo import ImportUndo

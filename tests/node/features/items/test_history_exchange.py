@@ -18,7 +18,7 @@ from passby.node.features.items.inventory import OwnThing
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.node.network.rpc import ask
 from passby.protocol.errors import RefusedError, RemoteError, UsageError
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.product_description import Product
 from passby.protocol.trade import TradeState
 from passby.protocol.units import Unit
@@ -70,7 +70,7 @@ async def looked_at_again(*homes: Household) -> None:
 async def test_a_thing_goes_from_home_to_home_with_its_history(lane: Street) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
-    bottle = await ann.things.happened(bottle, Happened.OPENED)
+    bottle = await ann.things.happened(bottle, ItemEventKind.OPENED)
     await handed(ann, ben, await offered(ann, bottle), 946)
     at_bens = await got(ben)
     await handed(ben, cem, await offered(ben, at_bens), 946)

@@ -12,7 +12,7 @@ from passby.ledger.item_provenance import check, read_history
 from passby.node.features.items.item_index import EVENTS_MAX
 from passby.node.features.items.standards.item_draft import DraftEvent, ThingDraft, ThingNotes
 from passby.protocol.errors import RefusedError
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.product_description import Detail, Product
 
 
@@ -26,13 +26,13 @@ async def ann() -> AsyncIterator[Household]:
 async def test_a_slip_of_the_finger_is_taken_back_until_others_know(ann: Household) -> None:
     things = ann.things
     (drill,) = await things.add([ThingDraft(product=Product(name="Drill"))])
-    gone = await things.happened(drill, Happened.WASTED)
+    gone = await things.happened(drill, ItemEventKind.WASTED)
     assert not gone.is_here
     assert await things.take_back(gone) == drill
-    assert [step.event.kind for step in await things.steps(drill)] == [Happened.REGISTERED]
+    assert [step.event.kind for step in await things.steps(drill)] == [ItemEventKind.REGISTERED]
     with pytest.raises(RefusedError):
         await things.take_back(drill)
-    mended = await things.happened(drill, Happened.REPAIRED)
+    mended = await things.happened(drill, ItemEventKind.REPAIRED)
     await things.publish(mended)
     with pytest.raises(RefusedError):
         await things.take_back(mended)
@@ -41,7 +41,9 @@ async def test_a_slip_of_the_finger_is_taken_back_until_others_know(ann: Househo
 async def test_to_whom_a_part_was_sold_stays_with_its_seller(ann: Household) -> None:
     things = ann.things
     (chairs,) = await things.add([ThingDraft(product=Product(name="Chairs"), amount=4)])
-    sold = await things.happened(chairs, Happened.HANDED_ON, Detail(text="to my sister"), amount=1)
+    sold = await things.happened(
+        chairs, ItemEventKind.HANDED_ON, Detail(text="to my sister"), amount=1
+    )
     assert sold.life.amount == 3
     history = await things.history(await things.publish(sold))
     assert history is not None
@@ -55,7 +57,7 @@ async def test_photos_of_things_that_are_here_are_known_by_their_hash(ann: House
     notes = ThingNotes(pictures=("ab" * 44, "drill.jpg"))
     (drill,) = await things.add([ThingDraft(product=Product(name="Drill"), notes=notes)])
     assert things.photos() == {b"\xab" * 32}
-    await things.happened(drill, Happened.RECYCLED)
+    await things.happened(drill, ItemEventKind.RECYCLED)
     assert things.photos() == set()
 
 
@@ -63,19 +65,19 @@ async def test_what_happens_to_a_thing_follows_what_happened_meanwhile(ann: Hous
     things = ann.things
     one, other = await things.add([ThingDraft(product=Product(name="Screws"), amount=50)] * 2)
     mixed = await things.merge(one, other)
-    assert (await things.happened(one, Happened.USED, amount=10)).life.amount == 90
+    assert (await things.happened(one, ItemEventKind.USED, amount=10)).life.amount == 90
     await things.forget([mixed])
     with pytest.raises(RefusedError):
-        await things.happened(mixed, Happened.USED, amount=10)
+        await things.happened(mixed, ItemEventKind.USED, amount=10)
     assert [thing.life.amount for thing in things.every()] == [0]
 
 
 async def test_a_life_stays_as_long_as_others_can_read(ann: Household) -> None:
     things = ann.things
-    measured = DraftEvent(kind=Happened.MEASURED, at_ms=1, detail=Detail(value=20, unit="C"))
+    measured = DraftEvent(kind=ItemEventKind.MEASURED, at_ms=1, detail=Detail(value=20, unit="C"))
     full = ThingDraft(product=Product(name="Fridge"), events=(measured,) * (EVENTS_MAX - 1))
     (fridge,) = await things.add([full])
     with pytest.raises(RefusedError):
-        await things.happened(fridge, Happened.OPENED)
-    assert not (await things.happened(fridge, Happened.HANDED_ON)).is_here
+        await things.happened(fridge, ItemEventKind.OPENED)
+    assert not (await things.happened(fridge, ItemEventKind.HANDED_ON)).is_here
     assert len(await things.steps(fridge)) == EVENTS_MAX + 1

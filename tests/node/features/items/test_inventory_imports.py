@@ -11,7 +11,7 @@ from tests.node.street import Household, street
 from passby.node.features.items.documents import ThingImports
 from passby.node.features.items.standards.item_draft import ThingDraft, ThingNotes
 from passby.protocol.errors import RefusedError
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.product_description import Product
 
 
@@ -44,7 +44,7 @@ async def test_an_import_is_taken_back_but_for_what_has_changed_since(ann: House
     now_ms = ann.participant.clock()
     (kept,) = await imports.take(drafts("ladder"), now_ms - 2000)
     saw, drill, lamp = await imports.take(drafts("saw", "drill", "lamp"), now_ms - 1000)
-    await things.happened(drill, Happened.REPAIRED)
+    await things.happened(drill, ItemEventKind.REPAIRED)
     await things.publish(lamp)
     told = await imports.take_back(is_dry=True)
     assert ([one.id for one in told.erased], len(told.kept)) == ([saw.id], 2)

@@ -10,7 +10,7 @@ from tests.node.web.asking import Answer, ask
 from tests.node.web.browsers import Browser, words
 
 from passby.node.features.items.pages import SCANS_AT_ONCE
-from passby.node.lab.demo.local_cluster import Household
+from passby.node.lab.demo.local_cluster import LocalNode
 from passby.node.web import qr_code
 
 pytestmark = pytest.mark.e2e
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.e2e
 GTIN = "04006381333931"
 
 
-def added(home: Household, shown: list[str] | None = None, **product: Any) -> str:
+def added(home: LocalNode, shown: list[str] | None = None, **product: Any) -> str:
     """Write a thing down; return its id."""
     notes = {"scan_shows": shown or [], "text": "Secret", "place": ["Secret drawer"]}
     new = {"product": {"name": "Bicycle", **product}, "notes": notes}

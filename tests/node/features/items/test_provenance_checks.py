@@ -10,7 +10,7 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.features.items import provenance_checks as holders
-from passby.node.features.items.provenance_checks import ThingJudge
+from passby.node.features.items.provenance_checks import ProvenanceChecker
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.protocol.product_description import Product
 
@@ -35,8 +35,8 @@ async def published(house: Household, count: int) -> list[str]:
     return [(await things.publish(one)).hex() for one in added]
 
 
-def judge_of(house: Household) -> ThingJudge:
-    return ThingJudge(house.participant, house.things, house.makers.concerned.recalls)
+def judge_of(house: Household) -> ProvenanceChecker:
+    return ProvenanceChecker(house.participant, house.things, house.makers.concerned.recalls)
 
 
 async def test_who_offers_the_history_of_another_is_marked_and_marks_nobody(lane: Street) -> None:

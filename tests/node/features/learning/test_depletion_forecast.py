@@ -11,11 +11,11 @@ from tests.node.networks import MemoryMaker
 from tests.node.street import Street, street
 
 from passby.node.features.items.standards.item_draft import ThingDraft
-from passby.node.features.learning.depletion_forecast import Supplies
+from passby.node.features.learning.depletion_forecast import DepletionForecaster
 from passby.node.features.learning.market_history import DAY_MS
 from passby.node.features.sensors.rule_parser import read_when
-from passby.node.market.inventory_rules import WhenRule
-from passby.protocol.item_events import Happened
+from passby.node.market.inventory_rules import InventoryRule
+from passby.protocol.item_events import ItemEventKind
 
 
 @pytest.fixture
@@ -33,11 +33,11 @@ async def test_a_rule_asks_for_more_before_it_is_used_up(
     (bottle,) = await things.add([ThingDraft(product=FLUID, amount=1000, at_ms=began_ms)])
     for week in range(1, 9):
         await things.happened(
-            bottle, Happened.USED, amount=80 + week, at_ms=began_ms + week * 7 * DAY_MS
+            bottle, ItemEventKind.USED, amount=80 + week, at_ms=began_ms + week * 7 * DAY_MS
         )
-    rule = WhenRule(thing="brake fluid", runs_out_days=within, then="ask")
+    rule = InventoryRule(thing="brake fluid", runs_out_days=within, then="ask")
     drafts, sensors = watching(ann, rule)
-    supplies = Supplies(things, sensors, ann.clock)
+    supplies = DepletionForecaster(things, sensors, ann.clock)
     drafts.lasts = supplies.lasts
     await drafts.check()
     assert not list(drafts.every())  # nobody has looked yet

@@ -13,7 +13,7 @@ from passby.node.cli import run
 from passby.node.clock import machine_clock
 from passby.node.features.learning.market_history import DAY_MS
 from passby.node.features.learning.trained_models import Learned, OwnDeed
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
 HONEY = (300, 400, 450, 500, 900)
 
@@ -27,7 +27,7 @@ def lot(side: str, name: str, minor: int) -> dict[str, object]:
 def test_a_node_says_what_is_wanted_and_what_it_costs(tmp_path: Path) -> None:
     place = cell_text(cell_at(52.37, 4.88))
     anna, bo = (
-        Household(tmp_path / name, name, place, port, machine_clock())
+        LocalNode(tmp_path / name, name, place, port, machine_clock())
         for name, port in zip(("Anna", "Bo"), free_ports(2), strict=True)
     )
     try:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 
 from passby.node.features.learning.depletion_forecast import Level, runs_out
-from passby.node.features.learning.location_prediction import NEW_PLACE, Stay, Whereabouts
+from passby.node.features.learning.location_prediction import NEW_PLACE, LocationModel, Stay
 from passby.node.features.learning.price_planning import SHARES, PastSales, goes_within, plan
 
 HOME, WORK, PARK = 1, 2, 3
@@ -52,11 +52,11 @@ def test_who_goes_to_work_at_nine_is_expected_there() -> None:
         for day in range(4, 4 + 7 * 6)
         for hour, place in ((8, HOME), (9, WORK if (day + 3) % 7 < 5 else PARK), (18, HOME))
     ]
-    whereabouts = Whereabouts()
+    whereabouts = LocationModel()
     whereabouts.learn(stays)
     monday, saturday = 24 * 46, 24 * 51
     told = whereabouts.next(HOME, monday + 9)
     assert max(told, key=lambda place: told[place]) == WORK
     assert abs(sum(told.values()) - (1 - NEW_PLACE)) < 1e-9
     assert whereabouts.next(HOME, saturday + 9)[PARK] > told[PARK]
-    assert Whereabouts().next(HOME, monday) == {HOME: 1 - NEW_PLACE}
+    assert LocationModel().next(HOME, monday) == {HOME: 1 - NEW_PLACE}

@@ -7,7 +7,7 @@ from datetime import UTC
 from passby.geo.cells import cell_at
 from passby.node.features.learning.location_prediction import MODEL, PLACE_RESOLUTION, NextPlaces
 from passby.node.features.sensors.reading_types import PositionFix
-from passby.node.features.sensors.registry import Sensors, SensorSaid
+from passby.node.features.sensors.registry import Sensors, SensorSettings
 
 HOME, WORK, POOL = (52.30, 4.80), (52.40, 4.95), (52.20, 4.70)
 HOUR_MS = 3_600_000
@@ -18,7 +18,7 @@ PLACES = {7: HOME, 8: WORK, 12: WORK, 17: POOL, 18: HOME, 21: HOME}
 async def test_a_commuter_is_expected_at_work_and_nobody_else_anywhere() -> None:
     now_ms = MONDAY_MS + 7 * HOUR_MS + HOUR_MS // 2
     sensors = Sensors(None, lambda: now_ms)
-    await sensors.listen("phone", SensorSaid(title="Phone", quantity="position"))
+    await sensors.listen("phone", SensorSettings(title="Phone", quantity="position"))
     places = NextPlaces(sensors, lambda: now_ms, UTC)
     await places.learn()
     assert places.likely() == {}

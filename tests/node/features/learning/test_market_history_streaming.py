@@ -6,7 +6,7 @@ from pathlib import Path
 
 import numpy as np
 
-from passby.node.features.learning.market_history import COLUMNS, DAY_MS, History, MarketDeed
+from passby.node.features.learning.market_history import COLUMNS, DAY_MS, History, MarketEventType
 from passby.node.features.learning.trained_models import learn
 
 
@@ -17,7 +17,7 @@ def test_a_wish_counts_once_a_day_also_from_the_file(tmp_path: Path) -> None:
     rows["at_ms"] = [
         now_ms - day * DAY_MS + at for day in range(days, 0, -1) for at in (0, DAY_MS - 1)
     ]
-    rows["deed"], rows["price"] = MarketDeed.ASKED, np.nan
+    rows["deed"], rows["price"] = MarketEventType.ASKED, np.nan
     history = History(rows, ["food/jam"], [], [b"me"], [1], "")
     history.save(tmp_path / "history.npz")
     history.leave_in(tmp_path / "history.npz")

@@ -11,7 +11,7 @@ from passby.node.features.learning.model_selection import (
     Counts,
     LeakError,
     band,
-    check_blind,
+    check_no_lookahead,
     expected_demand,
     judged,
     poisson_deviance,
@@ -63,7 +63,7 @@ def test_who_looks_ahead_is_caught() -> None:
         return expected
 
     for honest in (expected_demand, *GUESSES.values()):
-        check_blind(honest, street())
+        check_no_lookahead(honest, street())
     with pytest.raises(LeakError):
         judged("model", leaks, GUESSES, street())
 

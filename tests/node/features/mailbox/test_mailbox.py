@@ -13,7 +13,7 @@ from passby.node.api.messages import MessagesApi
 from passby.node.features.mailbox.server import MailboxUsers
 from passby.node.messages import messenger
 from passby.node.messages.retention_limits import MAIL_OWNERS_MAX
-from passby.node.participant import Private
+from passby.node.participant import PrivateData
 from passby.protocol.direct_messages import MessageKind, MessageText, Status
 from passby.protocol.errors import RefusedError
 from passby.protocol.trade import TradeState
@@ -117,7 +117,7 @@ async def test_a_sender_that_knows_nobody_dials_the_mailbox_and_leaves_again(lan
 
 async def test_what_is_held_outlives_its_holders_restart(lane: Street, tmp_path: Path) -> None:
     ann, ben, hal, trade = await lent(lane)
-    hal.private = Private(mail_path=tmp_path / "mail", served_path=tmp_path / "served.json")
+    hal.private = PrivateData(mail_path=tmp_path / "mail", served_path=tmp_path / "served.json")
     await hal.restart(ann, ben)
     hal.participant.mailbox_server.serve(MailboxUsers("vouched"))
     await hal.vouch(ann)

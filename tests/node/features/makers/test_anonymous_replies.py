@@ -11,19 +11,19 @@ from typing import TYPE_CHECKING, cast
 import trio
 from trio.testing import MockClock
 
-from passby.node.features.items.persistent_maps import KeptMaps
+from passby.node.features.items.persistent_maps import PersistentMaps
 from passby.node.features.makers.owner_counts import (
     COUNT_EPSILON,
     COUNT_GATHER_S,
-    Counting,
     HomesCounted,
+    OwnerCounter,
     noise,
     noise_variance,
 )
 from passby.protocol.maker_notice import CountReport, NoticeStatus
 
 if TYPE_CHECKING:
-    from passby.node.features.makers.notice_replication import NoticeSet, Spreading
+    from passby.node.features.makers.notice_replication import NoticeReplicator, NoticeSet
 
 HOMES = 40_000
 
@@ -51,15 +51,15 @@ class _Busy:
     def neighbours(self) -> dict[str, float]:
         return {"ann": 0}
 
-    async def say(self, _peer: str, _report: CountReport) -> NoticeStatus:
+    async def send(self, _peer: str, _report: CountReport) -> NoticeStatus:
         return NoticeStatus.NOT_NOW
 
 
 async def test_one_report_at_a_time_waits_for_a_busy_neighbour(autojump_clock: MockClock) -> None:
     notices = cast("NoticeSet", SimpleNamespace(brought_by=lambda _notice: "ann"))
-    counting = Counting(notices, KeptMaps(None), random.Random(3).randbytes)
+    counting = OwnerCounter(notices, PersistentMaps(None), random.Random(3).randbytes)
     async with trio.open_nursery() as nursery:
-        nursery.start_soon(counting.run, cast("Spreading", _Busy()))
+        nursery.start_soon(counting.run, cast("NoticeReplicator", _Busy()))
         for _ in range(9):
             counting.add_own(bytes(32), has_one=True)
             await trio.sleep(1.1 * COUNT_GATHER_S)

@@ -15,11 +15,11 @@ from trio.testing import MockClock
 
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.node.features.makers import owner_contact, owner_counts
-from passby.node.features.makers.notice_matching import Concern
+from passby.node.features.makers.notice_matching import NoticeMatch
 from passby.node.features.makers.notice_replication import NOTICES_PROTOCOL
 from passby.node.network.rpc import ask
 from passby.node.network.token_bucket import Buckets
-from passby.node.participant import Private
+from passby.node.participant import PrivateData
 from passby.protocol.errors import LocalError, RefusedError, RemoteError
 from passby.protocol.limits import NOTICES_ASKED_MAX
 from passby.protocol.maker_notice import MakerNotice, NoticeKind
@@ -69,7 +69,7 @@ class Ears:
     """What a household hears of makers."""
 
     def __init__(self, home: Household) -> None:
-        self.heard: list[Concern] = []
+        self.heard: list[NoticeMatch] = []
         home.makers.concerned.on_concerned(self.heard.append)
 
     def texts(self) -> list[str]:
@@ -170,7 +170,7 @@ async def test_the_maker_s_files_name_no_owner(
 
     monkeypatch.setattr(trio.to_thread, "run_sync", run_sync)
     volt, ann, ben = await in_a_row(lane, "volt", "ann", "ben-of-the-blue-door")
-    volt.private = Private(makers_path=tmp_path / "makers.db")
+    volt.private = PrivateData(makers_path=tmp_path / "makers.db")
     await volt.stop()
     await volt.start()
     await ann.join(volt)
@@ -311,7 +311,7 @@ async def test_a_flood_of_notices_leaves_time_for_all_else(
     concerned = ann.makers.concerned
     busy_s = 0
 
-    async def slow(*_: object) -> list[Concern]:
+    async def slow(*_: object) -> list[NoticeMatch]:
         nonlocal busy_s
         busy_s += 10
         await trio.sleep(10)

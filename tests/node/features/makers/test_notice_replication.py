@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.features.items.persistent_maps import KeptMaps
+from passby.node.features.items.persistent_maps import PersistentMaps
 from passby.node.features.makers import notice_replication
 from passby.node.features.makers.notice_replication import NoticeSet
 from passby.node.home.corrupt_files import runs_on
@@ -44,8 +44,8 @@ def notice(maker: SigningKey, age_h: int, replaces: Sequence[SignedNotice] = ())
     return signed_notice(Record(sign(maker, body), salt, payload))
 
 
-def opened(path: Path | None = None, now_ms: int = NOW_MS) -> tuple[NoticeSet, KeptMaps]:
-    kept = KeptMaps(path)
+def opened(path: Path | None = None, now_ms: int = NOW_MS) -> tuple[NoticeSet, PersistentMaps]:
+    kept = PersistentMaps(path)
     return NoticeSet(kept, lambda: now_ms, lambda one: one.author == VOLT.public), kept
 
 

@@ -22,7 +22,7 @@ from passby.node.api.service import Service
 from passby.node.clock import machine_clock
 from passby.node.features.push import subscriptions as phones_module
 from passby.node.features.push.api import PushFeature
-from passby.node.features.push.subscriptions import PUSH_TRIES_MAX, Phones, post, service_of
+from passby.node.features.push.subscriptions import PUSH_TRIES_MAX, PushSender, post, service_of
 from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.home.config import Config
 from passby.node.network.http_client import HttpResponse
@@ -49,9 +49,9 @@ class Home:
     def clock(self) -> int:
         return self.now_ms
 
-    def opened(self) -> Phones:
+    def opened(self) -> PushSender:
         """Return the phones as the disk has them."""
-        return Phones(self.path, self.passes, lambda: self.config, self.clock, self.results)
+        return PushSender(self.path, self.passes, lambda: self.config, self.clock, self.results)
 
     def teller(self) -> Notifier:
         """Return what tells the person, with the ways that the feature adds."""

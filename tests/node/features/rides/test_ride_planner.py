@@ -17,7 +17,7 @@ from passby.node.features.rides.ride_planner import RIDES_MAX, Rides, Stop
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.participant import Participant
 from passby.node.storage.writer_thread import InlineStorage
-from passby.node.trade.quotes import MeetingPlace
+from passby.node.trade.price_negotiation import MeetingPlace
 from passby.node.trust.device_identity import Identity
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError, UsageError

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from passby.node.features.rides.track_times import has_month_first, ms_of
-from passby.node.features.rides.tracks import next_way, parted, read_trips, thinned, ways
+from passby.node.features.rides.tracks import next_way, read_trips, split_trips, thinned, ways
 from passby.protocol.errors import UsageError
 
 FILES = Path(__file__).parent / "ways"
@@ -45,7 +45,7 @@ def test_days_are_kept_apart_whatever_the_file_is_called(path: Path, tmp_path: P
 def test_a_stay_parts_two_trips_also_where_it_was_recorded() -> None:
     still = [(*WORK, minute * MINUTE_MS) for minute in range(24, 504, 5)]
     log = [(*HOME, 0), *still, (*HOME, 530 * MINUTE_MS)]
-    assert [(trip[0][2], trip[-1][2]) for trip in parted([log])] == [
+    assert [(trip[0][2], trip[-1][2]) for trip in split_trips([log])] == [
         (0, 24 * MINUTE_MS),
         (499 * MINUTE_MS, 530 * MINUTE_MS),
     ]
@@ -53,7 +53,7 @@ def test_a_stay_parts_two_trips_also_where_it_was_recorded() -> None:
 
 def test_a_gap_on_the_way_parts_nothing() -> None:
     log = [(*HOME, 0), (*WORK, 40 * MINUTE_MS)]
-    assert parted([log]) == [log]
+    assert split_trips([log]) == [log]
 
 
 def test_who_stays_at_home_makes_no_trip() -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from passby.geo.route_corridor import recorded
-from passby.node.features.rides.tracks import laid, moving, parted, read_trips
+from passby.node.features.rides.tracks import moving, read_trips, shift_track, split_trips
 from passby.node.lab.demo.trade_scenes import real_trip
 from passby.protocol.errors import UsageError
 
@@ -19,7 +19,7 @@ NOON_MS = 1_800_000_000_000
 def test_the_trip_that_is_shipped_is_a_drive_of_minutes_and_says_so_wherever_it_is_laid() -> None:
     trip = real_trip(None)
     here = recorded(trip)
-    there = recorded(laid(trip, AMSTERDAM, NOON_MS))
+    there = recorded(shift_track(trip, AMSTERDAM, NOON_MS))
     assert 2_000 < here.way_m[-1] < 3_500
     assert there.way_m[-1] == pytest.approx(here.way_m[-1], rel=0.002)
     assert int(there.at_ms[0]) == NOON_MS
@@ -27,7 +27,7 @@ def test_the_trip_that_is_shipped_is_a_drive_of_minutes_and_says_so_wherever_it_
 
 
 def test_a_way_that_is_laid_begins_where_it_is_told_to() -> None:
-    assert laid(real_trip(None), AMSTERDAM, NOON_MS)[0] == (*AMSTERDAM, NOON_MS)
+    assert shift_track(real_trip(None), AMSTERDAM, NOON_MS)[0] == (*AMSTERDAM, NOON_MS)
 
 
 def test_trips_are_told_apart_and_may_be_gzipped(tmp_path: Path) -> None:
@@ -94,5 +94,5 @@ def test_a_log_of_days_is_many_trips() -> None:
     hour_ms = 3_600_000
     there = [(52.0, 4.0, 0), (52.1, 4.0, hour_ms // 3)]
     back = [(52.1, 4.0, 9 * hour_ms), (52.0, 4.0, 9 * hour_ms + hour_ms // 3)]
-    assert parted([[*there, *back], there]) == [there, back, there]
-    assert parted([[]]) == []
+    assert split_trips([[*there, *back], there]) == [there, back, there]
+    assert split_trips([[]]) == []

@@ -12,15 +12,15 @@ from msgspec import structs
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
-from passby.node.features.items.provenance_checks import ThingJudge
+from passby.node.features.items.provenance_checks import ProvenanceChecker
 from passby.node.features.saved_searches.auctions import QUEUE_ANSWER_S, QUEUE_REOPENS_S
 from passby.node.features.saved_searches.auto_buy import AutoBuy
 from passby.node.features.saved_searches.watcher import Wish, Wishes
 from passby.node.market.listing import read_listed
 from passby.node.market.name_classifier import NameClassifier
-from passby.node.participant import Private
+from passby.node.participant import PrivateData
 from passby.node.storage.trade_queries import terms_in
-from passby.node.trade.auto_accept import parse_rules
+from passby.node.trade.automation_rules import parse_rules
 from passby.protocol.direct_messages import MessageKind, QueueTotals, Quote, Seek, Status, compose
 from passby.protocol.errors import ConfigError
 from passby.protocol.maker_notice import MakerNotice, NoticeKind
@@ -87,7 +87,7 @@ class Wisher:
 async def with_rules(house: Household, folder: Path, text: str, *others: Household) -> None:
     path = folder / f"{house.name}.toml"
     path.write_text(text, encoding="utf-8")
-    house.private = Private(rules_path=path)
+    house.private = PrivateData(rules_path=path)
     await house.restart(*others)
 
 
@@ -465,7 +465,7 @@ def test_rules_that_would_act_without_a_bound_are_refused(text: str) -> None:
 async def test_a_wish_passes_over_what_is_recalled(lane: Street, tmp_path: Path) -> None:
     ann, ben = await lane.settle("ann", "ben")
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=3), ann)
-    ThingJudge(ben.participant, ben.things, ben.makers.concerned.recalls)
+    ProvenanceChecker(ben.participant, ben.things, ben.makers.concerned.recalls)
     mint = await ann.makers.minting.mint(Product(name="Tea", batch="7"), ["1"])
     (tea,) = await ann.makers.minting.make(mint, ["1"])
     recall = MakerNotice(kind=NoticeKind.RECALL, maker="Ann", text="Glass.", batch="7")

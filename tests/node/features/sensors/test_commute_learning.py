@@ -10,9 +10,9 @@ from tests.node.features.rides.test_ride_planner import EPOCH_MS, HOUR_MS, Passe
 from tests.node.networks import eventually
 
 from passby.node.features.rides.ride_planner import Rides
-from passby.node.features.sensors.commute_learning import LearntWays
+from passby.node.features.sensors.commute_learning import CommuteLearner
 from passby.node.features.sensors.reading_types import PositionFix
-from passby.node.features.sensors.registry import Sensors, SensorSaid
+from passby.node.features.sensors.registry import Sensors, SensorSettings
 
 DAY_MS = 24 * HOUR_MS
 PHONE = "owntracks/lotte/phone"
@@ -33,11 +33,11 @@ def way(day: int, hour: float = 1, *, sensor: str = PHONE) -> list[PositionFix]:
     ]
 
 
-async def watched(passer: Passer, *names: str) -> tuple[Sensors, LearntWays]:
+async def watched(passer: Passer, *names: str) -> tuple[Sensors, CommuteLearner]:
     sensors = Sensors(None, passer.clock)
     for name in names:
-        await sensors.listen(name, SensorSaid(title=name, quantity="position"))
-    return sensors, LearntWays(sensors, passer.rides)
+        await sensors.listen(name, SensorSettings(title=name, quantity="position"))
+    return sensors, CommuteLearner(sensors, passer.rides)
 
 
 async def test_the_offers_along_the_next_hour_s_way_are_there_before_one_leaves() -> None:

@@ -9,7 +9,7 @@ import pytest
 
 from passby.node.features.sensors.file_sources import FileLines
 from passby.node.features.sensors.rule_parser import add_when
-from passby.node.trade.auto_accept import read_rules
+from passby.node.trade.automation_rules import read_rules
 
 
 def written(path: Path, text: str, at_s: int) -> None:

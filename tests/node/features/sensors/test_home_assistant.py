@@ -18,19 +18,19 @@ from tests.node.street import Street, street
 
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.node.features.sensors.home_assistant import (
+    HomeAssistantPublisher,
     ShownThing,
-    ShownThings,
     announced_ids,
     announcement,
 )
 from passby.node.features.sensors.mqtt import Broker, BrokerAddress, BrokerMessage
-from passby.node.features.sensors.mqtt_topics import Topics
+from passby.node.features.sensors.mqtt_message_parser import MessageParser
 from passby.node.features.sensors.quantities import QUANTITIES
 from passby.node.features.sensors.reading_types import SensorReading
-from passby.node.features.sensors.registry import Sensors, SensorSaid
+from passby.node.features.sensors.registry import Sensors, SensorSettings
 from passby.node.features.sensors.sources import SensorSources
 from passby.protocol.errors import UsageError
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.product_description import Product
 
 _CONFIG = "homeassistant/device/passby_ann/config"
@@ -115,9 +115,9 @@ async def test_things_appear_in_home_assistant_until_nobody_wants_that(
         ]
     )
     await things.add([ThingDraft(product=Product(name="A drill"), amount=1)])
-    await sensors.listen("shelf", SensorSaid(title="Shelf", quantity="level", thing=bottle.id))
-    shown = ShownThings("ann", "Ann", "1", things, sensors)
-    sources = SensorSources(None, sensors, Topics(UTC), ann.clock, "passby-ann", UTC, shown)
+    await sensors.listen("shelf", SensorSettings(title="Shelf", quantity="level", thing=bottle.id))
+    shown = HomeAssistantPublisher("ann", "Ann", "1", things, sensors)
+    sources = SensorSources(None, sensors, MessageParser(UTC), ann.clock, "passby-ann", UTC, shown)
     with mosquitto(tmp_path / "broker") as broker:
         assistant, address = Assistant(broker), f"mqtt://127.0.0.1:{broker.port}"
         async with trio.open_nursery() as nursery:
@@ -132,13 +132,13 @@ async def test_things_appear_in_home_assistant_until_nobody_wants_that(
             )
             reading = SensorReading(sensor="shelf", value=18.25, at_ms=ann.clock())
             await sensors.take([reading])
-            await things.happened(oil, Happened.USED, amount=1000)
+            await things.happened(oil, ItemEventKind.USED, amount=1000)
             shelf = {f"{FLUID.name}: Shelf": "18.25"}
             await eventually(lambda: assistant.shows() == {**shelf, "Oil": "3000"})
             heard = assistant.announced
             assistant.client.publish(_STATUS, b"online")
             await eventually(lambda: assistant.announced > heard)
-            await things.happened(things.get(oil.id), Happened.USED, amount=3000)
+            await things.happened(things.get(oil.id), ItemEventKind.USED, amount=3000)
             await eventually(lambda: assistant.shows() == shelf)
             assert not [one for one in sensors.found() if "passby" in one.sensor]
             sources.add(address)
@@ -155,8 +155,8 @@ async def test_what_went_while_the_node_was_off_is_taken_back_once_it_runs(
     (ann,) = await lane.settle("ann")
     things, sensors = ann.things, Sensors(None, ann.clock)
     await things.add([ThingDraft(product=FLUID, amount=946)])
-    shown = ShownThings("ann", "Ann", "1", things, sensors)
-    sources = SensorSources(None, sensors, Topics(UTC), ann.clock, "passby-ann", UTC, shown)
+    shown = HomeAssistantPublisher("ann", "Ann", "1", things, sensors)
+    sources = SensorSources(None, sensors, MessageParser(UTC), ann.clock, "passby-ann", UTC, shown)
     with mosquitto(tmp_path / "broker") as broker:
         before = announcement("ann", "Ann", "1", [ShownThing("gone", "Gone", "amount")])
         kept = [(_CONFIG, before, 1, True), ("passby/ann/gone", "5", 1, True)]
@@ -188,10 +188,12 @@ async def test_a_sensor_that_has_died_is_unknown_in_home_assistant(
     now_ms = ann.clock()
     sensors = Sensors(None, lambda: now_ms)
     (peas,) = await ann.things.add([ThingDraft(product=Product(name="Peas"), amount=1)])
-    await sensors.listen("cold", SensorSaid(title="Cold", quantity="temperature", thing=peas.id))
+    await sensors.listen(
+        "cold", SensorSettings(title="Cold", quantity="temperature", thing=peas.id)
+    )
     await sensors.take([SensorReading(sensor="cold", value=4, at_ms=now_ms)])
-    shown = ShownThings("ann", "Ann", "1", ann.things, sensors)
-    sources = SensorSources(None, sensors, Topics(UTC), ann.clock, "passby-ann", UTC, shown)
+    shown = HomeAssistantPublisher("ann", "Ann", "1", ann.things, sensors)
+    sources = SensorSources(None, sensors, MessageParser(UTC), ann.clock, "passby-ann", UTC, shown)
     with mosquitto(tmp_path / "broker") as broker:
         assistant = Assistant(broker)
         sources.add(f"mqtt://127.0.0.1:{broker.port}", shows_things=True)

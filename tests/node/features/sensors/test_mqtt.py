@@ -14,10 +14,10 @@ import trio
 from tests.node.features.sensors.brokers import Mosquitto, mosquitto
 from tests.node.networks import eventually
 
-from passby.node.features.items.inventory import OwnThings
-from passby.node.features.sensors.home_assistant import ShownThings
+from passby.node.features.items.inventory import Inventory
+from passby.node.features.sensors.home_assistant import HomeAssistantPublisher
 from passby.node.features.sensors.mqtt import Broker, BrokerAddress, BrokerMessage
-from passby.node.features.sensors.mqtt_topics import Topics
+from passby.node.features.sensors.mqtt_message_parser import MessageParser
 from passby.node.features.sensors.registry import Sensors
 from passby.node.features.sensors.sources import BrokerSource, SensorSources, read_address
 from passby.node.storage.chains import Chains
@@ -73,9 +73,11 @@ async def test_no_message_is_lost_over_restarts_of_broker_and_node(tmp_path: Pat
 def listening() -> tuple[SensorSources, Callable[[], set[str]]]:
     """Return sources, and what tells which sensors they have found."""
     sensors = Sensors(None, lambda: 1_790_000_000_000)
-    things = OwnThings(None, cast(Chains, None))
-    shown = ShownThings("ann", "Ann", "1", things, sensors)
-    sources = SensorSources(None, sensors, Topics(UTC), sensors.now_ms, "passby-a", UTC, shown)
+    things = Inventory(None, cast(Chains, None))
+    shown = HomeAssistantPublisher("ann", "Ann", "1", things, sensors)
+    sources = SensorSources(
+        None, sensors, MessageParser(UTC), sensors.now_ms, "passby-a", UTC, shown
+    )
     return sources, lambda: {one.sensor for one in sensors.found()}
 
 

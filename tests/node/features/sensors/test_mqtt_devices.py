@@ -17,12 +17,12 @@ from tests.node.features.sensors.brokers import Mosquitto, mosquitto
 from tests.node.networks import eventually
 
 from passby.node.clock import machine_clock
-from passby.node.features.items.inventory import OwnThings
+from passby.node.features.items.inventory import Inventory
 from passby.node.features.sensors import commands
-from passby.node.features.sensors.home_assistant import ShownThings
+from passby.node.features.sensors.home_assistant import HomeAssistantPublisher
 from passby.node.features.sensors.mqtt import REFUSED_AGAIN_S, Broker
-from passby.node.features.sensors.mqtt_topics import Topics
-from passby.node.features.sensors.registry import Sensors, SensorSaid
+from passby.node.features.sensors.mqtt_message_parser import MessageParser
+from passby.node.features.sensors.registry import Sensors, SensorSettings
 from passby.node.features.sensors.sources import SensorSources
 from passby.node.storage.chains import Chains
 
@@ -31,8 +31,10 @@ JAR = "zigbee2mqtt/jar#level"
 
 @asynccontextmanager
 async def hearing(sensors: Sensors, address: str) -> AsyncIterator[SensorSources]:
-    shown = ShownThings("ann", "Ann", "1", OwnThings(None, cast(Chains, None)), sensors)
-    sources = SensorSources(None, sensors, Topics(UTC), machine_clock, "passby-a", UTC, shown)
+    shown = HomeAssistantPublisher("ann", "Ann", "1", Inventory(None, cast(Chains, None)), sensors)
+    sources = SensorSources(
+        None, sensors, MessageParser(UTC), machine_clock, "passby-a", UTC, shown
+    )
     sources.add(address)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(sources.run)
@@ -76,12 +78,12 @@ async def test_a_device_is_the_same_under_another_name_and_another_under_its_nam
         address = f"mqtt://127.0.0.1:{broker.port}"
         with closing(Sensors(tmp_path / "series.db", machine_clock)) as sensors:
             # As a home has it that knew no ids yet.
-            await sensors.listen(JAR, SensorSaid(title="Jar", quantity="level"))
+            await sensors.listen(JAR, SensorSettings(title="Jar", quantity="level"))
             async with hearing(sensors, address):
                 await announce(broker, sensors, device("0x01", "jar"))
                 await send(broker, ("zigbee2mqtt/jar", {"level": 80}))
                 await eventually(lambda: sensors.now(JAR).value == 80)
-            await sensors.listen(JAR, SensorSaid(title="Vinegar", quantity="level"))
+            await sensors.listen(JAR, SensorSettings(title="Vinegar", quantity="level"))
         with closing(Sensors(tmp_path / "series.db", machine_clock)) as sensors:
             async with hearing(sensors, address):
                 await announce(broker, sensors, device("0x01", "pantry"), device("0x02", "jar"))
@@ -89,7 +91,7 @@ async def test_a_device_is_the_same_under_another_name_and_another_under_its_nam
                 await send(broker, *said)
                 await eventually(lambda: 99 in [one.value for one in sensors.found()])
                 (other,) = (one for one in sensors.found() if "#" in one.sensor)
-                await sensors.listen(other.sensor, SensorSaid(title="Oil", quantity="level"))
+                await sensors.listen(other.sensor, SensorSettings(title="Oil", quantity="level"))
                 await send(broker, ("zigbee2mqtt/jar", {"level": 98}))
                 await eventually(lambda: sensors.now(other.sensor).value == 98)
                 assert sensors.now(JAR).value == 30
@@ -101,7 +103,7 @@ async def test_a_door_is_open_when_its_contact_says_what_it_has_announced_for_th
 ) -> None:
     sensors, door = Sensors(None, machine_clock), "zigbee2mqtt/door#contact"
     words = {"payload_on": False, "payload_off": True, "device_class": "door"}
-    await sensors.listen(door, SensorSaid(title="Door", quantity="open"))
+    await sensors.listen(door, SensorSettings(title="Door", quantity="open"))
     with mosquitto(tmp_path / "broker") as broker:
         async with hearing(sensors, f"mqtt://127.0.0.1:{broker.port}"):
             await announce(broker, sensors, device("0x03", "door", "contact", **words))

@@ -13,10 +13,10 @@ from tests.node.features.rides.test_ride_planner import Passer
 from tests.node.features.sensors.car_shapes import ANSWERS, LOGS, START_MS, ZONE, Log
 from tests.node.networks import eventually
 
-from passby.node.features.items.inventory import OwnThings
+from passby.node.features.items.inventory import Inventory
 from passby.node.features.sensors.file_sources import FollowedFiles
-from passby.node.features.sensors.home_assistant import ShownThings
-from passby.node.features.sensors.mqtt_topics import Topics
+from passby.node.features.sensors.home_assistant import HomeAssistantPublisher
+from passby.node.features.sensors.mqtt_message_parser import MessageParser
 from passby.node.features.sensors.obd_adapter import (
     AdapterAddress,
     CarAdapter,
@@ -26,14 +26,14 @@ from passby.node.features.sensors.obd_adapter import (
 from passby.node.features.sensors.obd_logs import log_titles
 from passby.node.features.sensors.quantities import Doubt
 from passby.node.features.sensors.reading_types import NoReading, PositionFix, SensorReading
-from passby.node.features.sensors.registry import Sensors, SensorSaid
+from passby.node.features.sensors.registry import Sensors, SensorSettings
 from passby.node.features.sensors.sources import SensorSources
 
 
 def said(folder: Path, log: Log) -> list[tuple[object, ...] | None]:
     """Return what a log says, each time it is looked at until there is no more."""
     (folder / log.file).write_text("\n".join([*log.lines, ""]))
-    files, found = FollowedFiles(folder, Topics(ZONE), ZONE), []
+    files, found = FollowedFiles(folder, MessageParser(ZONE), ZONE), []
     while (file := files.read_on(START_MS)) is not None:
         for told in files.told(file, START_MS):
             match told:
@@ -157,11 +157,11 @@ async def test_a_folder_of_drives_goes_on_where_the_last_one_ended(tmp_path: Pat
     first.write_text(f"{titles}\n-,21-Nov-2026 19:17:41.000,4.9,52.4,15034\n")
     sensors = Sensors(None, clock)
     name = "torqueLogs#odometer"
-    await sensors.listen(name, SensorSaid(title="Car", quantity="distance"))
-    await sensors.listen("torqueLogs", SensorSaid(title="Car", quantity="position"))
-    things = OwnThings(None, Passer().participant.chains)
-    shown = ShownThings("car", "Car", "1", things, sensors)
-    sources = SensorSources(None, sensors, Topics(ZONE), clock, "car", ZONE, shown)
+    await sensors.listen(name, SensorSettings(title="Car", quantity="distance"))
+    await sensors.listen("torqueLogs", SensorSettings(title="Car", quantity="position"))
+    things = Inventory(None, Passer().participant.chains)
+    shown = HomeAssistantPublisher("car", "Car", "1", things, sensors)
+    sources = SensorSources(None, sensors, MessageParser(ZONE), clock, "car", ZONE, shown)
     async with trio.open_nursery() as nursery:
         sources.add(f"file:{folder}")
         nursery.start_soon(sources.run)
@@ -194,7 +194,7 @@ def values(files: FollowedFiles) -> list[float]:
 
 async def test_a_pipe_is_heard_line_by_line(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "scale")
-    files = FollowedFiles(tmp_path / "scale", Topics(ZONE), ZONE)
+    files = FollowedFiles(tmp_path / "scale", MessageParser(ZONE), ZONE)
     assert files.read_on(START_MS) is None
     with (tmp_path / "scale").open("w", buffering=1) as scale:
         scale.write('{"weight": 12}\n{"wei')

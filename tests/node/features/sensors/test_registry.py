@@ -9,7 +9,7 @@ import pytest
 from passby.ledger.sensor_series_sqlite import KeptReading, SeriesStore
 from passby.node.features.sensors.quantities import Doubt
 from passby.node.features.sensors.reading_types import SensorReading
-from passby.node.features.sensors.registry import Sensors, SensorSaid
+from passby.node.features.sensors.registry import Sensors, SensorSettings
 from passby.node.features.sensors.signed_readings import read_signed, sign_reading
 from passby.protocol.errors import LocalError, RemoteError
 from passby.protocol.keys import SigningKey
@@ -33,7 +33,7 @@ def clock() -> Clock:
 
 async def listening(clock: Clock, quantity: str, path: Path | None = None) -> Sensors:
     sensors = Sensors(path, clock)
-    await sensors.listen("s", SensorSaid(title="Shelf", quantity=quantity))
+    await sensors.listen("s", SensorSettings(title="Shelf", quantity=quantity))
     return sensors
 
 
@@ -87,7 +87,7 @@ async def test_what_the_broker_has_kept_says_nothing_about_now(clock: Clock) -> 
 async def test_a_signed_reading_counts_once_and_cannot_be_left_unsigned(clock: Clock) -> None:
     key = SigningKey(bytes(32))
     sensors = Sensors(None, clock)
-    said = SensorSaid(title="Scale", quantity="weight", key=key.public)
+    said = SensorSettings(title="Scale", quantity="weight", key=key.public)
     await sensors.listen("s", said)
     first = sign_reading(key, 1, START_MS, "weight", 12_345, "g", decimals=1)
     await sensors.take([read_signed("s", first, START_MS)])
@@ -187,9 +187,11 @@ async def test_a_stuck_sensor_is_stuck_after_a_restart(tmp_path: Path, clock: Cl
 async def test_what_a_found_sensor_said_counts_once_it_is_listened_to(clock: Clock) -> None:
     sensors = Sensors(None, clock)
     await sensors.take([reading(18, START_MS, "%")])
-    said = SensorSaid(title="Shelf", quantity="battery")
+    said = SensorSettings(title="Shelf", quantity="battery")
     assert (await sensors.listen("s", said)).value == 18
-    assert (await sensors.listen("s", SensorSaid(title="Shelf", quantity="level"))).value is None
+    assert (
+        await sensors.listen("s", SensorSettings(title="Shelf", quantity="level"))
+    ).value is None
 
 
 async def test_an_old_reading_that_is_told_again_and_again_counts_never_twice(

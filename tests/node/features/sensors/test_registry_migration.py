@@ -7,7 +7,7 @@ from contextlib import closing
 from pathlib import Path
 
 from passby.node.features.sensors.reading_types import SensorReading
-from passby.node.features.sensors.registry import Sensors, SensorSaid
+from passby.node.features.sensors.registry import Sensors, SensorSettings
 
 FORMER = Path(__file__).parents[3] / "ledger" / "schemas" / "series.1.db"
 NOW_MS = 1_800_000_000_000
@@ -25,7 +25,7 @@ async def test_a_sensor_of_before_keeps_its_thing_and_series_and_learns_its_id(
         renamed = SensorReading(sensor="pantry", value=78, at_ms=NOW_MS + 60_000, own_id="01")
         await sensors.take([renamed])
         (jar,) = sensors.every()
-        said = SensorSaid(title="Jar", quantity="level", thing=bytes(range(32)), own_id="01")
+        said = SensorSettings(title="Jar", quantity="level", thing=bytes(range(32)), own_id="01")
         assert (jar.said, jar.value) == (said, 78)
         series = await sensors.series(JAR, NOW_MS - 3_600_000, NOW_MS + 3_600_000)
         assert max(one.high for one in series) == 80

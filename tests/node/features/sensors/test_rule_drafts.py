@@ -16,16 +16,16 @@ from passby.ledger.entry_drafts import Draft
 from passby.node.clock import Clock
 from passby.node.features.items.standards.item_draft import ThingDraft, ThingNotes
 from passby.node.features.sensors.reading_types import SensorReading
-from passby.node.features.sensors.registry import Sensors, SensorSaid
+from passby.node.features.sensors.registry import Sensors, SensorSettings
 from passby.node.features.sensors.rule_drafts import RuleDraft, RuleDrafts
-from passby.node.market.inventory_rules import READY, WhenRule, check_when
+from passby.node.market.inventory_rules import READY, InventoryRule, check_when
 from passby.node.participant import Participant
 from passby.node.storage.writer_tasks import Noter
 from passby.protocol.entry import Record
 from passby.protocol.errors import RefusedError, UsageError
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 
-LOW = WhenRule(thing="brake fluid", below="200 ml", then="ask", price="5 EUR")
+LOW = InventoryRule(thing="brake fluid", below="200 ml", then="ask", price="5 EUR")
 
 
 @pytest.fixture
@@ -34,7 +34,7 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
-def watching(home: Household, *rules: WhenRule) -> tuple[RuleDrafts, Sensors]:
+def watching(home: Household, *rules: InventoryRule) -> tuple[RuleDrafts, Sensors]:
     node = home.participant
     sensors = Sensors(None, home.clock)
     return RuleDrafts(None, node, home.things, sensors, lambda: rules, "EUR"), sensors
@@ -48,7 +48,9 @@ class Later:
         self.location_privacy, self.clock = node.location_privacy, clock
         self._node = node
 
-    async def say(self, drafts: Sequence[Draft], note: Noter | None = None) -> list[Record]:
+    async def append_drafts(
+        self, drafts: Sequence[Draft], note: Noter | None = None
+    ) -> list[Record]:
         """List for the participant."""
         return await self._node.say(drafts, note)
 
@@ -61,7 +63,7 @@ async def test_a_low_shelf_asks_the_neighbours_and_is_full_again(lane: Street) -
     ann, ben = await lane.settle("ann", "ben")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
     drafts, sensors = watching(ann, LOW)
-    await sensors.listen("shelf", SensorSaid(title="Shelf", quantity="level", thing=bottle.id))
+    await sensors.listen("shelf", SensorSettings(title="Shelf", quantity="level", thing=bottle.id))
     await sensors.take([says(18, ann.clock())])
     await drafts.check()
     (draft,) = drafts.every()
@@ -86,10 +88,10 @@ async def test_a_low_shelf_asks_the_neighbours_and_is_full_again(lane: Street) -
 async def test_a_sensor_that_lies_fires_nothing_and_it_says_why(lane: Street, lie: str) -> None:
     (ann,) = await lane.settle("ann")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
-    rule = WhenRule(reaches="15000 km") if lie == "jump" else LOW
+    rule = InventoryRule(reaches="15000 km") if lie == "jump" else LOW
     drafts, sensors = watching(ann, rule)
     quantity = "distance" if lie == "jump" else "level"
-    await sensors.listen("shelf", SensorSaid(title="S", quantity=quantity, thing=bottle.id))
+    await sensors.listen("shelf", SensorSettings(title="S", quantity=quantity, thing=bottle.id))
     now_ms = ann.clock()
     if lie == "jump":
         km = [SensorReading(sensor="shelf", value=value, unit="km", at_ms=now_ms + at)
@@ -107,14 +109,14 @@ async def test_a_sensor_that_lies_fires_nothing_and_it_says_why(lane: Street, li
 
 async def test_a_rule_acts_alone_within_its_limits_and_can_be_undone(lane: Street) -> None:
     (ann,) = await lane.settle("ann")
-    alone = WhenRule(
+    alone = InventoryRule(
         below="50 %", then="ask", price="5 EUR", alone=True, per_month="8 EUR", times=5
     )
     drafts, _ = watching(ann, alone)
     for name in ("Brake fluid", "Engine oil"):
         product = msgspec.structs.replace(FLUID, name=name)
         (bottle,) = await ann.things.add([ThingDraft(product=product, amount=1000)])
-        await ann.things.happened(bottle, Happened.USED, amount=600)
+        await ann.things.happened(bottle, ItemEventKind.USED, amount=600)
         await drafts.check()
     asked, done = drafts.every()
     assert [(one.state, one.alone) for one in (asked, done)] == [("open", False), ("done", True)]
@@ -143,7 +145,7 @@ async def test_what_should_never_run_out_is_asked_for_and_then_its_maker_is_name
     (bottle,) = await ann.things.add([ThingDraft(product=product, amount=946, notes=notes)])
     await drafts.check()
     assert told == []
-    await ann.things.happened(bottle, Happened.USED, amount=700)
+    await ann.things.happened(bottle, ItemEventKind.USED, amount=700)
     await drafts.check()
     assert "300 ml at least" in told[0].reason
     request = bytes.fromhex((await drafts.agree(told[0].id)).entry)
@@ -162,10 +164,10 @@ async def test_the_last_of_a_thing_is_missed_unless_there_is_another(lane: Stree
     things = ann.things
     drafts, _ = watching(ann, READY["low"])
     one, other = await things.add([ThingDraft(product=FLUID, amount=946)] * 2)
-    await things.happened(one, Happened.USED, amount=946)
+    await things.happened(one, ItemEventKind.USED, amount=946)
     await drafts.check()
     assert not list(drafts.every())
-    await things.happened(other, Happened.USED, amount=946)
+    await things.happened(other, ItemEventKind.USED, amount=946)
     await drafts.check()
     assert [draft.lot["amount"] for draft in drafts.every() if draft.lot] == [946]
 
@@ -174,7 +176,7 @@ async def test_a_rule_that_is_removed_proposes_nothing_any_more(lane: Street) ->
     (ann,) = await lane.settle("ann")
     drafts, _ = watching(ann, LOW)
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
-    await ann.things.happened(bottle, Happened.USED, amount=900)
+    await ann.things.happened(bottle, ItemEventKind.USED, amount=900)
     await drafts.check()
     drafts.drop(READY["low"])
     assert [one.state for one in drafts.every()] == ["open"]
@@ -187,15 +189,15 @@ def test_the_ready_made_rules_can_all_be_followed() -> None:
     for rule in READY.values():
         check_when(rule, "EUR")
     with pytest.raises(UsageError, match="limit"):
-        check_when(WhenRule(below="20 %", then="ask", price="5 EUR", alone=True), "EUR")
+        check_when(InventoryRule(below="20 %", then="ask", price="5 EUR", alone=True), "EUR")
     with pytest.raises(UsageError, match="says when"):
-        check_when(WhenRule(then="remind"), "EUR")
+        check_when(InventoryRule(then="remind"), "EUR")
 
 
 async def test_a_second_yes_and_a_stop_at_a_bad_moment_ask_only_once(lane: Street) -> None:
     (ann,) = await lane.settle("ann")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=1000)])
-    await ann.things.happened(bottle, Happened.USED, amount=900)
+    await ann.things.happened(bottle, ItemEventKind.USED, amount=900)
     drafts, _ = watching(ann, LOW)
     await drafts.check()
     (draft,) = drafts.every()
@@ -221,8 +223,10 @@ async def test_a_second_yes_and_a_stop_at_a_bad_moment_ask_only_once(lane: Stree
 async def test_a_rule_with_a_changed_word_has_no_new_allowance(lane: Street) -> None:
     (ann,) = await lane.settle("ann")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=1000)])
-    await ann.things.happened(bottle, Happened.USED, amount=900)
-    rule = WhenRule(below="50 %", then="ask", price="5 EUR", alone=True, per_month="8 EUR", times=9)
+    await ann.things.happened(bottle, ItemEventKind.USED, amount=900)
+    rule = InventoryRule(
+        below="50 %", then="ask", price="5 EUR", alone=True, per_month="8 EUR", times=9
+    )
     rules = [rule]
     node = ann.participant
     drafts = RuleDrafts(None, node, ann.things, Sensors(None, ann.clock), lambda: rules, "EUR")
@@ -266,7 +270,7 @@ async def test_a_rule_speaks_of_what_it_names(
     product = msgspec.structs.replace(FLUID, name=name)
     (thing,) = await ann.things.add([ThingDraft(product=product, amount=1)])
     drafts, _ = watching(ann)
-    assert drafts.is_about(WhenRule(thing=wanted, below="20 %"), thing) is is_meant
+    assert drafts.is_about(InventoryRule(thing=wanted, below="20 %"), thing) is is_meant
 
 
 async def test_a_rule_for_everything_asks_of_some_things_first(lane: Street) -> None:
@@ -276,7 +280,7 @@ async def test_a_rule_for_everything_asks_of_some_things_first(lane: Street) -> 
         for number in range(30)
     ]
     await ann.things.add(made)
-    drafts, _ = watching(ann, WhenRule(unused_days=0, then="remind"))
+    drafts, _ = watching(ann, InventoryRule(unused_days=0, then="remind"))
     await drafts.check()
     assert len(list(drafts.every())) == 20
     drafts.refuse(next(drafts.every()).id)
@@ -295,7 +299,7 @@ async def test_a_reading_has_only_its_thing_and_those_alike_looked_at(
     )
     judged: list[str] = []
     drafts, sensors = watching(ann, LOW)
-    await sensors.listen("shelf", SensorSaid(title="S", quantity="level", thing=bottle.id))
+    await sensors.listen("shelf", SensorSettings(title="S", quantity="level", thing=bottle.id))
     monkeypatch.setattr(
         drafts, "is_about", lambda _rule, thing: judged.append(thing.life.product.name)
     )
@@ -310,19 +314,19 @@ async def test_a_reading_has_only_its_thing_and_those_alike_looked_at(
 
 def test_a_distance_that_is_none_is_refused_before_a_rule_counts() -> None:
     with pytest.raises(UsageError):
-        check_when(WhenRule(reaches="far away"), "EUR")
+        check_when(InventoryRule(reaches="far away"), "EUR")
 
 
 async def test_a_proposal_is_for_what_is_there_when_it_is_looked_at(lane: Street) -> None:
     (ann,) = await lane.settle("ann")
     things = ann.things
     (bottle,) = await things.add([ThingDraft(product=FLUID, amount=900)])
-    drafts, _ = watching(ann, WhenRule(unused_days=0, then="give"))
+    drafts, _ = watching(ann, InventoryRule(unused_days=0, then="give"))
     await drafts.check()
-    bottle = await things.happened(bottle, Happened.USED, amount=500)
+    bottle = await things.happened(bottle, ItemEventKind.USED, amount=500)
     (draft,) = drafts.proposed()
     assert (draft.state, draft.lot["amount"]) == ("open", 400)
-    await things.happened(bottle, Happened.USED, amount=400)
+    await things.happened(bottle, ItemEventKind.USED, amount=400)
     assert [one.state for one in drafts.proposed()] == ["no"]
     with pytest.raises(RefusedError):
         await drafts.agree(draft.id)
@@ -334,7 +338,7 @@ async def test_a_proposal_tells_what_a_sensor_has_said_and_is_looked_at_again(la
     now_ms = ann.clock()
     sensors, node = Sensors(None, lambda: now_ms), Later(ann.participant, lambda: now_ms)
     drafts = RuleDrafts(None, node, ann.things, sensors, lambda: [LOW], "EUR")
-    await sensors.listen("shelf", SensorSaid(title="Shelf", quantity="level", thing=bottle.id))
+    await sensors.listen("shelf", SensorSettings(title="Shelf", quantity="level", thing=bottle.id))
 
     async def reason_after(*levels: float) -> str:
         nonlocal now_ms

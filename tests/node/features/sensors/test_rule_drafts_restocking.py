@@ -12,12 +12,12 @@ import random
 import pytest
 from tests.node.features.rides.test_ride_planner import HOUR_MS, Passer
 
-from passby.node.features.items.inventory import OwnThings
+from passby.node.features.items.inventory import Inventory
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.node.features.sensors.reading_types import SensorReading
-from passby.node.features.sensors.registry import Sensors, SensorSaid
+from passby.node.features.sensors.registry import Sensors, SensorSettings
 from passby.node.features.sensors.rule_drafts import RuleDraft, RuleDrafts
-from passby.node.market.inventory_rules import WhenRule
+from passby.node.market.inventory_rules import InventoryRule
 from passby.protocol.product_description import Product
 from passby.protocol.units import Unit
 
@@ -69,9 +69,9 @@ class Shelf:
 async def test_a_shelf_is_asked_for_in_time_and_seldom_in_vain() -> None:
     home = Passer()
     node = home.participant
-    things = OwnThings(None, node.chains)
+    things = Inventory(None, node.chains)
     sensors = Sensors(None, home.clock)
-    rule = WhenRule(thing="brake fluid", below="20 %", then="ask", price="5 EUR")
+    rule = InventoryRule(thing="brake fluid", below="20 %", then="ask", price="5 EUR")
     drafts = RuleDrafts(None, node, things, sensors, lambda: [rule], "EUR")
     # Each household is by itself: a second bottle of the same would do instead of the first.
     fluids = [Product(name=f"Brake fluid {at}", unit=Unit.MILLILITRE) for at in range(RUNS)]
@@ -79,7 +79,7 @@ async def test_a_shelf_is_asked_for_in_time_and_seldom_in_vain() -> None:
     shelves = [Shelf(seed) for seed in range(RUNS)]
     of_thing = {}
     for at, bottle in enumerate(bottles):
-        said = SensorSaid(title=f"Shelf {at}", quantity="level", thing=bottle.id)
+        said = SensorSettings(title=f"Shelf {at}", quantity="level", thing=bottle.id)
         await sensors.listen(str(at), said)
         of_thing[bottle.id.hex()] = shelves[at]
     asked = needless = 0

@@ -5,29 +5,33 @@ from __future__ import annotations
 import pytest
 
 from passby.node.features.sensors.rule_parser import as_toml, read_when
-from passby.node.market.inventory_rules import READY, WhenRule, kilometres_in
-from passby.node.trade.auto_accept import parse_rules
+from passby.node.market.inventory_rules import READY, InventoryRule, kilometres_in
+from passby.node.trade.automation_rules import parse_rules
 from passby.protocol.errors import UsageError
 
 SAID = {
-    "when the brake fluid is under 200 ml, ask for half a litre for at most 5 euro": WhenRule(
+    "when the brake fluid is under 200 ml, ask for half a litre for at most 5 euro": InventoryRule(
         thing="brake fluid", below="200 ml", then="ask", amount="half a litre", price="5 euro"
     ),
-    "if my coffee is below 20 % ask for more": WhenRule(thing="coffee", below="20 %", then="ask"),
-    "when milk expires in 2 days, give it away": WhenRule(
+    "if my coffee is below 20 % ask for more": InventoryRule(
+        thing="coffee", below="20 %", then="ask"
+    ),
+    "when milk expires in 2 days, give it away": InventoryRule(
         thing="milk", best_before_days=2, then="give"
     ),
-    "when something is not used for 6 months, remind me": WhenRule(unused_days=180, then="remind"),
-    "when the car reaches 15000 km, remind me": WhenRule(thing="car", reaches="15000 km"),
-    "when paint is open, offer the rest for 3 euro": WhenRule(
+    "when something is not used for 6 months, remind me": InventoryRule(
+        unused_days=180, then="remind"
+    ),
+    "when the car reaches 15000 km, remind me": InventoryRule(thing="car", reaches="15000 km"),
+    "when paint is open, offer the rest for 3 euro": InventoryRule(
         thing="paint", is_open=True, then="offer", price="3 euro"
     ),
     "when the oil is under 1 l, ask for more for at most 10 euro without asking, up to 20 euro a"
-    " month": WhenRule(
+    " month": InventoryRule(
         thing="oil", below="1 l", then="ask", price="10 euro", alone=True, per_month="20 euro"
     ),
     "wenn die Bremsflüssigkeit unter 200 ml ist, frage nach mehr": None,
-    "wenn Milch in 2 Tagen abläuft, verschenke sie": WhenRule(
+    "wenn Milch in 2 Tagen abläuft, verschenke sie": InventoryRule(
         thing="Milch", best_before_days=2, then="give"
     ),
 }
@@ -99,7 +103,7 @@ IN_OWN_WORDS = {
 
 @pytest.mark.parametrize("text", IN_OWN_WORDS, ids=lambda text: text[:40])
 def test_people_say_rules_in_many_ways(text: str) -> None:
-    assert read_when(text, "EUR") == WhenRule(**IN_OWN_WORDS[text])
+    assert read_when(text, "EUR") == InventoryRule(**IN_OWN_WORDS[text])
 
 
 def test_a_rule_may_ask_for_something_else_and_offers_only_what_it_watches() -> None:

@@ -20,11 +20,11 @@ from tests.node.street import HOME, Street, street
 from passby.geo.cells import cell_at
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.node.features.rides.ride_planner import Rides
-from passby.node.features.sensors.commute_learning import LearntWays
+from passby.node.features.sensors.commute_learning import CommuteLearner
 from passby.node.features.sensors.reading_types import PositionFix, SensorReading
-from passby.node.features.sensors.registry import SensorSaid
+from passby.node.features.sensors.registry import SensorSettings
 from passby.node.features.sensors.signed_readings import read_signed, sign_reading
-from passby.node.market.inventory_rules import WhenRule
+from passby.node.market.inventory_rules import InventoryRule
 from passby.protocol.direct_messages import MessageKind, MessageText
 from passby.protocol.keys import SigningKey
 
@@ -74,14 +74,14 @@ async def test_no_position_and_no_reading_leaves_the_node(lane: Street, sent: by
     bottle, jar = await ann.things.add(
         [ThingDraft(product=one, amount=946) for one in (FLUID, other)]
     )
-    rule = WhenRule(below="20 %", then="ask", price="5 EUR", alone=True, per_month="50 EUR")
+    rule = InventoryRule(below="20 %", then="ask", price="5 EUR", alone=True, per_month="50 EUR")
     drafts, sensors = watching(ann, rule)
     device = SigningKey(bytes(32))
     for name, quantity in ((SHELF, "level"), (SCALE, "weight"), (PHONE, "position")):
         thing, key = (bottle.id, None) if name == SHELF else (jar.id, device.public)
-        said = SensorSaid(title=name, quantity=quantity, thing=thing, key=key)
+        said = SensorSettings(title=name, quantity=quantity, thing=thing, key=key)
         await sensors.listen(
-            name, said if name != PHONE else SensorSaid(title=name, quantity=quantity)
+            name, said if name != PHONE else SensorSettings(title=name, quantity=quantity)
         )
     signed = sign_reading(device, 1, now_ms, "weight", 1_234_567, "g", decimals=3)
     await sensors.take([
@@ -98,7 +98,7 @@ async def test_no_position_and_no_reading_leaves_the_node(lane: Street, sent: by
             PositionFix(sensor=PHONE, latitude=north, longitude=east, at_ms=begun_ms + at * 60_000)
             for at, (north, east) in enumerate(track)
         ])  # fmt: skip
-    await LearntWays(sensors, rides).learn()
+    await CommuteLearner(sensors, rides).learn()
     assert rides.planned()
     await drafts.check()
     (asked,) = drafts.every()

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import Counter
 
 from passby.node.lab.bench.mesh import holds
-from passby.node.lab.bench.mesh_load import circles, outcome
+from passby.node.lab.bench.mesh_harness import mesh_edges, outcome
 
 
 def test_each_node_of_a_mesh_has_four_neighbours_and_reaches_all() -> None:
-    steps = circles(30, seed=1)
+    steps = mesh_edges(30, seed=1)
     assert set(Counter(end for step in steps for end in step).values()) == {4}
     reached = {0}
     for _ in range(30):

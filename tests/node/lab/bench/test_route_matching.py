@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from passby.geo.cells import cell_at, centre_of, topic_cell
-from passby.node.features.rides.tracks import laid
+from passby.node.features.rides.tracks import shift_track
 from passby.node.lab.bench import route_matching
 from passby.node.lab.demo.trade_scenes import real_trip
 from passby.protocol.errors import UsageError
@@ -25,7 +25,7 @@ PLACES = [(middle[0] + ASIDE, middle[1]) for middle in (*MIDDLES, MIDDLES[0])]
 def test_of_a_published_wish_an_observer_reads_topic_cells_and_hours(tmp_path: Path) -> None:
     lines = ["trip,lat,lon,time"]
     for number, place in enumerate(PLACES):
-        for latitude, longitude, at_ms in laid(real_trip(None), place, NOON_MS + 60_000):
+        for latitude, longitude, at_ms in shift_track(real_trip(None), place, NOON_MS + 60_000):
             at = datetime.fromtimestamp(at_ms / 1000, UTC).isoformat()
             lines.append(f"{number},{latitude},{longitude},{at}")
     (tmp_path / "tracks.csv.gz").write_bytes(gzip.compress("\n".join(lines).encode()))

@@ -5,13 +5,13 @@ from __future__ import annotations
 from datetime import UTC
 
 from passby.node.clock import machine_clock
-from passby.node.features.sensors.mqtt_topics import Topics
+from passby.node.features.sensors.mqtt_message_parser import MessageParser
 from passby.node.features.sensors.reading_types import SensorReading
-from passby.node.lab.bench.sensor_readings import SENSORS, SIGNING, spoken
+from passby.node.lab.bench.sensor_readings import SENSORS, SIGNING, sample_messages
 
 
 def test_every_reading_is_understood_and_a_quarter_is_signed() -> None:
-    topics, messages = Topics(UTC), spoken(2 * SENSORS)
+    topics, messages = MessageParser(UTC), sample_messages(2 * SENSORS)
     levels = [
         one
         for topic, payload in messages

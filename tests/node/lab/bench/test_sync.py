@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from passby.node.lab.bench.sync import CHANGED
-from passby.node.lab.bench.sync import compared as run
+from passby.node.lab.bench.sync import reconciliation_figures as run
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from passby.node.lab.bench.web_latency import Browser
-from passby.node.lab.demo import Newcomer
+from passby.node.lab.demo import InteractiveTrade
 from passby.node.lab.demo.local_cluster import wait_for
 
 pytestmark = pytest.mark.e2e
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.e2e
 
 def test_the_first_page_asks_and_a_yes_settles_the_trade(tmp_path: Path) -> None:
     told: list[str] = []
-    newcomer = Newcomer(tmp_path, told.append, step_s=0.05)
+    newcomer = InteractiveTrade(tmp_path, told.append, step_s=0.05)
     try:
         for node in newcomer.nodes:
             node.start()

@@ -15,7 +15,7 @@ from tests.node.lab.demo.test_demo import lives, wait
 from tests.node.web.browsers import CELL
 
 from passby.node.lab.demo.inventory_scenes import fill_shelf, mosquitto_program
-from passby.node.lab.demo.local_cluster import Household, free_ports
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports
 
 pytestmark = pytest.mark.e2e
 
@@ -45,11 +45,11 @@ def test_a_shelf_is_filled_also_where_no_broker_is_installed(
     monkeypatch.setattr(shutil, "which", lambda *_args, **_more: None)
     now_ms = time.time_ns() // 1_000_000
     homes = [
-        Household(tmp_path / name, name, CELL, port, now_ms)
+        LocalNode(tmp_path / name, name, CELL, port, now_ms)
         for name, port in zip(("Anna", "Bo"), free_ports(2), strict=True)
     ]
 
-    def offer(home: Household, lot: dict[str, Any]) -> str:
+    def offer(home: LocalNode, lot: dict[str, Any]) -> str:
         (answer,) = home.post("/v1/lots", {"lots": [lot]})["results"]
         return str(answer["id"])
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from passby.node.lab.simulate.invariants import SeenMarket, disagreements, lost
+from passby.node.lab.simulate.invariants import UserSnapshot, disagreements, lost
 
 ANN, BEN = "a" * 64, "b" * 64
 HOUR_MS = 3_600_000
@@ -70,7 +70,7 @@ def street(
     leg: dict[str, Any] | None = None,
     lot: dict[str, Any] | None = None,
     now_ms: int = HOUR_MS,
-) -> dict[str, SeenMarket]:
+) -> dict[str, UserSnapshot]:
     """Ben is to get two of Ann's five jars; what is given differs from what fits.
 
     `ann` is in how she sees the trade, all others in what he sees of it, of its leg and of the lot.
@@ -90,8 +90,8 @@ def street(
         "waiting_for": [{**HAND_OVER, "party": ANN, "name": "Ann"}],
     }
     return {
-        "Ann": SeenMarket(ANN, now_ms, [hers | (ann or {})], [LOT], [], []),
-        "Ben": SeenMarket(BEN, now_ms, [his | (ben or {})], [], [], [LOT | (lot or {})]),
+        "Ann": UserSnapshot(ANN, now_ms, [hers | (ann or {})], [LOT], [], []),
+        "Ben": UserSnapshot(BEN, now_ms, [his | (ben or {})], [], [], [LOT | (lot or {})]),
     }
 
 

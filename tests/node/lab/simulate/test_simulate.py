@@ -18,10 +18,10 @@ from passby.node.cli import run as passby
 from passby.node.lab.simulate import parameter_sweep
 from passby.node.lab.simulate.line_chart import WIDTH_PX, Chart, Curve, nice_step, picture
 from passby.node.lab.simulate.memory_network import MemoryWorld
-from passby.node.lab.simulate.metrics import TownVerdict, judged
+from passby.node.lab.simulate.metrics import TownVerdict, check_properties
 from passby.node.lab.simulate.node_cluster import (
-    Village,
-    Villager,
+    SimulatedCluster,
+    SimulatedNode,
     hears,
     homes,
     neighbours,
@@ -109,9 +109,9 @@ def test_all_who_hear_a_cell_are_linked_through_each_other(cells: int) -> None:
             assert reached == within
 
 
-async def street() -> tuple[list[Villager], Author]:
+async def street() -> tuple[list[SimulatedNode], Author]:
     """Two households that hold three entries of one of them, written by hand."""
-    village = Village(MemoryWorld(1), random.Random(1), 2)
+    village = SimulatedCluster(MemoryWorld(1), random.Random(1), 2)
     author = Author("anna")
     author.genesis()
     author.offer(3)
@@ -122,14 +122,14 @@ async def street() -> tuple[list[Villager], Author]:
     return village.villagers, author
 
 
-async def give(villager: Villager, author: Author, count: int | None = None) -> None:
+async def give(villager: SimulatedNode, author: Author, count: int | None = None) -> None:
     storage = InlineStorage(villager.store, villager.key.public)
     await storage.admit(author.records[:count], SignatureCheck.EACH)
 
 
-def hold(villagers: list[Villager], author: Author, *liars: Villager) -> TownVerdict:
+def hold(villagers: list[SimulatedNode], author: Author, *liars: SimulatedNode) -> TownVerdict:
     said = {author.public: [record.entry.id for record in author.records]}
-    return judged(villagers, lambda _: [one.name for one in villagers], said, liars)
+    return check_properties(villagers, lambda _: [one.name for one in villagers], said, liars)
 
 
 async def test_the_verdict_holds_where_all_have_the_same() -> None:

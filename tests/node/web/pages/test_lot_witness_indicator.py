@@ -14,14 +14,14 @@ from passby.ledger.entry_drafts import Draft, compose
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import SqliteStore
 from passby.node.clock import machine_clock
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.protocol.entry_types import EntryType
 from passby.protocol.limits import AT_MS_MAX
 
 pytestmark = pytest.mark.e2e
 
 
-def _fork(holder: Household, of: Household) -> None:
+def _fork(holder: LocalNode, of: LocalNode) -> None:
     """Have a home that is down hold an entry which another one will never say."""
     wish = Draft(EntryType.REQUEST, facts=(topic_cell(cell_at(52.375, 4.884)), AT_MS_MAX))
     store = SqliteStore(holder.home.database_path)
@@ -39,7 +39,7 @@ def test_the_lamp_is_lit_by_a_neighbour_who_has_seen_the_same_and_warns_of_a_fal
     wait_for("nobody", lambda: 'hx-trigger="load' not in bo.get(path).page)
     assert "book" not in bo.read(path)
     assert "book" not in anna.read(path, **{"as": "stranger"})
-    cleo = Household(tmp_path / "c", "Cleo", CELL, *free_ports(1), time.time_ns() // 1_000_000)
+    cleo = LocalNode(tmp_path / "c", "Cleo", CELL, *free_ports(1), time.time_ns() // 1_000_000)
     try:
         cleo.start()
         cleo.wait_until_up()

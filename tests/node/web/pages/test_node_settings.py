@@ -15,20 +15,20 @@ from tests.node.web.with_words import living
 from tests.shell import run_passby
 
 from passby.node.home.backup import Backup
-from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 pytestmark = pytest.mark.e2e
 
 
 @pytest.fixture(scope="module")
-def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Household]:
+def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalNode]:
     with neighbours(tmp_path_factory.mktemp("s"), "Anna") as (home,):
         yield home
         assert "the node starts again" not in home.home.log_path.read_text()
 
 
 @pytest.fixture
-def owner(anna: Household) -> tuple[str, str]:
+def owner(anna: LocalNode) -> tuple[str, str]:
     return entered(anna.post("/v1/page")["link"])
 
 
@@ -45,7 +45,7 @@ def test_a_chosen_language_wins_over_the_browsers(owner: tuple[str, str]) -> Non
 
 
 def test_a_theme_that_is_typed_asks_the_device_nothing(
-    anna: Household, owner: tuple[str, str]
+    anna: LocalNode, owner: tuple[str, str]
 ) -> None:
     origin, cookie = owner
     done = run_passby("--home", str(anna.home.path), "config", "set", "theme", "dark")
@@ -59,12 +59,12 @@ def test_a_theme_that_is_typed_asks_the_device_nothing(
         assert "light dark" not in style
 
 
-def test_a_blank_name_is_refused(anna: Household, owner: tuple[str, str]) -> None:
+def test_a_blank_name_is_refused(anna: LocalNode, owner: tuple[str, str]) -> None:
     assert ask(owner[0], "/node", {"name": " "}, Cookie=owner[1]).status == 422
     assert anna.home.config().name == "Anna"
 
 
-def test_the_port_for_phones_closes_and_opens_at_once(anna: Household) -> None:
+def test_the_port_for_phones_closes_and_opens_at_once(anna: LocalNode) -> None:
     def is_closed(origin: str) -> bool:
         try:
             ask(origin, "/")
@@ -81,7 +81,7 @@ def test_the_port_for_phones_closes_and_opens_at_once(anna: Household) -> None:
         anna.post("/v1/settings", {"key": "page_home", "value": "127.0.0.1:0"})
 
 
-def test_export_needs_no_running_node(anna: Household, tmp_path: Path) -> None:
+def test_export_needs_no_running_node(anna: LocalNode, tmp_path: Path) -> None:
     listed(anna, lot("Leiter"))
     home = ("--home", str(anna.home.path))
     running = run_passby(*home, "export", "--csv").stdout

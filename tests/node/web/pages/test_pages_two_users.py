@@ -19,7 +19,7 @@ from PIL import Image
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.cli import run
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.protocol.errors import LocalError
 
 pytestmark = pytest.mark.e2e
@@ -55,11 +55,11 @@ def tells_nothing(jpeg: bytes) -> bool:
 
 
 @pytest.fixture(scope="module")
-def both(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Household, Household]]:
+def both(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[LocalNode, LocalNode]]:
     folder, now_ms = tmp_path_factory.mktemp("p"), time.time_ns() // 1_000_000
     with ExitStack() as ends:
         made = [
-            Household(folder / name, name, cell_text(cell_at(52.375, 4.884)), port, now_ms)
+            LocalNode(folder / name, name, cell_text(cell_at(52.375, 4.884)), port, now_ms)
             for name, port in zip(("Anna", "Bo"), free_ports(2), strict=True)
         ]
         for each in made:
@@ -75,7 +75,7 @@ def both(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Household, 
 class Browser:
     """Opens the pages of a home, without script."""
 
-    def __init__(self, home: Household) -> None:
+    def __init__(self, home: LocalNode) -> None:
         link = home.post("/v1/page")["link"]
         self.origin = link.split("/enter/")[0]
         self._opener = urllib.request.build_opener(urllib.request.HTTPCookieProcessor())
@@ -103,7 +103,7 @@ class Browser:
         return found
 
 
-def offered(anna: Household, way: str, photo: bytes, folder: Path) -> None:
+def offered(anna: LocalNode, way: str, photo: bytes, folder: Path) -> None:
     """Offer a ladder with a photo: by another program, by a form, or by the command."""
     if way == "program":
         picture = anna.client.call("POST", "/v1/pictures", body=photo)["picture"]
@@ -124,7 +124,7 @@ def offered(anna: Household, way: str, photo: bytes, folder: Path) -> None:
 
 @pytest.mark.parametrize("way", ["program", "form", "command", "table"])
 def test_a_photo_is_seen_on_the_neighbours_page(
-    both: tuple[Household, Household], tmp_path: Path, way: str
+    both: tuple[LocalNode, LocalNode], tmp_path: Path, way: str
 ) -> None:
     anna, bo = both
     offered(anna, way, taken_photo(2000 + len(way)), tmp_path)
@@ -144,7 +144,7 @@ def test_a_photo_is_seen_on_the_neighbours_page(
     assert not list(anna.home.pictures_path.iterdir())
 
 
-def test_a_photo_that_cannot_be_read_costs_no_word(both: tuple[Household, Household]) -> None:
+def test_a_photo_that_cannot_be_read_costs_no_word(both: tuple[LocalNode, LocalNode]) -> None:
     with pytest.raises(HTTPError) as refused:
         Browser(both[0]).send("/offer", what="wooden ladder", text="Four metres", photo=b"no photo")
     page = refused.value.read().decode()
@@ -154,7 +154,7 @@ def test_a_photo_that_cannot_be_read_costs_no_word(both: tuple[Household, Househ
     assert "Four metres</textarea>" in page
 
 
-def test_a_page_hears_what_is_left(both: tuple[Household, Household]) -> None:
+def test_a_page_hears_what_is_left(both: tuple[LocalNode, LocalNode]) -> None:
     anna, bo = both
     heard: list[dict[str, Any]] = []
 
@@ -183,7 +183,7 @@ def test_a_page_hears_what_is_left(both: tuple[Household, Household]) -> None:
     assert left() == [4, 0, 4, 0]
 
 
-def test_the_map_leads_to_what_lies_there(both: tuple[Household, Household]) -> None:
+def test_the_map_leads_to_what_lies_there(both: tuple[LocalNode, LocalNode]) -> None:
     anna, bo = both
     school = cell_text(cell_at(52.383, 4.884))
     ball = LADDER | {"name": "Football", "cell": school}

@@ -19,7 +19,7 @@ from tests.node.web.three_ways import Page, Program, Terminal
 from passby.geo.cells import cell_at, cell_text
 from passby.node.api.terms_snapshot import seen_in_lot, seen_in_trade
 from passby.node.cli import run
-from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 from passby.protocol.errors import ChangedError, Exit
 
 pytestmark = pytest.mark.e2e
@@ -223,7 +223,7 @@ def test_a_program_that_names_nothing_goes_on(both: tuple[Browser, Browser]) -> 
     assert leg["total_minor"] == 6000
 
 
-def _refused(home: Household, path: str, **body: Any) -> str:
+def _refused(home: LocalNode, path: str, **body: Any) -> str:
     """Return what a step is refused with, since something has changed."""
     with pytest.raises(ChangedError) as refused:
         home.post(path, body)

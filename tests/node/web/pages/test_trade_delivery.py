@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from tests.node.web.browsers import CELL, Browser, listed, seen
 
-from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
 pytestmark = pytest.mark.e2e
 
@@ -31,7 +31,7 @@ def test_giver_carrier_and_receiver_see_one_picture_and_hand_on_by_it(
     both: tuple[Browser, Browser], tmp_path: Path
 ) -> None:
     anna, bo = both
-    home = Household(tmp_path / "c", "Cleo", CELL, *free_ports(1), time.time_ns() // 1_000_000)
+    home = LocalNode(tmp_path / "c", "Cleo", CELL, *free_ports(1), time.time_ns() // 1_000_000)
     try:
         home.start()
         home.wait_until_up()

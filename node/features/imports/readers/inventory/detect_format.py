@@ -24,15 +24,15 @@ from passby.node.features.imports.readers.inventory import (
 from passby.node.features.imports.readers.inventory.generic_table import is_known, read_any_table
 from passby.node.features.imports.readers.inventory.tables import (
     EXPORT_FILES_MAX,
-    Doubts,
+    CellWarnings,
     ExportTable,
     read_tables,
     title_key,
 )
-from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.features.imports.readers.lot_draft import ReadOptions
 from passby.node.features.items.standards.item_draft import (
-    BadThing,
     NothingThere,
+    RejectedRow,
     ThingDraft,
 )
 from passby.node.parsing.import_files import DAMAGED_ZIP, IMPORT_FILE_MAX
@@ -100,7 +100,9 @@ class Program(NamedTuple):
 
     name: str
     fits: Callable[[Sequence[ExportTable]], bool]
-    read: Callable[[Sequence[ExportTable], Reading, Doubts], Iterator[ThingDraft | BadThing]]
+    read: Callable[
+        [Sequence[ExportTable], ReadOptions, CellWarnings], Iterator[ThingDraft | RejectedRow]
+    ]
 
 
 _PROGRAMS: Final = (
@@ -129,12 +131,12 @@ class ThingsRead(NamedTuple):
     program: str
     form: str
     things: tuple[ThingDraft, ...]
-    unread: tuple[BadThing, ...]
+    unread: tuple[RejectedRow, ...]
     gone: int
     doubts: tuple[str, ...]
 
 
-def read_things(paths: Sequence[Path], reading: Reading) -> ThingsRead:
+def read_things(paths: Sequence[Path], reading: ReadOptions) -> ThingsRead:
     """Parse the items in an inventory export, which may consist of several related files.
 
     Raises:
@@ -142,13 +144,13 @@ def read_things(paths: Sequence[Path], reading: Reading) -> ThingsRead:
     """
     tables = [table for path in paths for table in read_tables(path, _is_known)]
     program = next(program for program in _PROGRAMS if program.fits(tables))
-    doubts = Doubts()
+    doubts = CellWarnings()
     results = list(program.read(tables, reading, doubts))
     things = tuple(result for result in results if isinstance(result, ThingDraft))
     unread = tuple(
         result
         for result in results
-        if isinstance(result, BadThing) and not isinstance(result, NothingThere)
+        if isinstance(result, RejectedRow) and not isinstance(result, NothingThere)
     )
     if not results:
         raise UsageError("There are no things in it.", "Export them with at least their names.")

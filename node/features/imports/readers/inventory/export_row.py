@@ -11,18 +11,18 @@ from math import ceil
 from typing import Final
 
 from passby.node.features.imports.readers.inventory.tables import (
-    Doubts,
+    CellWarnings,
     ExportRow,
     ExportTable,
     title_key,
 )
-from passby.node.features.imports.readers.lot_draft import Reading, name_of
+from passby.node.features.imports.readers.lot_draft import ReadOptions, name_of
 from passby.node.features.imports.readers.number_conventions import (
     plain_date,
     typed_number,
     unit_code,
 )
-from passby.node.features.items.standards.item_draft import BadThing, NothingThere, ThingDraft
+from passby.node.features.items.standards.item_draft import NothingThere, RejectedRow, ThingDraft
 from passby.node.parsing.amounts import (
     AmbiguousMeasure,
     Counted,
@@ -52,7 +52,7 @@ _NON_MEASURES: Final = frozenset({"MIN", "HUR", "DAY", "IE"})
 """
 
 
-class OpenRow:
+class RowConsumer:
     """A row of an inventory export whose cells a reader consumes one at a time.
 
     Most methods accept several alternative column headers and use the first non-empty cell. A cell
@@ -67,7 +67,7 @@ class OpenRow:
     """
 
     def __init__(
-        self, row: ExportRow, table: ExportTable, reading: Reading, doubts: Doubts
+        self, row: ExportRow, table: ExportTable, reading: ReadOptions, doubts: CellWarnings
     ) -> None:
         self.line = row.line
         self.now_ms = reading.now_ms
@@ -344,11 +344,11 @@ def _parse_date(text: str, month_first: bool | None) -> date:  # noqa: FBT001 - 
 
 def read_rows(
     table: ExportTable,
-    reading: Reading,
-    doubts: Doubts,
-    read: Callable[[OpenRow], ThingDraft | None],
-) -> Iterator[ThingDraft | BadThing]:
-    """Yield the item in each row of a table, or a `BadThing` if the row has none.
+    reading: ReadOptions,
+    doubts: CellWarnings,
+    read: Callable[[RowConsumer], ThingDraft | None],
+) -> Iterator[ThingDraft | RejectedRow]:
+    """Yield the item in each row of a table, or a `RejectedRow` if the row has none.
 
     Args:
         table: a table of the export.
@@ -358,17 +358,17 @@ def read_rows(
             reported as `NothingThere`.
     """
     for bad in table.bad:
-        yield BadThing(bad.line, bad.reason)
+        yield RejectedRow(bad.line, bad.reason)
     for row in table.rows:
         undecodable = next((cell for cell in row.cells.values() if _NOT_UTF_8.search(cell)), None)
         if undecodable is not None:
-            yield BadThing(
+            yield RejectedRow(
                 row.line, _('"{text}" holds bytes that are not UTF-8', text=shown(undecodable))
             )
             continue
         try:
-            draft = read(OpenRow(row, table, reading, doubts))
+            draft = read(RowConsumer(row, table, reading, doubts))
         except UsageError as error:
-            yield BadThing(row.line, error.message, dict(row.cells))
+            yield RejectedRow(row.line, error.message, dict(row.cells))
             continue
         yield draft or NothingThere(row.line, _("nothing is left of it"), dict(row.cells))

@@ -9,15 +9,15 @@ from functools import lru_cache, partial
 from typing import Final
 
 from passby.node.features.imports.readers.column_headers import TITLES, TOTALS, read_title
-from passby.node.features.imports.readers.inventory.export_row import ONE, OpenRow, read_rows
+from passby.node.features.imports.readers.inventory.export_row import ONE, RowConsumer, read_rows
 from passby.node.features.imports.readers.inventory.tables import (
-    Doubts,
+    CellWarnings,
     ExportTable,
 )
-from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.features.imports.readers.lot_draft import ReadOptions
 from passby.node.features.items.standards.item_draft import (
-    BadThing,
     DraftEvent,
+    RejectedRow,
     ThingDraft,
     ThingNotes,
 )
@@ -27,7 +27,7 @@ from passby.node.parsing.numbers import shown
 from passby.node.parsing.table_loader import folded, tables
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.product_description import Product
 
 _INVENTORY_HEADERS: Final = tables(__file__)
@@ -91,9 +91,9 @@ def _map_columns(table: ExportTable) -> Mapping[str, str]:
 
 
 def read_any_table(
-    tables: Sequence[ExportTable], reading: Reading, doubts: Doubts
-) -> Iterator[ThingDraft | BadThing]:
-    """Yield the items in generic inventory tables, or a `BadThing` for each unusable row.
+    tables: Sequence[ExportTable], reading: ReadOptions, doubts: CellWarnings
+) -> Iterator[ThingDraft | RejectedRow]:
+    """Yield the items in generic inventory tables, or a `RejectedRow` for each unusable row.
 
     Raises:
         UsageError: a table has no name column.
@@ -111,7 +111,7 @@ def read_any_table(
         )
 
 
-def _read_item(row: OpenRow, columns: Mapping[str, str], currency: str) -> ThingDraft | None:
+def _read_item(row: RowConsumer, columns: Mapping[str, str], currency: str) -> ThingDraft | None:
     def header_of(field: str) -> str:
         return columns.get(field, "")
 
@@ -125,7 +125,7 @@ def _read_item(row: OpenRow, columns: Mapping[str, str], currency: str) -> Thing
     paid, currency = row.money(
         header_of("paid"), currency=row.take(header_of("currency")) or currency
     )
-    opened = DraftEvent(kind=Happened.OPENED, at_ms=opened_ms or row.now_ms)
+    opened = DraftEvent(kind=ItemEventKind.OPENED, at_ms=opened_ms or row.now_ms)
     text = "\n".join(filter(None, (row.take(header_of("text")), row.take(header_of("notes")))))
     return ThingDraft(
         product=Product(
@@ -156,7 +156,7 @@ def _read_item(row: OpenRow, columns: Mapping[str, str], currency: str) -> Thing
     )
 
 
-def _amount(row: OpenRow, column: str, unit: str) -> TypedAmount | None:
+def _amount(row: RowConsumer, column: str, unit: str) -> TypedAmount | None:
     """Return a row's amount, or None if the cell is a plain 0.
 
     A missing amount counts as 1 in the row's unit. An unreadable amount also counts as 1.

@@ -18,15 +18,19 @@ from typing import Final
 import msgspec
 
 from passby.node.features.imports.readers.inventory.export_row import (
-    OpenRow,
+    RowConsumer,
     is_measured,
     read_rows,
 )
-from passby.node.features.imports.readers.inventory.tables import Doubts, ExportRow, ExportTable
-from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.features.imports.readers.inventory.tables import (
+    CellWarnings,
+    ExportRow,
+    ExportTable,
+)
+from passby.node.features.imports.readers.lot_draft import ReadOptions
 from passby.node.features.items.standards.item_draft import (
-    BadThing,
     DraftEvent,
+    RejectedRow,
     ThingDraft,
     ThingNotes,
 )
@@ -37,7 +41,7 @@ from passby.node.parsing.numbers import parse_number
 from passby.node.parsing.table_loader import tables, words
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.product_description import Product
 
 _TABLES: Final = tables(__file__)
@@ -81,9 +85,9 @@ def fits(tables: Sequence[ExportTable]) -> bool:
 
 
 def read(
-    tables: Sequence[ExportTable], reading: Reading, doubts: Doubts
-) -> Iterator[ThingDraft | BadThing]:
-    """Yield an item for each entry in Grocy's stock, or a `BadThing` for an unusable row.
+    tables: Sequence[ExportTable], reading: ReadOptions, doubts: CellWarnings
+) -> Iterator[ThingDraft | RejectedRow]:
+    """Yield an item for each entry in Grocy's stock, or a `RejectedRow` for an unusable row.
 
     Raises:
         UsageError: none of the tables contains the stock.
@@ -167,7 +171,7 @@ def _entity(table: ExportTable) -> str:
     return next((entity for entity in longest_first if entity in table_name), table_name)
 
 
-def _read_item(row: OpenRow, entities: _Entities) -> ThingDraft | None:
+def _read_item(row: RowConsumer, entities: _Entities) -> ThingDraft | None:
     quantity = row.count("amount")
     if not quantity:
         return None
@@ -221,7 +225,7 @@ def _read_item(row: OpenRow, entities: _Entities) -> ThingDraft | None:
 
 
 def _amount(
-    row: OpenRow, quantity: Fraction, unit: str, conversions: Sequence[tuple[str, str]]
+    row: RowConsumer, quantity: Fraction, unit: str, conversions: Sequence[tuple[str, str]]
 ) -> TypedAmount:
     """Return the amount of a stock entry.
 
@@ -239,21 +243,21 @@ def _amount(
 
 
 def _minimum_stock(
-    row: OpenRow, minimum_stock: Fraction | None, unit: str, amount: TypedAmount
+    row: RowConsumer, minimum_stock: Fraction | None, unit: str, amount: TypedAmount
 ) -> int:
     """Return the minimum stock in the base unit of `amount`, or 0 if unset or in another unit."""
     minimum = row.amount(minimum_stock, unit) if minimum_stock else None
     return minimum.value if minimum and minimum.unit is amount.unit else 0
 
 
-def _opened_events(row: OpenRow) -> tuple[DraftEvent, ...]:
+def _opened_events(row: RowConsumer) -> tuple[DraftEvent, ...]:
     at_ms = row.day_ms("opened_date")
     if not row.says_yes("open"):
         return ()
-    return (DraftEvent(kind=Happened.OPENED, at_ms=row.now_ms if at_ms is None else at_ms),)
+    return (DraftEvent(kind=ItemEventKind.OPENED, at_ms=row.now_ms if at_ms is None else at_ms),)
 
 
-def _gtin(row: OpenRow, barcodes: Iterable[str]) -> str | None:
+def _gtin(row: RowConsumer, barcodes: Iterable[str]) -> str | None:
     """Return the first barcode that is a valid GTIN, and add the others to the item's notes."""
     first_gtin, other_codes = None, []
     for code in barcodes:

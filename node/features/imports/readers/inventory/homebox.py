@@ -13,18 +13,18 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
-from passby.node.features.imports.readers.inventory.export_row import OpenRow, read_rows
-from passby.node.features.imports.readers.inventory.tables import Doubts, ExportTable
-from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.features.imports.readers.inventory.export_row import RowConsumer, read_rows
+from passby.node.features.imports.readers.inventory.tables import CellWarnings, ExportTable
+from passby.node.features.imports.readers.lot_draft import ReadOptions
 from passby.node.features.items.standards.item_draft import (
-    BadThing,
     DraftEvent,
+    RejectedRow,
     ThingDraft,
     ThingNotes,
 )
 from passby.node.parsing.html_text import WORD_MAX
 from passby.protocol.i18n import gettext as _
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.limits import TEXT_MAX
 from passby.protocol.product_description import Detail, Product
 
@@ -54,9 +54,9 @@ def fits(tables: Sequence[ExportTable]) -> bool:
 
 
 def read(
-    tables: Sequence[ExportTable], reading: Reading, doubts: Doubts
-) -> Iterator[ThingDraft | BadThing]:
-    """Yield the items in a Homebox export, or a `BadThing` for each unusable row."""
+    tables: Sequence[ExportTable], reading: ReadOptions, doubts: CellWarnings
+) -> Iterator[ThingDraft | RejectedRow]:
+    """Yield the items in a Homebox export, or a `RejectedRow` for each unusable row."""
     for table in tables:
         columns = {title: column for title, column in table.titles.items() if is_known(title)}
         parents: dict[str, _Container] = {}
@@ -91,7 +91,7 @@ def _location_path(
     return (*location, *containers)
 
 
-def _read_item(row: OpenRow, parents: Mapping[str, _Container]) -> ThingDraft | None:
+def _read_item(row: RowConsumer, parents: Mapping[str, _Container]) -> ThingDraft | None:
     quantity = row.count("hb.quantity")
     if not quantity:
         return None
@@ -130,7 +130,7 @@ def _read_item(row: OpenRow, parents: Mapping[str, _Container]) -> ThingDraft | 
     )
 
 
-def _sale_events(row: OpenRow, amount: int) -> tuple[DraftEvent, ...]:
+def _sale_events(row: RowConsumer, amount: int) -> tuple[DraftEvent, ...]:
     """Return a `HANDED_ON` event if the row marks the item as sold, or else an empty tuple."""
     is_sold = row.see("hb.sold_date", "hb.sold_time", "hb.sold_to")
     price = row.see("hb.sold_price")
@@ -141,7 +141,7 @@ def _sale_events(row: OpenRow, amount: int) -> tuple[DraftEvent, ...]:
     text = ", ".join(filter(None, (*details, row.take("hb.sold_notes"))))[:TEXT_MAX]
     return (
         DraftEvent(
-            kind=Happened.HANDED_ON,
+            kind=ItemEventKind.HANDED_ON,
             at_ms=row.now_ms if at_ms is None else at_ms,
             amount=amount,
             detail=Detail(text=_("sold: {text}", text=text) if text else None),

@@ -17,23 +17,23 @@ from typing import Final
 
 import msgspec
 
-from passby.node.features.imports.readers.inventory.export_row import OpenRow, read_rows
+from passby.node.features.imports.readers.inventory.export_row import RowConsumer, read_rows
 from passby.node.features.imports.readers.inventory.tables import (
-    Doubts,
+    CellWarnings,
     ExportRow,
     ExportTable,
     title_key,
 )
-from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.features.imports.readers.lot_draft import ReadOptions
 from passby.node.features.items.standards.item_draft import (
-    BadThing,
     DraftEvent,
+    RejectedRow,
     ThingDraft,
     ThingNotes,
 )
 from passby.node.parsing.html_text import WORD_MAX
 from passby.node.parsing.table_loader import tables, words
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.product_description import Product
 
 _TABLES: Final = tables(__file__)
@@ -109,11 +109,11 @@ def _has_stock(table: ExportTable) -> bool:
 
 
 def read(
-    tables: Sequence[ExportTable], reading: Reading, doubts: Doubts
-) -> Iterator[ThingDraft | BadThing]:
+    tables: Sequence[ExportTable], reading: ReadOptions, doubts: CellWarnings
+) -> Iterator[ThingDraft | RejectedRow]:
     """Yield an item for each stock entry, or for each part if there is no stock table.
 
-    A row that is unusable or out of stock yields a `BadThing` instead.
+    A row that is unusable or out of stock yields a `RejectedRow` instead.
     """
     stock_tables = [table for table in tables if _has_stock(table)]
     parts: dict[str, Mapping[str, str]] = {}
@@ -141,7 +141,7 @@ def read(
         yield from read_rows(joined, reading, doubts, _stock)
 
 
-def _stock(row: OpenRow) -> ThingDraft | None:
+def _stock(row: RowConsumer) -> ThingDraft | None:
     quantity = row.count(*_COUNT)
     # Skip stock that was shipped to a customer or built into an assembly.
     if not quantity or row.see("in_stock").casefold() in ("false", "0"):
@@ -149,12 +149,12 @@ def _stock(row: OpenRow) -> ThingDraft | None:
     return _read_item(row, quantity, "stock")
 
 
-def _read_part_row(row: OpenRow) -> ThingDraft | None:
+def _read_part_row(row: RowConsumer) -> ThingDraft | None:
     quantity = row.number(*_PARTS_COUNT)
     return _read_item(row, quantity, "part") if quantity else None
 
 
-def _read_item(row: OpenRow, quantity: Fraction, kind: str) -> ThingDraft:
+def _read_item(row: RowConsumer, quantity: Fraction, kind: str) -> ThingDraft:
     unit = row.take(*_UNIT)
     amount = row.amount(quantity, unit)
     minimum_stock = row.number(*_MINIMUM_STOCK)
@@ -179,7 +179,7 @@ def _read_item(row: OpenRow, quantity: Fraction, kind: str) -> ThingDraft:
             link=row.link(*_LINK),
         ),
         amount=amount.value,
-        events=(DraftEvent(kind=Happened.LOST, at_ms=row.now_ms),)
+        events=(DraftEvent(kind=ItemEventKind.LOST, at_ms=row.now_ms),)
         if status.casefold() == "lost"
         else (),
         notes=ThingNotes(

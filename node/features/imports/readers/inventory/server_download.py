@@ -18,7 +18,7 @@ from passby.node.features.imports.readers.inventory.grocy import ENTITIES
 from passby.node.features.imports.readers.inventory.tables import (
     ASKED_WITHIN_S,
 )
-from passby.node.network.http_client import HttpEndpoint, ask_place
+from passby.node.network.http_client import HttpEndpoint, http_get
 from passby.node.parsing.import_files import IMPORT_FILE_MAX
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
@@ -34,7 +34,7 @@ def is_address(text: str) -> bool:
     return text.casefold().startswith(("http://", "https://"))
 
 
-def ask_program(program: HttpEndpoint, key: str) -> tuple[str, bytes]:
+def download_export(program: HttpEndpoint, key: str) -> tuple[str, bytes]:
     """Download the inventory of a Grocy or Homebox server, and return a file name and content.
 
     `key` is the user's API key for the server.
@@ -94,4 +94,4 @@ def _check_response(status: int, data: bytes) -> bytes:
 
 
 def _get(program: HttpEndpoint, path: str, headers: Mapping[str, str]) -> tuple[int, bytes]:
-    return ask_place(program, path, headers, within_s=ASKED_WITHIN_S, most=IMPORT_FILE_MAX)
+    return http_get(program, path, headers, within_s=ASKED_WITHIN_S, most=IMPORT_FILE_MAX)

@@ -16,22 +16,22 @@ from typing import Final
 
 import msgspec
 
-from passby.node.features.imports.readers.inventory.export_row import OpenRow, read_rows
+from passby.node.features.imports.readers.inventory.export_row import RowConsumer, read_rows
 from passby.node.features.imports.readers.inventory.tables import (
-    Doubts,
+    CellWarnings,
     ExportRow,
     ExportTable,
     title_key,
 )
-from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.features.imports.readers.lot_draft import ReadOptions
 from passby.node.features.items.standards.item_draft import (
-    BadThing,
     DraftEvent,
+    RejectedRow,
     ThingDraft,
     ThingNotes,
 )
 from passby.node.parsing.html_text import WORD_MAX, without_markup
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.product_description import Product
 
 NAME: Final = "Snipe-IT"
@@ -85,9 +85,9 @@ def fits(tables: Sequence[ExportTable]) -> bool:
 
 
 def read(
-    tables: Sequence[ExportTable], reading: Reading, doubts: Doubts
-) -> Iterator[ThingDraft | BadThing]:
-    """Yield an item for each asset in a Snipe-IT export, or a `BadThing` for an unusable row."""
+    tables: Sequence[ExportTable], reading: ReadOptions, doubts: CellWarnings
+) -> Iterator[ThingDraft | RejectedRow]:
+    """Yield an item for each asset in a Snipe-IT export, or a `RejectedRow` for an unusable row."""
     for table in tables:
         column_names = {
             title: _CUSTOM.sub(r"\1", title)
@@ -109,7 +109,7 @@ def read(
         yield from read_rows(cleaned, reading, doubts, _read_item)
 
 
-def _read_item(row: OpenRow) -> ThingDraft | None:
+def _read_item(row: RowConsumer) -> ThingDraft | None:
     quantity = row.count(*_COUNT)
     if not quantity or row.see(*_DELETED):
         return None
@@ -134,7 +134,7 @@ def _read_item(row: OpenRow) -> ThingDraft | None:
         ),
         amount=amount.value,
         at_ms=bought_ms,
-        events=(DraftEvent(kind=Happened.LOST, at_ms=row.now_ms),) if is_lost else (),
+        events=(DraftEvent(kind=ItemEventKind.LOST, at_ms=row.now_ms),) if is_lost else (),
         notes=ThingNotes(
             place=place,
             text=row.take(*_NOTES),

@@ -18,7 +18,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from passby.node.features.imports.readers.cell_grid import GridRow, TableSource, unquoted
-from passby.node.features.imports.readers.column_headers import Heading, find_heading
+from passby.node.features.imports.readers.column_headers import HeaderRow, find_heading
 from passby.node.features.imports.readers.lot_draft import BadRow, check_size, reading_of
 from passby.node.features.imports.readers.tabular import find_table
 from passby.node.parsing.ambiguity import Mark
@@ -29,7 +29,7 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 
-class Doubts:
+class CellWarnings:
     """Counts the unparsable cells of each column, keeping the first error as an example."""
 
     def __init__(self) -> None:
@@ -168,7 +168,7 @@ def read_tables(path: Path, is_known: Callable[[str], bool]) -> list[ExportTable
 
 
 def _read_grid(path: Path, is_known: Callable[[str], bool]) -> ExportTable:
-    def find_header(rows: Sequence[GridRow]) -> Heading | None:
+    def find_header(rows: Sequence[GridRow]) -> HeaderRow | None:
         first_rows = rows[:_SAMPLE_ROWS]
         cells = {" ".join(cell.split()) for row in first_rows for cell in row.cells}
         return find_heading(first_rows, {cell for cell in cells if is_known(cell)})
@@ -204,7 +204,7 @@ def _read_grid(path: Path, is_known: Callable[[str], bool]) -> ExportTable:
     )
 
 
-def _data_rows(source: TableSource, heading: Heading) -> Iterator[GridRow | BadRow]:
+def _data_rows(source: TableSource, heading: HeaderRow) -> Iterator[GridRow | BadRow]:
     """Yield the non-blank rows below the header, skipping headers repeated on printed pages."""
     titles = [title.text for title in heading.titles]
     for row in source.rows():

@@ -9,14 +9,14 @@ from typing import NamedTuple
 
 import pytest
 
-from passby.node.features.imports.readers import BadRow, GoneRow, LotDraft, Reading, read_file
+from passby.node.features.imports.readers import BadRow, GoneRow, LotDraft, ReadOptions, read_file
 from passby.node.parsing.times import from_ms, to_ms
 from passby.protocol.errors import UsageError
 from passby.protocol.payloads import Offer
 from passby.protocol.units import Unit
 
 FOLDER = Path(__file__).parent
-READING = Reading(now_ms=to_ms(datetime(2026, 12, 21, 10, tzinfo=UTC)), currency="EUR")
+READING = ReadOptions(now_ms=to_ms(datetime(2026, 12, 21, 10, tzinfo=UTC)), currency="EUR")
 MARKS = {"utf-16-le": b"\xff\xfe", "utf-16-be": b"\xfe\xff"}
 
 

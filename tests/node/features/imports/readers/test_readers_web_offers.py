@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.features.imports.readers import BadRow, GoneRow, LotDraft, Reading, read_file
+from passby.node.features.imports.readers import BadRow, GoneRow, LotDraft, ReadOptions, read_file
 from passby.node.features.imports.readers.api_payloads import keys_of, lot_of
 from passby.node.parsing.times import to_ms
 from passby.protocol.errors import UsageError
 from passby.protocol.payloads import Offer
 
 FILES = Path(__file__).parent / "web"
-READING = Reading(now_ms=to_ms(datetime(2026, 11, 22, 18, 30, tzinfo=UTC)))
+READING = ReadOptions(now_ms=to_ms(datetime(2026, 11, 22, 18, 30, tzinfo=UTC)))
 
 
 def said(row: LotDraft | BadRow) -> str:

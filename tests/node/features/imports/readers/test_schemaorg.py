@@ -13,7 +13,13 @@ from hypothesis import strategies as st
 from tests.examples import examples
 
 import passby.node
-from passby.node.features.imports.readers import BadRow, LotDraft, Reading, line_count, read_file
+from passby.node.features.imports.readers import (
+    BadRow,
+    LotDraft,
+    ReadOptions,
+    line_count,
+    read_file,
+)
 from passby.node.features.imports.readers.schemaorg import _drafts
 from passby.node.parsing.times import to_ms
 from passby.protocol.errors import UsageError
@@ -22,7 +28,7 @@ from passby.protocol.price import Price
 from passby.protocol.units import Unit
 
 NOW = to_ms(datetime(2026, 11, 22, 18, 30, tzinfo=UTC))
-READING = Reading(now_ms=NOW)
+READING = ReadOptions(now_ms=NOW)
 DAY_MS = 86_400_000
 SHIPPED = Path(passby.node.__file__).parent / "lab" / "data" / "neighbourhood.jsonld"
 
@@ -304,7 +310,7 @@ def test_the_shipped_lots_lie_in_one_neighbourhood() -> None:
 
 def test_the_shipped_lots_never_go_stale() -> None:
     for year in (2027, 2041, 2080):
-        later = Reading(now_ms=to_ms(datetime(year, 2, 28, 23, 59, 59, tzinfo=UTC)))
+        later = ReadOptions(now_ms=to_ms(datetime(year, 2, 28, 23, 59, 59, tzinfo=UTC)))
         for row in read_file(SHIPPED, later):
             assert isinstance(row, LotDraft)
             assert row.until_ms > later.now_ms + 3_600_000

@@ -10,14 +10,14 @@ import pytest
 
 from passby.node.features.imports.readers import (
     LotDraft,
-    Reading,
+    ReadOptions,
     excel,
     read_file,
     sheets,
 )
 from passby.protocol.errors import UsageError
 
-READING = Reading(now_ms=1_800_000_000_000, currency="EUR")
+READING = ReadOptions(now_ms=1_800_000_000_000, currency="EUR")
 BOOK = '<workbook xmlns="m" xmlns:r="r"><sheets><sheet name="One" r:id="a"/></sheets></workbook>'
 LINKS = (
     '<Relationships xmlns="p"><Relationship Id="a" Target="worksheets/one.xml"/></Relationships>'

@@ -8,7 +8,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from tests.examples import examples
 
-from passby.node.features.imports.readers import BadRow, Columns, LotDraft, Reading, read_file
+from passby.node.features.imports.readers import BadRow, Columns, LotDraft, ReadOptions, read_file
 from passby.node.features.imports.readers.api_payloads import lot_of
 from passby.node.market.listing import read_listed
 from passby.node.parsing.times import from_ms, to_ms
@@ -18,7 +18,7 @@ from passby.protocol.price import Price
 from passby.protocol.units import Unit
 
 NOW = to_ms(datetime(2026, 11, 22, 18, 30, tzinfo=UTC))
-READING = Reading(now_ms=NOW)
+READING = ReadOptions(now_ms=NOW)
 PRODUCTS = Path(__file__).parents[5].parent / "shared" / "data" / "products.csv"
 FREE = Columns(constants={"price": "free"})
 
@@ -151,7 +151,7 @@ def test_prices_move_and_fits_and_swaps_are_read_as_on_the_command_line(tmp_path
         "Jam,1 piece,1EUR,,eggs\n",
         encoding="utf-8",
     )
-    bread, belt, jam = read_file(path, Reading(1_800_000_000_000, currency="EUR"))
+    bread, belt, jam = read_file(path, ReadOptions(1_800_000_000_000, currency="EUR"))
     assert isinstance(bread, LotDraft)
     assert isinstance(bread.payload, Offer)
     assert [minor for _, minor in bread.payload.price.knots] == [300, 0]

@@ -12,7 +12,7 @@ from passby.node.features.imports.readers import (
     Columns,
     GoneRow,
     LotDraft,
-    Reading,
+    ReadOptions,
     TableLots,
     UnreadRow,
     read_file,
@@ -23,16 +23,16 @@ from passby.protocol.payloads import Offer
 from passby.protocol.units import Unit
 
 TABLES = Path(__file__).parent / "tables"
-READING = Reading(now_ms=to_ms(datetime(2026, 12, 21, 10, tzinfo=UTC)), currency="EUR")
+READING = ReadOptions(now_ms=to_ms(datetime(2026, 12, 21, 10, tzinfo=UTC)), currency="EUR")
 
 
-def read(name: str, reading: Reading = READING, **mapped: str) -> TableLots:
+def read(name: str, reading: ReadOptions = READING, **mapped: str) -> TableLots:
     found = read_file(TABLES / name, reading, Columns(names=mapped))
     assert isinstance(found, TableLots)
     return found
 
 
-def lots(name: str, reading: Reading = READING) -> list[LotDraft]:
+def lots(name: str, reading: ReadOptions = READING) -> list[LotDraft]:
     return [row for row in read(name, reading) if isinstance(row, LotDraft)]
 
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.node.features.imports.test_stock_files import NOW_MS, Shop
+from tests.node.features.imports.test_listing_sync import NOW_MS, Shop
 
 from passby.node.features.imports.readers import (
     BadRow,
     Columns,
     GoneRow,
     LotDraft,
-    Reading,
+    ReadOptions,
     TableLots,
 )
 from passby.node.features.imports.readers.tabular import read_csv
@@ -26,7 +26,9 @@ BANK = "Date,Description,Debit,Price,Balance\n01/09/2026,Chemist,x,25.50,100.00\
 
 def read(folder: Path, text: str, **constants: str) -> TableLots:
     (folder / "file.csv").write_text(text, encoding="utf-8")
-    return read_csv(folder / "file.csv", Reading(NOW_MS, currency="EUR"), Columns({}, constants))
+    return read_csv(
+        folder / "file.csv", ReadOptions(NOW_MS, currency="EUR"), Columns({}, constants)
+    )
 
 
 def told(row: LotDraft | BadRow) -> str:

@@ -10,10 +10,10 @@ from passby.protocol.item_events import (
     BEGINNINGS,
     DESCRIBING,
     LEAVING,
-    Happened,
+    ItemEventKind,
     LifeStep,
-    live,
     next_step,
+    replay_item_events,
 )
 from passby.protocol.limits import AT_MS_MAX
 from passby.protocol.product_description import Detail, Material, Product
@@ -61,12 +61,14 @@ def lives(draw: st.DrawFn) -> list[LifeStep]:
     kind = draw(st.sampled_from(sorted(BEGINNINGS)))
     amount = draw(st.integers(1, 10**6))
     steps = [next_step(None, draw(_TIMES), kind, draw(products), draw(salts), amount=amount)]
-    for kind in draw(st.lists(st.sampled_from(sorted(set(Happened) - BEGINNINGS)), max_size=12)):
-        left = live(steps).amount
+    for kind in draw(
+        st.lists(st.sampled_from(sorted(set(ItemEventKind) - BEGINNINGS)), max_size=12)
+    ):
+        left = replay_item_events(steps).amount
         if not left:
             break
-        moves = kind in LEAVING or kind in {Happened.RECEIVED, Happened.SPLIT_OFF}
-        amount = draw(st.integers(1, left)) if moves else int(kind is Happened.MERGED)
+        moves = kind in LEAVING or kind in {ItemEventKind.RECEIVED, ItemEventKind.SPLIT_OFF}
+        amount = draw(st.integers(1, left)) if moves else int(kind is ItemEventKind.MERGED)
         said = draw(products if kind in DESCRIBING else details)
         refs = draw(st.lists(_HASHES, max_size=2))
         steps.append(

@@ -20,7 +20,7 @@ from passby.node.features.items.standards.product_passport import (
 )
 from passby.node.parsing.item_description import read_said_battery
 from passby.protocol.errors import RemoteError, UsageError
-from passby.protocol.item_events import Happened, live, next_step
+from passby.protocol.item_events import ItemEventKind, next_step, replay_item_events
 from passby.protocol.product_description import (
     Battery,
     BatteryStatus,
@@ -76,8 +76,8 @@ def test_each_field_stands_in_a_part_of_the_annex() -> None:
 
 
 def test_a_battery_is_described_in_its_life() -> None:
-    step = next_step(None, 1, Happened.MADE, EBIKE, bytes(16), amount=1)
-    assert live([step]).product == EBIKE
+    step = next_step(None, 1, ItemEventKind.MADE, EBIKE, bytes(16), amount=1)
+    assert replay_item_events([step]).product == EBIKE
 
 
 def test_fields_that_do_not_fit_are_refused() -> None:

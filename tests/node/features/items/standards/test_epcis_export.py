@@ -18,7 +18,7 @@ from passby.node.features.items.standards.epcis_export import epcis_document
 from passby.node.features.items.standards.epcis_import import read_epcis
 from passby.node.features.items.standards.epcis_items import EPCIS_THINGS_MAX
 from passby.protocol.errors import UsageError
-from passby.protocol.item_events import Happened, LifeStep, live, next_step
+from passby.protocol.item_events import ItemEventKind, LifeStep, next_step, replay_item_events
 from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import Unit
 
@@ -26,14 +26,14 @@ NOW_MS = 1_800_000_000_000
 FLUID = Product(name="Brake fluid", unit=Unit.MILLILITRE, gtin="4006381333931", batch="L-7")
 
 
-def fluid_life(*happened: tuple[Happened, int]) -> list[LifeStep]:
-    steps = [next_step(None, NOW_MS, Happened.MADE, FLUID, bytes(16), amount=500)]
+def fluid_life(*happened: tuple[ItemEventKind, int]) -> list[LifeStep]:
+    steps = [next_step(None, NOW_MS, ItemEventKind.MADE, FLUID, bytes(16), amount=500)]
     for kind, amount in happened:
         steps.append(next_step(steps[-1].id, NOW_MS, kind, Detail(), bytes(16), amount=amount))
     return steps
 
 
-def events_of(*happened: tuple[Happened, int]) -> list[dict[str, Any]]:
+def events_of(*happened: tuple[ItemEventKind, int]) -> list[dict[str, Any]]:
     document = epcis_document(fluid_life(*happened), NOW_MS)
     events: list[dict[str, Any]] = document["epcisBody"]["eventList"]
     return events
@@ -49,13 +49,15 @@ def test_a_life_comes_back_as_it_was(steps: list[LifeStep]) -> None:
 
 
 def test_two_exports_tell_of_the_same_events() -> None:
-    steps = fluid_life((Happened.OPENED, 0))
+    steps = fluid_life((ItemEventKind.OPENED, 0))
     first, second = (epcis_document(steps, now_ms) for now_ms in (NOW_MS, NOW_MS + 1))
     assert first["epcisBody"] == second["epcisBody"]
 
 
 def test_amounts_stand_by_kind_and_batch() -> None:
-    used = events_of((Happened.OPENED, 0), (Happened.USED, 100), (Happened.USED, 400))[1:]
+    used = events_of(
+        (ItemEventKind.OPENED, 0), (ItemEventKind.USED, 100), (ItemEventKind.USED, 400)
+    )[1:]
     link = "https://id.gs1.org/01/04006381333931/10/L-7"
     assert [event["quantityList"] for event in used] == [
         [{"epcClass": link, "quantity": amount, "uom": "MLT"}] for amount in (500, 100, 400)
@@ -68,7 +70,7 @@ def test_amounts_stand_by_kind_and_batch() -> None:
 
 
 def test_owners_are_numbers() -> None:
-    sold = events_of((Happened.RECEIVED, 500))[1]
+    sold = events_of((ItemEventKind.RECEIVED, 500))[1]
     assert sold["type"] == "TransactionEvent"
     assert sold["sourceList"][0]["source"].endswith("#owner-1")
     assert sold["destinationList"][0]["destination"].endswith("#owner-2")
@@ -89,14 +91,16 @@ def test_the_signatures_of_its_owners_go_along() -> None:
 
 
 def test_a_document_that_was_changed_is_refused() -> None:
-    document = epcis_document(fluid_life((Happened.USED, 100)), NOW_MS)
+    document = epcis_document(fluid_life((ItemEventKind.USED, 100)), NOW_MS)
     document["epcisBody"]["eventList"][1]["quantityList"][0]["quantity"] = 10
     with pytest.raises(UsageError, match="Event 2 says something else"):
         read_epcis(document)
 
 
 def test_a_document_with_a_gap_is_refused() -> None:
-    document = epcis_document(fluid_life((Happened.OPENED, 0), (Happened.USED, 1)), NOW_MS)
+    document = epcis_document(
+        fluid_life((ItemEventKind.OPENED, 0), (ItemEventKind.USED, 1)), NOW_MS
+    )
     del document["epcisBody"]["eventList"][1]
     with pytest.raises(UsageError, match="not whole"):
         read_epcis(document)
@@ -117,10 +121,10 @@ def test_a_document_about_several_things_gives_a_draft_of_each() -> None:
     ]
     bicycle = next(one for one in read.drafts if one.product.serial == "9876")
     assert [event.kind for event in bicycle.events] == [
-        Happened.REPAIRED,
-        Happened.MEASURED,
-        Happened.MEASURED,
-        Happened.PART_IN,
+        ItemEventKind.REPAIRED,
+        ItemEventKind.MEASURED,
+        ItemEventKind.MEASURED,
+        ItemEventKind.PART_IN,
     ]
     assert bicycle.notes.text == "Recalled!\n2025-05-10 retail selling retail sold"
     assert [(one.line, "parcel" in one.reason) for one in read.refused] == [(6, True)]
@@ -129,7 +133,9 @@ def test_a_document_about_several_things_gives_a_draft_of_each() -> None:
 def test_every_draft_can_be_written_down() -> None:
     for draft in read_epcis(WORKSHOP).drafts:
         steps = [
-            next_step(None, 1, Happened.REGISTERED, draft.product, bytes(16), amount=draft.amount)
+            next_step(
+                None, 1, ItemEventKind.REGISTERED, draft.product, bytes(16), amount=draft.amount
+            )
         ]
         for event in draft.events:
             steps.append(
@@ -142,7 +148,7 @@ def test_every_draft_can_be_written_down() -> None:
                     amount=event.amount,
                 )
             )
-        assert live(steps).product == draft.product
+        assert replay_item_events(steps).product == draft.product
 
 
 @pytest.mark.parametrize(

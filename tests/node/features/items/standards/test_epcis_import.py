@@ -6,7 +6,7 @@ import pytest
 
 from passby.node.features.items.standards.epcis_import import draft_of
 from passby.protocol.errors import UsageError
-from passby.protocol.item_events import Happened, LifeStep, next_step, signed_work
+from passby.protocol.item_events import ItemEventKind, LifeStep, next_step, signed_work
 from passby.protocol.keys import SigningKey
 from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import Unit
@@ -14,8 +14,8 @@ from passby.protocol.units import Unit
 FLUID = Product(name="Brake fluid", unit=Unit.MILLILITRE)
 
 
-def life_of(*happened: tuple[Happened, int, Detail]) -> list[LifeStep]:
-    steps = [next_step(None, 1, Happened.MADE, FLUID, bytes(16), amount=500)]
+def life_of(*happened: tuple[ItemEventKind, int, Detail]) -> list[LifeStep]:
+    steps = [next_step(None, 1, ItemEventKind.MADE, FLUID, bytes(16), amount=500)]
     for at_ms, (kind, amount, said) in enumerate(happened, 2):
         steps.append(next_step(steps[-1].id, at_ms, kind, said, bytes(16), amount=amount))
     return steps
@@ -24,24 +24,24 @@ def life_of(*happened: tuple[Happened, int, Detail]) -> list[LifeStep]:
 def test_what_is_left_comes_with_what_was_done_to_it() -> None:
     work = Detail(text="Filled up", signed=signed_work(SigningKey(bytes(32)), bytes(32), 3, "x"))
     steps = life_of(
-        (Happened.USED, 100, Detail()),
-        (Happened.REPAIRED, 0, work),
-        (Happened.RECEIVED, 400, Detail()),
-        (Happened.OPENED, 0, Detail(text="At last")),
+        (ItemEventKind.USED, 100, Detail()),
+        (ItemEventKind.REPAIRED, 0, work),
+        (ItemEventKind.RECEIVED, 400, Detail()),
+        (ItemEventKind.OPENED, 0, Detail(text="At last")),
     )
     draft = draft_of(steps)
     assert (draft.product, draft.amount, draft.at_ms) == (FLUID, 400, 1)
     assert [(one.kind, one.at_ms, one.detail) for one in draft.events] == [
-        (Happened.REPAIRED, 3, Detail(text="Filled up")),
-        (Happened.OPENED, 5, Detail(text="At last")),
+        (ItemEventKind.REPAIRED, 3, Detail(text="Filled up")),
+        (ItemEventKind.OPENED, 5, Detail(text="At last")),
     ]
     assert "2 owners" in draft.notes.text
 
 
 def test_what_is_gone_or_unnamed_is_refused() -> None:
     with pytest.raises(UsageError, match="Nothing is left"):
-        draft_of(life_of((Happened.WASTED, 500, Detail())))
+        draft_of(life_of((ItemEventKind.WASTED, 500, Detail())))
     with pytest.raises(UsageError, match="does not say"):
         draft_of([step.withheld() for step in life_of()])
     with pytest.raises(UsageError, match="false"):
-        draft_of(life_of((Happened.OPENED, 0, Detail()))[1:])
+        draft_of(life_of((ItemEventKind.OPENED, 0, Detail()))[1:])

@@ -16,7 +16,7 @@ from passby.node.features.items.standards.data_integrity import (
     canonical_json,
     did_of,
     prove,
-    proven_by,
+    verify_proof,
 )
 from passby.node.features.items.standards.product_passport import (
     Factory,
@@ -137,19 +137,19 @@ def test_what_is_no_passport_is_refused(document: Any) -> None:
 
 def test_a_passport_is_signed_by_its_issuer() -> None:
     signed = json.loads(json.dumps(prove(passport_of(BIKE), KEY, NOW_MS)))
-    assert proven_by(signed) == KEY.public
+    assert verify_proof(signed) == KEY.public
     assert signed["issuer"]["id"] == did_of(KEY.public)
 
 
 def test_a_passport_that_was_changed_is_not() -> None:
     signed = prove(passport_of(BIKE), KEY, NOW_MS)
     for path, value in (("name", "Car"), ("validFrom", "2020-01-01T00:00:00Z"), ("new", 1)):
-        assert proven_by(signed | {path: value}) is None
+        assert verify_proof(signed | {path: value}) is None
     later = copy.deepcopy(signed)
     later["proof"]["created"] = "2030-01-01T00:00:00Z"
-    assert proven_by(later) is None
-    assert proven_by({"name": "x"}) is None
-    assert proven_by(signed | {"proof": signed["proof"] | {"proofValue": "z0"}}) is None
+    assert verify_proof(later) is None
+    assert verify_proof({"name": "x"}) is None
+    assert verify_proof(signed | {"proof": signed["proof"] | {"proofValue": "z0"}}) is None
 
 
 def test_a_known_proof_is_made_again() -> None:

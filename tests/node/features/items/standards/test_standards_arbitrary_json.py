@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from tests.node.features.items.standards.test_epcis_event_hash import WORKSHOP
 from tests.node.features.items.standards.test_product_passport import BIKE, ISSUER, KEY, NOW_MS
 
-from passby.node.features.items.standards.data_integrity import canonical_json, prove, proven_by
+from passby.node.features.items.standards.data_integrity import canonical_json, prove, verify_proof
 from passby.node.features.items.standards.digital_link import WebLink, linkset, read_linkset
 from passby.node.features.items.standards.epcis_export import epcis_document
 from passby.node.features.items.standards.epcis_import import read_epcis
@@ -21,7 +21,7 @@ from passby.node.features.items.standards.product_passport import (
     read_passport,
 )
 from passby.protocol.errors import UsageError
-from passby.protocol.item_events import Happened, next_step
+from passby.protocol.item_events import ItemEventKind, next_step
 from passby.protocol.product_description import Product, decode_detail, encode_detail
 
 _WORDS: Final = st.sampled_from(
@@ -54,7 +54,7 @@ _PASSPORT: Final = product_passport(
 )
 _SIGNED: Final = prove(_PASSPORT, KEY, NOW_MS)
 _LIFE: Final = epcis_document(
-    [next_step(None, NOW_MS, Happened.MADE, BIKE, bytes(16), amount=1)], NOW_MS
+    [next_step(None, NOW_MS, ItemEventKind.MADE, BIKE, bytes(16), amount=1)], NOW_MS
 )
 _LINKS: Final = linkset("https://x", "x", [WebLink("dpp", "https://x/dpp", "Passport")])
 
@@ -95,7 +95,7 @@ def test_any_passport_is_read_or_refused(document: Any) -> None:
 
 @given(changed(_SIGNED))
 def test_nothing_is_proven_by_chance(document: Any) -> None:
-    if proven_by(document) is not None:
+    if verify_proof(document) is not None:
         assert canonical_json(document) == canonical_json(_SIGNED)
 
 

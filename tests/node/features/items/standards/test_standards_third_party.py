@@ -21,7 +21,7 @@ from passby.node.features.items.standards.product_passport import (
 )
 from passby.node.features.items.standards.scanned_code import read_code
 from passby.protocol.errors import UsageError
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.keys import SigningKey
 from passby.protocol.product_description import Product
 
@@ -62,7 +62,7 @@ def test_an_event_that_its_document_takes_back_has_not_happened(named: dict[str,
     destroyed = event(bizStep="destroying", **named)
     mistake = {**destroyed, "errorDeclaration": {"reason": "did_not_occur"}}
     found = read_epcis([event(bizStep="repairing"), destroyed, mistake])
-    assert [one.kind for one in found.drafts[0].events] == [Happened.REPAIRED]
+    assert [one.kind for one in found.drafts[0].events] == [ItemEventKind.REPAIRED]
     assert [one.line for one in found.refused if "takes this event back" in one.reason] == [2, 3]
 
 
@@ -97,7 +97,7 @@ def test_traceability_events_are_about_things_in_both_of_their_forms() -> None:
         "madeAtFacility": {"id": "https://farm.example", "name": "Hill farm"},
     }
     kettle, made = read_epcis({"credentialSubject": [older, newer]}).drafts
-    assert (kettle.product.name, kettle.events[0].kind) == ("Kettle", Happened.REPAIRED)
+    assert (kettle.product.name, kettle.events[0].kind) == ("Kettle", ItemEventKind.REPAIRED)
     assert (made.product.batch, made.product.serial, made.amount) == ("B2", None, 3000)
     assert made.notes.fields == {"Made at facility": "Hill farm"}
 

@@ -10,17 +10,17 @@ from typing import Any
 import pytest
 
 from passby.node.features.imports.readers.inventory import ThingsRead, read_things
-from passby.node.features.imports.readers.lot_draft import Reading
-from passby.node.parsing.ambiguity import Habits
+from passby.node.features.imports.readers.lot_draft import ReadOptions
+from passby.node.parsing.ambiguity import LocaleConventions
 from passby.protocol.errors import UsageError
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.units import Unit
 
-READING = Reading(now_ms=1_798_000_000_000, tz=UTC, currency="EUR")
+READING = ReadOptions(now_ms=1_798_000_000_000, tz=UTC, currency="EUR")
 
 
 def read(
-    folder: Path, text: str, name: str = "things.csv", reading: Reading = READING
+    folder: Path, text: str, name: str = "things.csv", reading: ReadOptions = READING
 ) -> ThingsRead:
     path = folder / name
     path.write_text(text, encoding="utf-8")
@@ -70,7 +70,7 @@ def test_what_is_open_in_grocy_is_open_here(tmp_path: Path) -> None:
     pack = {"product_id": 1, "amount": 1, "stock_id": "a", "open": 1, "opened_date": "2026-11-02"}
     (thing,) = pantry(tmp_path, pack).things
     assert [(event.kind, event.at_ms) for event in thing.events] == [
-        (Happened.OPENED, ms(2026, 11, 2))
+        (ItemEventKind.OPENED, ms(2026, 11, 2))
     ]
     assert thing.product.opened_for_s == 30 * 86_400
 
@@ -104,7 +104,7 @@ def test_what_was_sold_in_homebox_is_no_longer_here(tmp_path: Path) -> None:
     )
     (drill,) = found.things
     (event,) = drill.events
-    assert (event.kind, event.amount, event.at_ms) == (Happened.HANDED_ON, 2, ms(2024, 2, 3))
+    assert (event.kind, event.amount, event.at_ms) == (ItemEventKind.HANDED_ON, 2, ms(2024, 2, 3))
     assert drill.at_ms == event.at_ms
     assert found.gone == 1
 
@@ -146,7 +146,7 @@ def test_an_asset_without_a_name_is_called_as_its_model(tmp_path: Path) -> None:
         "S1",
     )
     assert asset.notes.paid_minor == 129_900
-    assert asset.events[0].kind is Happened.LOST
+    assert asset.events[0].kind is ItemEventKind.LOST
 
 
 def test_stock_of_inventree_takes_its_name_from_the_parts(tmp_path: Path) -> None:
@@ -188,7 +188,7 @@ def test_a_date_that_may_be_two_stays_as_it_stands_until_somebody_says(tmp_path:
     assert found.things[0].notes.bought_ms is None
     assert found.things[0].notes.fields == {"bought": "03/04/2024"}
     assert "3 April 2024" in found.doubts[0]
-    said = READING._replace(habits=Habits(month_first=True))
+    said = READING._replace(habits=LocaleConventions(month_first=True))
     assert read(tmp_path, text, reading=said).things[0].notes.bought_ms == ms(2024, 3, 4)
 
 

@@ -13,15 +13,15 @@ from typing import Any, NamedTuple
 import pytest
 
 from passby.node.features.imports.readers.inventory import ThingsRead, read_things
-from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.features.imports.readers.lot_draft import ReadOptions
 from passby.node.features.items.standards.item_draft import ThingDraft
-from passby.protocol.item_events import Happened
+from passby.protocol.item_events import ItemEventKind
 from passby.protocol.units import Unit
 
 pytestmark = pytest.mark.slow
 
 COUNT = 5_000
-READING = Reading(now_ms=1_798_000_000_000, tz=UTC, currency="EUR")
+READING = ReadOptions(now_ms=1_798_000_000_000, tz=UTC, currency="EUR")
 FIRST = date(2020, 1, 1)
 
 
@@ -75,7 +75,7 @@ def seen(thing: ThingDraft) -> Had:
         best_before=day(product.best_before_ms),
         serial=product.serial,
         picture=next(iter(notes.pictures), None),
-        is_open=any(event.kind is Happened.OPENED for event in thing.events),
+        is_open=any(event.kind is ItemEventKind.OPENED for event in thing.events),
     )
 
 

@@ -9,24 +9,27 @@ import pytest
 from tests.node.features.imports.programs import KEY, Answer, grocy, homebox, program
 
 from passby.node.features.imports.readers.inventory.grocy import ENTITIES
-from passby.node.features.imports.readers.inventory.server_download import ask_program, is_address
-from passby.node.network.http_client import find_place
+from passby.node.features.imports.readers.inventory.server_download import (
+    download_export,
+    is_address,
+)
+from passby.node.network.http_client import resolve_endpoint
 from passby.protocol.errors import LocalError, UsageError
 
 
 def test_homebox_gives_its_table_to_whoever_has_a_key() -> None:
     with program(homebox) as (url, asked):
-        assert ask_program(find_place(url, at_home=True), KEY) == (
+        assert download_export(resolve_endpoint(url, at_home=True), KEY) == (
             "homebox.csv", b"HB.name,HB.location\nSaw,Garage\n"
         )  # fmt: skip
         assert asked == ["/api/v1/status", "/api/v1/entities/export"]
         with pytest.raises(LocalError, match="refuses this key"):
-            ask_program(find_place(url, at_home=True), "hb_other")
+            download_export(resolve_endpoint(url, at_home=True), "hb_other")
 
 
 def test_grocy_gives_each_kind_of_thing_by_itself() -> None:
     with program(grocy) as (url, _):
-        name, data = ask_program(find_place(f"{url}/", at_home=True), KEY)
+        name, data = download_export(resolve_endpoint(f"{url}/", at_home=True), KEY)
     answers = json.loads(data)
     assert name == "grocy.json"
     assert answers.keys() == {*ENTITIES, "config"}
@@ -39,7 +42,7 @@ def test_no_program_leads_on_to_another_address() -> None:
 
     with program(grocy) as (other, others), program(leading_on) as (url, _):
         with pytest.raises(LocalError, match="HTTP 302"):
-            ask_program(find_place(url, at_home=True), KEY)
+            download_export(resolve_endpoint(url, at_home=True), KEY)
         assert others == []
 
 
@@ -48,7 +51,7 @@ def test_something_else_is_no_program_of_these() -> None:
         program(lambda _, __: (200, "<html>", {})) as (url, _),
         pytest.raises(LocalError, match="neither Grocy nor Homebox"),
     ):
-        ask_program(find_place(url, at_home=True), KEY)
+        download_export(resolve_endpoint(url, at_home=True), KEY)
 
 
 @pytest.mark.parametrize(
@@ -56,7 +59,7 @@ def test_something_else_is_no_program_of_these() -> None:
 )
 def test_an_address_at_home_has_to_be_allowed(url: str) -> None:
     with pytest.raises(UsageError, match="within a home network"):
-        find_place(url, at_home=False)
+        resolve_endpoint(url, at_home=False)
 
 
 @pytest.mark.parametrize(
@@ -64,7 +67,7 @@ def test_an_address_at_home_has_to_be_allowed(url: str) -> None:
 )
 def test_what_is_no_address_of_a_program_is_refused(url: str) -> None:
     with pytest.raises(UsageError):
-        find_place(url, at_home=True)
+        resolve_endpoint(url, at_home=True)
 
 
 def test_a_file_is_told_from_an_address() -> None:

@@ -40,27 +40,27 @@ from typing import Final, NamedTuple
 import msgspec
 
 from passby.ledger.entry_drafts import Change, Draft
-from passby.ledger.lot_views import cell_until, said_in
+from passby.ledger.open_lots import cell_until, said_in
 from passby.ledger.store_types import UNTIL_MAX
 from passby.ledger.write_batch import ListedRow, NoteChanges, RowKey
 from passby.node.features.imports.limits import STOCK_ROWS_MAX
 from passby.node.features.imports.readers.lot_draft import UNSAID_CATEGORY
 from passby.node.features.imports.row_tracking import (
     ListedRows,
-    RowBook,
     RowPlan,
     SameLots,
+    TrackedRows,
     held_key,
     is_open,
-    noted,
     says_same,
     taken_over,
+    tracking_changes,
 )
 from passby.node.home.backup import ListedFile
-from passby.node.idle_scheduling import in_pieces
+from passby.node.idle_scheduling import collect_when_idle
 from passby.node.market.limits import API_LOTS_MAX
 from passby.node.market.listing import draft_of, read_listed
-from passby.node.market.offer_entries import Lister, Successors, put_by, replacing, taken_off
+from passby.node.market.offer_entries import Lister, Successors, paused_amount, replacing, taken_off
 from passby.node.parsing.json_value import Json
 from passby.protocol.entry import HASH_BYTES, Record
 from passby.protocol.entry_types import EntryType
@@ -85,7 +85,7 @@ _ZERO_AMOUNT: Final[Json] = {"amount": 0}
 _NO_ROW: Final = ListedRow(b"", "", 0, 0)
 
 
-class Beginning(NamedTuple):
+class FileComparison(NamedTuple):
     """How a file relates to earlier imports, determined before any of its rows is published.
 
     Args:
@@ -115,7 +115,7 @@ class StockFiles:
         self.watched: frozenset[str] = frozenset()
         """Paths of the files in the watched folder. No other file can take over their rows."""
 
-    async def take(
+    async def sync(
         self,
         source: str,
         rows: Sequence[tuple[str, Json]],
@@ -150,7 +150,7 @@ class StockFiles:
                 offers one of the rows.
         """
         async with self._node.chains.moving_stock:
-            book = RowBook(await self.rows())
+            book = TrackedRows(await self.rows())
             moved = book.move(follows, source)
             self._check_capacity(book.rows, source, [key for key, _ in rows])
             if len(self._node.market.own_devices()) > 1:
@@ -195,7 +195,7 @@ class StockFiles:
             if rows:
                 await self._node.chains.call(lambda store: store.note(NoteChanges(rows=rows)))
 
-    async def begin(self, source: str, keys: Sequence[str]) -> Beginning:
+    async def begin(self, source: str, keys: Sequence[str]) -> FileComparison:
         """Return the earlier files that a file replaces and its removed rows. Changes no listing.
 
         Args:
@@ -206,7 +206,7 @@ class StockFiles:
             RefusedError: the file would take the number of tracked rows above `STOCK_ROWS_MAX`.
         """
         async with self._node.chains.moving_stock:
-            book = RowBook(await self.rows())
+            book = TrackedRows(await self.rows())
             follows = book.followed(source, keys, self.watched)
             book.move(follows, source)
             self._check_capacity(book.rows, source, keys)
@@ -217,7 +217,7 @@ class StockFiles:
                 for record in records
                 if record is not None and self._is_open(record)
             ]
-            return Beginning(
+            return FileComparison(
                 follows, sorted(payload.name for payload in payloads if payload is not None)
             )
 
@@ -294,7 +294,7 @@ class StockFiles:
         self,
         source: str,
         rows: Sequence[tuple[str, Json]],
-        book: RowBook,
+        book: TrackedRows,
         run: str,
         *,
         is_dry: bool,
@@ -327,23 +327,23 @@ class StockFiles:
 
         names = [row.get("name") for _, row in rows]
         await self._node.chains.read(lambda _: self._node.market.meanings.read_ahead(names))
-        results = await in_pieces(starmap(plan_row, rows))
+        results = await collect_when_idle(starmap(plan_row, rows))
         if plans and not is_dry:
             await self._write(plans, book, run)
         return results
 
     async def _write(
-        self, plans: Sequence[tuple[RowKey, RowPlan, Json]], book: RowBook, run: str
+        self, plans: Sequence[tuple[RowKey, RowPlan, Json]], book: TrackedRows, run: str
     ) -> None:
         """Write the planned entries and records, and add the IDs of new listings to the results."""
         now_ms = self._node.clock()
 
         def note(records: Sequence[Record]) -> NoteChanges:
-            return noted(plans, records, run, now_ms)
+            return tracking_changes(plans, records, run, now_ms)
 
         records: Sequence[Record] = ()
         if drafts := [draft for _, plan, _ in plans for draft in plan.drafts]:
-            records = await self._node.say(drafts, note)
+            records = await self._node.append_drafts(drafts, note)
         else:
             await self._node.chains.call(lambda store: store.note(note(())))
         seqs = {record.entry.id: record.entry.seq for record in records}
@@ -354,7 +354,7 @@ class StockFiles:
             if row is not None and row.lot in seqs:
                 result |= {"id": row.lot.hex(), "seq": seqs[row.lot]}
 
-    def _ended(self, place: RowKey, row: Json, book: RowBook) -> RowPlan:
+    def _ended(self, place: RowKey, row: Json, book: TrackedRows) -> RowPlan:
         """Plan to close the listing of a sold-out or removed row, unless another file shares it."""
         old = book.rows.get(place)
         if old is None and (record := self._exported_listing(row)) is not None:
@@ -367,7 +367,7 @@ class StockFiles:
         drafts = self.closing(old.lot)
         return RowPlan("gone", None, drafts, old, left, None if drafts else left)
 
-    def _plan_update(self, row_key: RowKey, row: Json, book: RowBook) -> RowPlan:
+    def _plan_update(self, row_key: RowKey, row: Json, book: TrackedRows) -> RowPlan:
         """Plan the changes that make the published listing match a row."""
         draft, new = self._draft(row)
         tracked = book.rows.get(row_key)
@@ -445,7 +445,7 @@ class StockFiles:
         return draft, ListedRow(b"", digest, listed.amount, 0)
 
     def _find_existing(
-        self, row_key: RowKey, row: Json, draft: Draft, new: ListedRow, book: RowBook
+        self, row_key: RowKey, row: Json, draft: Draft, new: ListedRow, book: TrackedRows
     ) -> ListedRow | None:
         """Return a record that links an untracked row to an existing listing, or None.
 
@@ -461,7 +461,7 @@ class StockFiles:
         return self._find_same_content(row_key, row, draft, new, book)
 
     def _find_same_content(
-        self, row_key: RowKey, row: Json, draft: Draft, new: ListedRow, book: RowBook
+        self, row_key: RowKey, row: Json, draft: Draft, new: ListedRow, book: TrackedRows
     ) -> ListedRow | None:
         """Return a record for an unclaimed open listing with the same content as a row, or None.
 
@@ -551,7 +551,9 @@ class StockFiles:
         if stock is None:
             is_over = bool(chains.reader.noted(EntryType.WITHDRAW, lot, chains.author))
         else:
-            is_over = stock.closed or not (stock.remaining or put_by(chains, chains.author, stock))
+            is_over = stock.closed or not (
+                stock.remaining or paused_amount(chains, chains.author, stock)
+            )
         return [] if is_over else taken_off(record.entry, stock, is_asked=False)
 
     def _as_replacement(self, draft: Draft, lot: bytes) -> Draft:
@@ -587,3 +589,6 @@ class StockFiles:
         if record is None or record.entry.author != self._node.chains.author:
             return True
         return cell_until(record)[1] < self._node.clock()
+
+    # Deprecated alias.
+    take = sync

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final, Protocol
 
-from passby.geo.book_lots import BookLot, in_book
+from passby.geo.book_lots import BookLot, to_book_lot
 from passby.protocol.payloads import Offer, Request
 
 SUITED_NEAR: Final = 3
@@ -33,13 +33,13 @@ def offered(
     lot_id: bytes, author: bytes, at_ms: int, until_ms: int, remaining: int, offer: Offer,
     kind: str | None = None,
 ) -> BookLot:  # fmt: skip
-    """Return the order book record for an offer. Deprecated in favour of `in_book`."""
-    return in_book(lot_id, author, at_ms, until_ms, remaining, offer, kind)
+    """Return the order book record for an offer. Deprecated in favour of `to_book_lot`."""
+    return to_book_lot(lot_id, author, at_ms, until_ms, remaining, offer, kind)
 
 
 def wanted(
     lot_id: bytes, author: bytes, at_ms: int, until_ms: int, remaining: int, request: Request,
     kind: str | None = None,
 ) -> BookLot:  # fmt: skip
-    """Return the order book record for a request. Deprecated in favour of `in_book`."""
-    return in_book(lot_id, author, at_ms, until_ms, remaining, request, kind)
+    """Return the order book record for a request. Deprecated in favour of `to_book_lot`."""
+    return to_book_lot(lot_id, author, at_ms, until_ms, remaining, request, kind)

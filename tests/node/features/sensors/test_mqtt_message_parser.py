@@ -13,9 +13,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tests.node.features.sensors.shapes import NOW_MS, SHAPES, Shape
 
-from passby.node.features.sensors.mqtt_topics import Told, Topics
+from passby.node.features.sensors.mqtt_message_parser import MessageParser, Told
 from passby.node.features.sensors.reading_types import (
-    FoundSensor,
+    DiscoveredSensor,
     NoReading,
     PositionFix,
     SensorReading,
@@ -29,7 +29,7 @@ FIELD_NAMES = (
 )
 
 
-def told(topics: Topics, topic: str, payload: Any, *, retained: bool = False) -> list[Told]:
+def told(topics: MessageParser, topic: str, payload: Any, *, retained: bool = False) -> list[Told]:
     raw = (
         payload
         if isinstance(payload, bytes)
@@ -44,7 +44,7 @@ def plain(one: Told) -> tuple[Any, ...]:
             return (one.sensor, one.value, one.unit, one.at_ms)
         case PositionFix():
             return (one.sensor, one.latitude, one.longitude, one.at_ms)
-        case FoundSensor():
+        case DiscoveredSensor():
             return (one.sensor, one.name, one.unit)
         case NoReading():
             return (one.sensor, None)
@@ -52,7 +52,7 @@ def plain(one: Told) -> tuple[Any, ...]:
 
 @pytest.mark.parametrize("shape", SHAPES, ids=lambda shape: f"{shape.topic} {shape.why}")
 def test_a_message_says(shape: Shape) -> None:
-    topics = Topics(timezone(timedelta(hours=1)))
+    topics = MessageParser(timezone(timedelta(hours=1)))
     for topic, payload in shape.before:
         told(topics, topic, payload, retained=True)
     found = told(topics, shape.topic, shape.payload, retained=shape.retained)
@@ -60,7 +60,7 @@ def test_a_message_says(shape: Shape) -> None:
 
 
 def test_two_thousand_topics_are_remembered_and_no_more() -> None:
-    topics = Topics(UTC)
+    topics = MessageParser(UTC)
     for number in range(2_100):
         config = {"stat_t": f"s/{number}", "unit_of_meas": "%"}
         told(topics, f"homeassistant/sensor/{number}/config", config)
@@ -102,7 +102,7 @@ HOSTILE = {
 
 @pytest.mark.parametrize("topic", HOSTILE)
 def test_no_message_stops_the_node_or_brings_a_number_that_is_none(topic: str) -> None:
-    topics = Topics(UTC)
+    topics = MessageParser(UTC)
     for payload in HOSTILE[topic]:
         for one in told(topics, topic, payload):
             msgspec.json.encode(one)
@@ -121,13 +121,13 @@ def test_no_message_stops_the_node_or_brings_a_number_that_is_none(topic: str) -
     ),
 )
 def test_any_json_on_any_topic_is_read_or_passed_over(topic: str, said: object) -> None:
-    topics = Topics(UTC)
+    topics = MessageParser(UTC)
     for one in [*told(topics, topic, json.dumps(said)), *told(topics, "q", json.dumps(said))]:
         msgspec.json.encode(one)
 
 
 def test_a_device_that_announces_without_end_fills_no_memory() -> None:
-    topics = Topics(UTC)
+    topics = MessageParser(UTC)
     for number in range(300):
         config = {"stat_t": "s", "val_tpl": f"{{{{ value_json.v{number} }}}}"}
         told(

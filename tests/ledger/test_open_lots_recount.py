@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from tests.ledger.authors import Author, replace_stock
 
-from passby.ledger.lot_views import CountFault, CountKind, LotCount, LotCounted
+from passby.ledger.open_lots import CountFault, CountKind, LotCount, LotCounted
 from passby.ledger.store_types import Stored, id8
 from passby.protocol.entry import Record
 

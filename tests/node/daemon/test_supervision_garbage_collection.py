@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import gc
 
-from passby.node.daemon import watchdog
-from passby.node.daemon.watchdog import what_stays_spared
+from passby.node.daemon import supervision
+from passby.node.daemon.supervision import freeze_long_lived_objects
 
 
 def test_what_a_long_search_has_left_is_spared_until_the_node_ends(monkeypatch) -> None:
-    monkeypatch.setattr(watchdog, "_LONG_S", 0.0)
-    with what_stays_spared():
+    monkeypatch.setattr(supervision, "_LONG_S", 0.0)
+    with freeze_long_lived_objects():
         before = gc.get_freeze_count()
         came_later = [[number] for number in range(1_000)]
         gc.collect()

@@ -18,7 +18,7 @@ import trio.testing
 from tests.node.daemon.test_daemon import Daemon
 
 from passby.node.cli import run
-from passby.node.daemon.watchdog import keep_up
+from passby.node.daemon.supervision import run_with_restarts
 from passby.node.features.autostart.units import system_unit_text, unit_name, unit_text
 from passby.node.home.crash_log import DAY_MS, RUNS_KEPT, WITHOUT_A_WORD, DaemonRuns
 from passby.protocol.errors import Exit
@@ -114,7 +114,7 @@ async def test_a_lesser_task_that_fails_begins_again_ever_later(
         if len(began) < 5:
             raise ValueError("a bug")
 
-    await keep_up("a task", task)
+    await run_with_restarts("a task", task)
     waits = [later - sooner for sooner, later in pairwise(began)]
     assert waits == pytest.approx([1, 2, 4, 8])
     assert caplog.text.count("a bug ended a task") == 4

@@ -38,12 +38,12 @@ from passby.node.features.learning.recommendations import (
     WEEK_DAYS,
     Hints,
     HomeHabits,
-    Together,
+    Recommender,
     learn_together,
 )
 from passby.node.home.config import Config
 from passby.node.home.initialize import create_home
-from passby.node.lab.bench.restart import CENTRE, DAY_MS, put_in
+from passby.node.lab.bench.restart import CENTRE, DAY_MS, bulk_ingest
 from passby.protocol.entry import SALT_BYTES, Body, Record, payload_hash, sign
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError
@@ -132,7 +132,7 @@ class _YearSimulation:
         self._habits = [HomeHabits() for _ in range(HOMES)]
         self._hints = [Hints() for _ in range(HOMES)]
         self._acquisitions: list[tuple[int, int]] = []
-        self._recommender: Together | None = None
+        self._recommender: Recommender | None = None
         self.hinted: list[tuple[int, int]] = []
         """(day, household) of each hint that was shown."""
         self.found: set[int] = set()
@@ -266,9 +266,9 @@ def busy_figures(entries: int = ENTRIES) -> dict[str, Any]:
         place = cell_text(cell_at(*CENTRE, _RESOLUTION))
         home, _ = create_home(Path(folder) / "home", Config(name="Ada", cell=place), now_ms=now_ms)
         records = year_records(entries + round(entries * NEWER), now_ms)
-        put_in(home.database_path, islice(records, entries))
+        bulk_ingest(home.database_path, islice(records, entries))
         year = _training_cost(home.path, now_ms)
-        put_in(home.database_path, records)
+        bulk_ingest(home.database_path, records)
         day = _training_cost(home.path, now_ms)
     return {"entries": entries, "year": year, "one_more_day": day}
 

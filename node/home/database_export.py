@@ -11,7 +11,7 @@ from typing import Final
 
 import msgspec
 
-from passby.ledger.item_events_sqlite import LifeStore, copy_lives, read_copied
+from passby.ledger.item_events_sqlite import ItemHistoryStore, copy_lives, read_copied
 from passby.ledger.sensor_series_sqlite import SeriesStore
 from passby.ledger.side_databases import ValueStore
 from passby.protocol.errors import Code, RemoteError
@@ -21,12 +21,12 @@ def copied_things(path: Path, *, is_untold: bool = False) -> bytes:
     """Export the item histories in a database, or b"" if it is missing. Safe while a node runs.
 
     Args:
-        path: the database of a `LifeStore`.
+        path: the database of an `ItemHistoryStore`.
         is_untold: export only items that no other node knows about.
     """
     if not path.exists():
         return b""
-    with closing(LifeStore(path, is_read=True)) as store:
+    with closing(ItemHistoryStore(path, is_read=True)) as store:
         return copy_lives(
             (item, store.whole(item.number))
             for item in store.every()
@@ -41,7 +41,7 @@ def write_things(path: Path, data: bytes) -> None:
         RemoteError: `data` is malformed. Nothing is written in that case.
     """
     histories = list(read_copied(data))
-    with closing(LifeStore(path)) as store:
+    with closing(ItemHistoryStore(path)) as store:
         store.write(histories)
 
 
@@ -107,4 +107,4 @@ def write_sensors(path: Path, data: bytes) -> None:
         raise RemoteError(Code.MALFORMED, f"no copy of sensors: {error}") from None
     with closing(SeriesStore(path)) as store:
         for name, definition in definitions.items():
-            store.say(name, definition)
+            store.save_sensor(name, definition)

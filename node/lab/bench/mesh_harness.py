@@ -84,7 +84,7 @@ class MeshAuthor:
         )
 
 
-def circles(nodes: int, seed: int) -> list[tuple[int, int]]:
+def mesh_edges(nodes: int, seed: int) -> list[tuple[int, int]]:
     """Return the edges of a random mesh in which every node has four peers.
 
     The mesh consists of two edge-disjoint cycles through all nodes, or is a complete graph if there

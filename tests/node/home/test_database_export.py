@@ -12,9 +12,9 @@ from tests.ledger.authors import NOW_MS
 from tests.protocol.chains import Party
 
 from passby.ledger.item_events_sqlite import (
+    ItemHistoryStore,
     KeptLife,
     LifeChange,
-    LifeStore,
     WholeLife,
     copy_lives,
     read_copied,
@@ -22,11 +22,11 @@ from passby.ledger.item_events_sqlite import (
 from passby.node.features.items.item_index import lives_aside, open_lives
 from passby.node.home.backup import Backup
 from passby.node.home.config import Config
+from passby.node.home.database_export import copied_things
 from passby.node.home.initialize import create_home
-from passby.node.home.item_transfer import copied_things
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import DamagedError, RemoteError
-from passby.protocol.item_events import Happened, live, next_step
+from passby.protocol.item_events import ItemEventKind, next_step, replay_item_events
 from passby.protocol.keys import root_from_words
 from passby.protocol.product_description import Detail, Product
 
@@ -39,10 +39,12 @@ def write(path: Path, names: Sequence[str]) -> None:
     changes = []
     for number, name in enumerate(names):
         salt = number.to_bytes(16, "big")
-        first = next_step(None, 1, Happened.REGISTERED, Product(name=name), salt, amount=1)
-        steps = [first, next_step(first.id, 2, Happened.OPENED, Detail(text="at last"), salt)]
-        changes.append(LifeChange(life=live(steps), steps=steps, notes=NO_NOTES, source=name))
-    with closing(LifeStore(path)) as store:
+        first = next_step(None, 1, ItemEventKind.REGISTERED, Product(name=name), salt, amount=1)
+        steps = [first, next_step(first.id, 2, ItemEventKind.OPENED, Detail(text="at last"), salt)]
+        changes.append(
+            LifeChange(life=replay_item_events(steps), steps=steps, notes=NO_NOTES, source=name)
+        )
+    with closing(ItemHistoryStore(path)) as store:
         store.write(changes)
 
 
@@ -62,7 +64,7 @@ def test_own_things_come_back_with_a_backup_while_a_node_writes_them(tmp_path: P
     )
     root = root_from_words(words)
     write(home.things_path, ["bike", "drill"])
-    with closing(LifeStore(home.things_path)):  # as the node has it open
+    with closing(ItemHistoryStore(home.things_path)):  # as the node has it open
         backup = Backup.open(Backup.of(home, (), NOW_MS).seal(), root)
     again, _ = backup.restore(tmp_path / "again", root, NOW_MS)
     assert read(again.things_path) == [("bike", 2), ("drill", 2)]
@@ -109,7 +111,7 @@ def test_of_damaged_things_the_others_stay(tmp_path: Path) -> None:
         db.execute("UPDATE lives SET life = x'00' WHERE source = 'drill'")
         db.execute("UPDATE steps SET step = x'0102' WHERE life = 2 AND place = 1")
         db.commit()
-    with closing(LifeStore(path)) as store, pytest.raises(DamagedError):
+    with closing(ItemHistoryStore(path)) as store, pytest.raises(DamagedError):
         list(store.every())
     # What a life amounts to is made again from its events; a life without them is gone.
     assert read(path) == [("bike", 2), ("ladder", 2)]
@@ -122,9 +124,9 @@ def test_things_of_every_version_open_for_ever(tmp_path: Path) -> None:
     path.write_bytes((SCHEMAS / "things.1.db").read_bytes())
     assert read(path) == [("bike", 3), ("Cordless drill", 1), ("brake fluid", 2)]
     assert not lives_aside(path)
-    with closing(LifeStore(path)) as store:
+    with closing(ItemHistoryStore(path)) as store:
         bike = store.whole(1)
-    assert [step.event.kind for step in bike.steps][-1] is Happened.RECEIVED
+    assert [step.event.kind for step in bike.steps][-1] is ItemEventKind.RECEIVED
     assert bike.shown
 
 
@@ -143,15 +145,15 @@ def test_a_crash_while_a_damaged_file_is_set_aside_loses_nothing(tmp_path: Path)
 
 def test_a_long_life_of_many_owners_comes_back_whole() -> None:
     salt = bytes(16)
-    steps = [next_step(None, 1, Happened.REGISTERED, Product(name="bike"), salt, amount=1)]
+    steps = [next_step(None, 1, ItemEventKind.REGISTERED, Product(name="bike"), salt, amount=1)]
     for _ in range(3000):
         said = Detail(text="Mended with care. " * 80)
-        steps.append(next_step(steps[-1].id, 2, Happened.REPAIRED, said, salt))
+        steps.append(next_step(steps[-1].id, 2, ItemEventKind.REPAIRED, said, salt))
     ann = Party("ann")
     for number in range(600):
         ann.write(EntryType.THING, facts=(steps[0].id, steps[number].id, 1))
     whole = WholeLife(steps, ann.chain, [bytes([number]) * 9 for number in range(255)] * 3)
-    kept = KeptLife(1, live(steps), NO_NOTES, "", b"")
+    kept = KeptLife(1, replay_item_events(steps), NO_NOTES, "", b"")
     (again,) = read_copied(copy_lives([(kept, whole)]))
     assert (again.steps, again.shown, again.openings) == whole
     assert again.life == kept.life

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from passby.node.web.forms import typed_again, without_forbidden
+from passby.node.web.form_postprocessing import refill_rejected_form, without_forbidden
 
 PAGE = """<main id="content">
 <details><summary>Change</summary>
@@ -23,7 +23,9 @@ No</button></form>
 
 def test_all_that_was_typed_stands_in_its_form_again() -> None:
     typed = {"once": "1", "name": '"Plum" <jam>', "text": "New", "who": "me", "unit": "ml"}
-    page = typed_again(PAGE, "/thing/1/note", typed | {"until": "some day"}, "<p>No day.</p>")
+    page = refill_rejected_form(
+        PAGE, "/thing/1/note", typed | {"until": "some day"}, "<p>No day.</p>"
+    )
     (form,) = re.findall(r'action="/thing/1/note">(.*?)</form>', page, re.DOTALL)
     assert form.startswith("<p>No day.</p>")
     assert 'name="name" required value="&#34;Plum&#34; &lt;jam&gt;">' in form
@@ -35,16 +37,19 @@ def test_all_that_was_typed_stands_in_its_form_again() -> None:
 
 def test_of_several_forms_the_one_that_was_sent_says_what_was_refused() -> None:
     for when, begins in (("friday", '<button name="when"'), ("some day", '<input name="when" ')):
-        page = typed_again(PAGE, "/trade/1/day", {"when": when}, "<p>No.</p>")
+        page = refill_rejected_form(PAGE, "/trade/1/day", {"when": when}, "<p>No.</p>")
         assert f'action="/trade/1/day"><p>No.</p>{begins}' in page
-    assert '<form method="post"><p>No.</p>' in typed_again(PAGE, "/trade/1/no", {}, "<p>No.</p>")
+    assert '<form method="post"><p>No.</p>' in refill_rejected_form(
+        PAGE, "/trade/1/no", {}, "<p>No.</p>"
+    )
     row = '<form method="post" action="/repairs"><input type="hidden" name="file" value="{}">'
     rows = "".join(f"{row.format(name)}<button>Back</button></form>" for name in ("rules", "jobs"))
-    assert '"/repairs"><p>No.</p><input type="hidden" name="file" value="jobs">' in typed_again(
-        rows, "/repairs", {"file": "jobs"}, "<p>No.</p>"
+    assert (
+        '"/repairs"><p>No.</p><input type="hidden" name="file" value="jobs">'
+        in refill_rejected_form(rows, "/repairs", {"file": "jobs"}, "<p>No.</p>")
     )
     # What is gone says it on top of the page.
-    assert '<main id="content"><p>No.</p>' in typed_again(PAGE, "/else", {}, "<p>No.</p>")
+    assert '<main id="content"><p>No.</p>' in refill_rejected_form(PAGE, "/else", {}, "<p>No.</p>")
 
 
 def test_what_a_visitor_may_not_do_is_not_on_the_page() -> None:

@@ -251,7 +251,7 @@ def kept_goods(trade: Trade, leg: Leg) -> Entry | None:
 # Openly backing out after a confirm or commit is not a breach. It yields a public `CallOff` instead
 # of a fault.
 
-Mine = dict[int, list[Entry]]
+EntriesByType = dict[int, list[Entry]]
 """The entries of one trade, grouped by type. Each list is sorted by author and then by seq."""
 
 
@@ -274,7 +274,7 @@ def unshown(trade: Trade, known: dict[bytes, Entry]) -> frozenset[bytes]:
     return frozenset(missing)
 
 
-def faults(trade: Trade, mine: Mine) -> list[TradeFault]:
+def faults(trade: Trade, mine: EntriesByType) -> list[TradeFault]:
     """Return the proven breaches in a trade, one for each pair of accused party and rule."""
     by_rule: dict[tuple[bytes, str], TradeFault] = {}
     for fault in _all_faults(trade, mine):
@@ -283,7 +283,7 @@ def faults(trade: Trade, mine: Mine) -> list[TradeFault]:
     return [by_rule[key] for key in sorted(by_rule)]
 
 
-def call_offs(trade: Trade, mine: Mine) -> list[CallOff]:
+def call_offs(trade: Trade, mine: EntriesByType) -> list[CallOff]:
     """Return the first call-off of each party that openly backed out after committing."""
     by_party: dict[bytes, CallOff] = {}
     for fault in _all_faults(trade, mine):
@@ -292,7 +292,7 @@ def call_offs(trade: Trade, mine: Mine) -> list[CallOff]:
     return [by_party[key] for key in sorted(by_party)]
 
 
-def _all_faults(trade: Trade, by_type: Mine) -> Iterator[TradeFault | CallOff]:
+def _all_faults(trade: Trade, by_type: EntriesByType) -> Iterator[TradeFault | CallOff]:
     yield from _duplicate_faults("confirmed twice", trade.confirms)
     yield from _order_faults("confirmed after cancelling", trade.cancels, trade.confirms)
     for leg in trade.legs:
@@ -314,7 +314,7 @@ def _order_faults(rule: str, earlier: list[Entry], later: list[Entry]) -> Iterat
         yield TradeFault(later[-1].author, rule, (earlier[0].id, later[-1].id))
 
 
-def _cancel_faults(trade: Trade, by_type: Mine) -> Iterator[TradeFault | CallOff]:
+def _cancel_faults(trade: Trade, by_type: EntriesByType) -> Iterator[TradeFault | CallOff]:
     """Yield a fault or call-off for each unjustified cancel after the buyer's confirm.
 
     A cancel is justified if it cites a seller's release, or if it is dated after commit_by and does
@@ -346,7 +346,7 @@ def _cited_commit(leg: Leg, cited: set[bytes], confirm: bytes, commit_by_ms: int
     return None
 
 
-def _others_releases(trade: Trade, by_type: Mine, author: bytes) -> set[bytes]:
+def _others_releases(trade: Trade, by_type: EntriesByType, author: bytes) -> set[bytes]:
     """Return the ids of the releases written by the trade's sellers other than `author`.
 
     A non-party's release is not a valid cause, or a second identity could excuse any broken commit.
@@ -364,7 +364,7 @@ def _must_wait(trade: Trade, named: set[bytes]) -> bool:
     return bool(named & trade.unshown) or (bool(named) and any(not leg.offer for leg in trade.legs))
 
 
-def _release_faults(trade: Trade, by_type: Mine) -> Iterator[TradeFault | CallOff]:
+def _release_faults(trade: Trade, by_type: EntriesByType) -> Iterator[TradeFault | CallOff]:
     """Yield the faults and call-offs that involve a seller's release.
 
     The breaches are releasing after a commit, committing after a release, and releasing while

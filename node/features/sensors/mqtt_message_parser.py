@@ -17,7 +17,7 @@ import msgspec
 
 from passby.node.features.sensors.data_limits import FOUND_SENSORS_MAX
 from passby.node.features.sensors.device_formats import (
-    Described,
+    HomieProperty,
     attribute,
     described,
     is_value,
@@ -27,7 +27,7 @@ from passby.node.features.sensors.device_formats import (
 from passby.node.features.sensors.home_assistant import PREFIX, Announced, announced
 from passby.node.features.sensors.reading_types import (
     SENSOR_NAME_MAX,
-    FoundSensor,
+    DiscoveredSensor,
     Measured,
     NoReading,
     PositionFix,
@@ -47,12 +47,12 @@ from passby.protocol.limits import AT_MS_MAX
 ANNOUNCED_EACH_MAX: Final = 100
 """Maximum number of announced sensors that share one state topic. An inverter has sixty."""
 
-Told = Measured | FoundSensor | NoReading
+Told = Measured | DiscoveredSensor | NoReading
 _SIGNED_FIELD: Final = "signed"
 """The field of a JSON message that holds a base64-encoded signed reading."""
 
 
-class Topics:
+class MessageParser:
     """Parser for MQTT messages in all supported formats, with a cache of discovery metadata.
 
     Args:
@@ -64,7 +64,7 @@ class Topics:
         self._announced: OrderedDict[str, dict[str, Announced]] = OrderedDict()
         """The sensors announced through Home Assistant discovery, by state topic and sensor name.
         """
-        self._homie: OrderedDict[str, Described] = OrderedDict()
+        self._homie: OrderedDict[str, HomieProperty] = OrderedDict()
 
     def read(self, topic: str, payload: bytes, now_ms: int, *, retained: bool) -> Iterator[Told]:
         """Parse an MQTT message into readings, positions and discovered sensors.
@@ -181,7 +181,7 @@ class Topics:
                 attribute(self._homie.get(parent), topic, payload.decode(errors="replace"))
             ]
         elif is_value(topic):
-            unit = self._homie.get(topic, Described(topic)).unit
+            unit = self._homie.get(topic, HomieProperty(topic)).unit
             for result in self._parse_number(topic, payload):
                 lacks_unit = isinstance(result, SensorReading) and not result.unit
                 yield msgspec.structs.replace(result, unit=unit) if lacks_unit else result

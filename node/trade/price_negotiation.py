@@ -19,14 +19,14 @@ from itertools import islice
 from typing import NamedTuple
 
 from passby.geo.cells import cell_at
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.node.clock import Clock
 from passby.node.market.find_lots import is_swapped_only, share_of
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
-from passby.node.storage.trade_queries import asked_for, fold_of, offer_of, terms_in
+from passby.node.storage.trade_queries import fold_of, offer_of, pending_proposals, terms_in
 from passby.node.trade.limits import ASKED_TOLD_MAX, PROPOSE_SKEW_MAX_S, QUOTE_FOR_S
-from passby.node.trade.proposal_checks import check_amount, is_kept_from, kept_before
+from passby.node.trade.proposal_checks import check_amount, is_restricted_for, reservations_of
 from passby.protocol.direct_messages import MICRODEGREES, Bid, Message, MessageKind, Quote
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
@@ -122,7 +122,7 @@ class Quotes:
             plain_text(text) if text else None,
             None if at is None else _microdegrees(at),
         )
-        return self._messenger.say(to, MessageKind.QUOTE, about.entry.id, body)
+        return self._messenger.send(to, MessageKind.QUOTE, about.entry.id, body)
 
     def bid(
         self,
@@ -169,7 +169,7 @@ class Quotes:
         body = Bid(
             bid_amount, total_minor, offer.price.currency, plain_text(text) if text else None
         )
-        return self._messenger.say(lot.entry.author, MessageKind.BID, lot.entry.id, body)
+        return self._messenger.send(lot.entry.author, MessageKind.BID, lot.entry.id, body)
 
     def follow(self, old: bytes, new: bytes) -> None:
         """After an offer is edited, quote its `new` version to buyers with proposals for `old`.
@@ -181,7 +181,7 @@ class Quotes:
         lot, now_ms = self._chains.reader.record(new), self._clock()
         if lot is None or lot.entry.body.type != EntryType.OFFER:
             return
-        pending = list(islice(asked_for(self._chains, old, now_ms), ASKED_TOLD_MAX))
+        pending = list(islice(pending_proposals(self._chains, old, now_ms), ASKED_TOLD_MAX))
         for trade in pending:
             record = self._chains.reader.record(trade.id)
             if record is None or len(trade.legs) != 1:
@@ -191,7 +191,7 @@ class Quotes:
                 if old_record is None or offer_of(old_record).unit is not offer.unit:
                     continue
                 # Quoting a swap-only offer at its price of zero would turn it into a gift.
-                if is_swapped_only(offer.price, offer.swap) or is_kept_from(
+                if is_swapped_only(offer.price, offer.swap) or is_restricted_for(
                     self._chains, trade.taker, self._chains.author, offer, now_ms
                 ):
                     continue
@@ -223,7 +223,7 @@ class Quotes:
 
     # --- queries ---------------------------------------------------------------------
 
-    def standing(self) -> list[Message]:
+    def unexpired(self) -> list[Message]:
         """Return the received quotes that have not expired, newest first."""
         now_ms = self._clock()
         valid = [
@@ -240,7 +240,7 @@ class Quotes:
         """
         quotes = [
             (message, message.body)
-            for message in self.standing()
+            for message in self.unexpired()
             if isinstance(message.body, Quote)
             and self._is_available(message.body)
             and not self._is_answered(message)
@@ -303,7 +303,7 @@ class Quotes:
     def places(self) -> dict[bytes, MeetingPlace]:
         """Return the exact locations and pickup windows from unexpired quotes, by offer id."""
         places_by_lot: dict[bytes, MeetingPlace] = {}
-        for message in self.standing():
+        for message in self.unexpired():
             body = message.body
             if isinstance(body, Quote) and body.at is not None:
                 latitude, longitude = (part / MICRODEGREES for part in body.at)
@@ -354,7 +354,9 @@ class Quotes:
         now_ms = self._clock()
         is_theirs = taker.__eq__
         return [
-            *kept_before(self._chains, lots, since_ms, now_ms, is_theirs, besides, called_off=True)
+            *reservations_of(
+                self._chains, lots, since_ms, now_ms, is_theirs, besides, called_off=True
+            )
         ]
 
     def _is_used(
@@ -373,6 +375,9 @@ class Quotes:
         """Return whether valid quotes cover all of our lots in a trade, so it can be accepted."""
         own_lots = {leg.lot for leg in trade.legs if leg.lister == self._chains.author}
         return bool(own_lots) and own_lots <= self.quoted(trade).keys()
+
+    # Deprecated alias.
+    standing = unexpired
 
 
 def _microdegrees(at: tuple[float, float]) -> tuple[int, int]:

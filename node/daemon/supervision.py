@@ -81,7 +81,7 @@ async def beat(environ: Mapping[str, str] = os.environ) -> None:
         await trio.sleep(timeout_us / 2_000_000)
 
 
-async def keep_up(name: str, run: Callable[[], Awaitable[None]]) -> None:
+async def run_with_restarts(name: str, run: Callable[[], Awaitable[None]]) -> None:
     """Run a non-essential task until it returns, restarting it with backoff after each failure.
 
     Use this only for tasks that lose nothing when restarted. An unexpected error in any other task
@@ -149,7 +149,7 @@ _LONG_S: Final = 0.02
 
 
 @contextmanager
-def what_stays_spared() -> Iterator[None]:
+def freeze_long_lived_objects() -> Iterator[None]:
     """Exclude long-lived objects from garbage collection within the block, using `gc.freeze`.
 
     Objects that exist on entry are frozen, and so are the survivors of each slow collection.

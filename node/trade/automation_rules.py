@@ -46,7 +46,7 @@ from msgspec import Meta
 from passby.geo.categories import parse_category
 from passby.node.clock import Clock
 from passby.node.home.atomic_files import RULES_FILE_MAX
-from passby.node.market.inventory_rules import WhenRule, check_when
+from passby.node.market.inventory_rules import InventoryRule, check_when
 from passby.node.market.name_classifier import NameClassifier
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import offer_of, owed_minor
@@ -100,7 +100,7 @@ class RulesText(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     accept: Annotated[tuple[AcceptRule, ...], Meta(max_length=RULES_MAX)] = ()
     collect: Annotated[tuple[CollectRule, ...], Meta(max_length=RULES_MAX)] = ()
     take: Annotated[tuple[TakeRule, ...], Meta(max_length=RULES_MAX)] = ()
-    when: Annotated[tuple[WhenRule, ...], Meta(max_length=RULES_MAX)] = ()
+    when: Annotated[tuple[InventoryRule, ...], Meta(max_length=RULES_MAX)] = ()
 
 
 _R = TypeVar("_R", AcceptRule, CollectRule, TakeRule)
@@ -171,7 +171,7 @@ def _normalise_categories(table: str, rules: tuple[_R, ...]) -> tuple[_R, ...]:
     return tuple(normalised)
 
 
-def _validate_when_rules(rules: tuple[WhenRule, ...]) -> tuple[WhenRule, ...]:
+def _validate_when_rules(rules: tuple[InventoryRule, ...]) -> tuple[InventoryRule, ...]:
     for number, rule in enumerate(rules):
         try:
             check_when(rule, _ANY_CURRENCY)
@@ -256,7 +256,7 @@ class Rules:
         self._file_signature = signature
         return self._rules
 
-    def wrong(self) -> ConfigError | None:
+    def error(self) -> ConfigError | None:
         """Return the error in the current rules file, or None if the file is valid or absent."""
         self.all()
         return self._error
@@ -321,3 +321,6 @@ class Rules:
             ):
                 return rule
         return None
+
+    # Deprecated alias.
+    wrong = error

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from passby.node.parsing.ambiguity import TwoReadings
+from passby.node.parsing.ambiguity import AmbiguousInput
 from passby.node.parsing.amount_words import AND, CONTAINERS, NUMBERS, OF, PARTS, UNITS
 from passby.node.parsing.amounts import (
     AmbiguousMeasure,
@@ -175,7 +175,7 @@ def _is_share(amount: TypedAmount, rest: str, price: TypedPrice | None, said: st
     if amount.unit is Unit.METRE or HOLDERS.intersection(word.low for word in words_in(rest)):
         return False
     person = " ".join([*said.split()[:-1], "a person"])
-    raise TwoReadings(
+    raise AmbiguousInput(
         said,
         (person, f'"{said}"'),
         _('"{words}" may be for each person, or the size of each thing', words=said),

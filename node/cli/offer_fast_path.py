@@ -72,7 +72,7 @@ def offered_at_once(args: list[str]) -> int | None:
 
 def _tell(path: Path, said: dict[str, Any], result: dict[str, Any], *, is_told: bool) -> None:
     """Say what is on offer now, as it was understood, and how to change it."""
-    from passby.node.i18n.catalogue import catalogue, of_system
+    from passby.node.i18n.catalogue import catalogue, system_language
     from passby.protocol.i18n import gettext as _
     from passby.protocol.i18n import use_catalogue
 
@@ -80,7 +80,7 @@ def _tell(path: Path, said: dict[str, Any], result: dict[str, Any], *, is_told: 
     found = re.search(r'(?m)^language *= *"([^"]+)"', text)
     home = f" --home {path}" if is_told else ""
     change = f"{program()} edit {result['id'][:8]} {{}}{home}"
-    with use_catalogue(catalogue(found[1] if found else of_system())):
+    with use_catalogue(catalogue(found[1] if found else system_language())):
         lines = [
             _("On offer: {what}.", what=", ".join(said["understood"])),
             *said["notes"],

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from passby.node.parsing.damage_reasons import tells_no_longer_good
+from passby.node.parsing.cancellation_reasons import tells_no_longer_good
 
 
 @pytest.mark.parametrize(

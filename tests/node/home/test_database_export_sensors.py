@@ -9,15 +9,15 @@ import pytest
 from tests.ledger.authors import NOW_MS
 
 from passby.node.features.sensors.reading_types import SensorReading
-from passby.node.features.sensors.registry import Sensors, SensorSaid
+from passby.node.features.sensors.registry import Sensors, SensorSettings
 from passby.node.home.backup import Backup
 from passby.node.home.config import Config
+from passby.node.home.database_export import write_sensors
 from passby.node.home.initialize import create_home
-from passby.node.home.item_transfer import write_sensors
 from passby.protocol.errors import RemoteError
 from passby.protocol.keys import root_from_words
 
-SHELF = SensorSaid(title="Shelf", quantity="level", thing=bytes(32), key=b"k" * 32)
+SHELF = SensorSettings(title="Shelf", quantity="level", thing=bytes(32), key=b"k" * 32)
 
 
 async def test_sensors_come_back_with_a_backup_while_a_node_hears_them(tmp_path: Path) -> None:
@@ -28,7 +28,7 @@ async def test_sensors_come_back_with_a_backup_while_a_node_hears_them(tmp_path:
     home.sources_path.write_text("[]")
     home.drafts_path.write_text("[]")
     sensors = Sensors(home.series_path, lambda: NOW_MS)
-    await sensors.listen("s", SensorSaid(title="Door", quantity="temperature"))
+    await sensors.listen("s", SensorSettings(title="Door", quantity="temperature"))
     await sensors.listen("s", SHELF)
     backup = Backup.open(Backup.of(home, (), NOW_MS).seal(), root)
     sensors.close()
@@ -46,7 +46,7 @@ async def test_what_a_backup_brings_stops_no_node(tmp_path: Path) -> None:
     with pytest.raises(RemoteError):
         write_sensors(path, b"no sensors")
     assert not path.exists()
-    later = msgspec.msgpack.encode(SensorSaid(title="Later", quantity="unheard of"))
+    later = msgspec.msgpack.encode(SensorSettings(title="Later", quantity="unheard of"))
     said = {"a": b"\xff", "b": later, "c": msgspec.msgpack.encode(SHELF)}
     write_sensors(path, msgspec.msgpack.encode(said))
     sensors = Sensors(path, lambda: NOW_MS)

@@ -14,17 +14,17 @@ from PIL import Image
 
 from passby.geo.book_lots import Side
 from passby.geo.cells import cell_at, cell_text
-from passby.ledger.lot_views import said_in
+from passby.ledger.open_lots import said_in
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
-from passby.node.features.imports import stock_files as stock_module
-from passby.node.features.imports.readers import LotDraft, Reading, read_file
+from passby.node.features.imports import listing_sync as stock_module
+from passby.node.features.imports.listing_sync import StockFiles
+from passby.node.features.imports.readers import LotDraft, ReadOptions, read_file
 from passby.node.features.imports.readers.api_payloads import keys_of, lot_of
-from passby.node.features.imports.stock_files import StockFiles
 from passby.node.features.imports.watched_folder import WatchedFolders
 from passby.node.home.config import Config
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.participant import Participant
-from passby.node.pictures.exchange import Shrinking
+from passby.node.pictures.exchange import PhotoResizer
 from passby.node.storage.writer_thread import InlineStorage
 from passby.node.trust.device_identity import Identity
 from passby.protocol.errors import RefusedError
@@ -70,7 +70,7 @@ class Shop:
         )
 
     async def take_photo(self, photo: bytes) -> bytes:
-        return (await Shrinking().photo(photo)).named
+        return (await PhotoResizer().photo(photo)).named
 
     async def open(self) -> None:
         await self.node.say([self.node.identity.genesis()])
@@ -329,7 +329,7 @@ def test_a_row_is_known_again_by_the_fields_that_it_has_always_had(tmp_path: Pat
         f"{titles}Drill;tools;12;2;2;0.30 EUR each;new;cash;VW Golf;1 l of food/milk;1 day;4\n"
         "Bread;;3;;;2 EUR each;;;;;;\n"
     )
-    drafts = [row for row in read_file(table, Reading(NOW_MS)) if isinstance(row, LotDraft)]
+    drafts = [row for row in read_file(table, ReadOptions(NOW_MS)) if isinstance(row, LotDraft)]
     until_ms = NOW_MS + 30 * 86_400_000
     bread = {"side": "offer", "name": "Bread", "unit": "H87", "amount": 3, "step": 1}
     bread |= {"price": {"minor": 200, "per_amount": 1, "currency": "EUR"}, "until_ms": until_ms}

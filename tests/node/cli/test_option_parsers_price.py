@@ -9,7 +9,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from passby.node.cli.options import deal_in, price_in
+from passby.node.cli.option_parsers import deal_in, price_in
 
 CONFIG: Any = SimpleNamespace(currency="EUR", measure=None)
 SESSION: Any = SimpleNamespace(home=SimpleNamespace(config=lambda: CONFIG))

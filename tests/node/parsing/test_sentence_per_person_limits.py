@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from passby.node.parsing.ambiguity import TwoReadings
+from passby.node.parsing.ambiguity import AmbiguousInput
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.offer_sentence import Sentence, read_sentence
 from passby.node.parsing.times import show_moment, to_ms
@@ -75,7 +75,7 @@ def test_who_comes_first_is_understood_in_every_way_to_say_it(condition: str, un
 )
 def test_a_condition_that_is_not_understood_is_asked_about(condition: str) -> None:
     text = f"a tent, 45 euro, {condition}"
-    with pytest.raises(TwoReadings) as asked:
+    with pytest.raises(AmbiguousInput) as asked:
         read(text)
     trusted, named = (read(asked.value.answered(text, one)) for one in asked.value.readings)
     assert (trusted.name, trusted.trusted_until_ms is None) == ("tent", False)
@@ -137,7 +137,7 @@ def test_a_share_in_another_unit_than_the_whole_is_refused() -> None:
 
 def test_what_each_weighs_is_no_share() -> None:
     assert read("5 jars of honey, 500 g each, 6 euro a jar").per_person is None
-    with pytest.raises(TwoReadings):
+    with pytest.raises(AmbiguousInput):
         read("sourdough starter, 100 g each, free")
 
 

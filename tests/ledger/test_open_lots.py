@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from tests.ledger.authors import CELL, NOW_MS, UNTIL_MS, Author
 
 from passby.ledger.ingest import SignatureCheck, admit
-from passby.ledger.lot_views import Skipped, open_lots, open_request, open_requests
+from passby.ledger.open_lots import Skipped, open_lots, open_request, open_requests
 from passby.ledger.store_sqlite import MemoryStore
 from passby.protocol.errors import RemoteError
 from passby.protocol.payloads import Offer, Request, encode_payload

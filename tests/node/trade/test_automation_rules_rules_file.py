@@ -8,7 +8,7 @@ import pytest
 
 from passby.node.features.sensors.rule_parser import add_when, remove_when, rule_words
 from passby.node.market.inventory_rules import READY
-from passby.node.trade.auto_accept import read_rules
+from passby.node.trade.automation_rules import read_rules
 from passby.protocol.errors import ConfigError, RefusedError, UsageError
 
 WRITTEN = """# My rules.

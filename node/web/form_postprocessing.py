@@ -67,7 +67,7 @@ def without_forbidden(page: str, may: Callable[[str, str], bool]) -> str:
     )
 
 
-def typed_again(page: str, path: str, typed: Mapping[str, str], refusal: str) -> str:
+def refill_rejected_form(page: str, path: str, typed: Mapping[str, str], refusal: str) -> str:
     """Insert an error message into a rejected form, and restore the submitted values.
 
     Args:
