@@ -1,4 +1,4 @@
-"""A real-time micro-marketplace with nobody in the middle."""
+"""A peer-to-peer marketplace for a neighbourhood, with no central server."""
 
 import os
 
