@@ -1,4 +1,4 @@
-"""`python -m passby.node.cli`, which is how a detached daemon is started."""
+"""Entry point for `python -m passby.node.cli`, which is used to start a detached daemon."""
 
 from passby.node.cli import main
 

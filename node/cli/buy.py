@@ -1,4 +1,4 @@
-"""buy: find something on offer, and ask for it after a yes."""
+"""The `buy` and `swap` commands, which find an offer by name and propose a trade for it."""
 
 from __future__ import annotations
 
@@ -80,10 +80,11 @@ def buy_command(
     typed = deal.amount if amount is None else amount_option(session, amount, measure)
     much = None if typed is None else in_unit(typed, lot["unit"])
     if much is None and lot["unit"] == Unit.SEAT:
-        much = 1  # who wants to come along does not take the whole car
+        much = 1  # default to one seat rather than every free seat
     much = _share(session, lot, much)
     text = text or when
-    when = None if _tell_return(session, lot, text) else when  # the yes is to the loan as offered
+    # omit the requested dates from the prompt if they exceed the loan period
+    when = None if _tell_return(session, lot, text) else when
     quote = _answered(session, lot, much)
     named = None if deal.price is None else _total(deal.price, lot, much)
     if deal.price is not None and named is not None and named < _asked(lot, much):
@@ -91,7 +92,7 @@ def buy_command(
         if quote is None or quote["currency"] != currency or named < quote["total_minor"]:
             offer_price(session, lot["id"], named, currency, much, text)
             return
-        yes = True  # both have named that price
+        yes = True  # the seller's quote is within the user's price, so skip confirmation
     body: dict[str, Any] = {"lot": lot["id"], **({"text": text} if text else {})}
     if much is not None:
         body |= {"amount": much, "unit": lot["unit"]}
@@ -107,7 +108,7 @@ def buy_command(
         seen = seen_in_lot(lot, lot["remaining"] if much is None else much, formatting.now_ms())
         click.echo(with_weekdays(line))
         agree(question(seen if quote is None else [quote], when))
-        if quote is None:  # what an owner has promised does not change
+        if quote is None:  # a quote's terms cannot change
             body["seen"] = seen
     elif quote is None:
         body["seen"] = []
@@ -117,7 +118,10 @@ def buy_command(
 
 
 def _days_in(words: tuple[str, ...]) -> str | None:
-    """Return the days that somebody names along with a thing; its owner reads them."""
+    """Return the first time expression in `words`, such as "this weekend", or None.
+
+    The `buy` command sends the expression to the seller as a message, unless `--text` is given.
+    """
     from passby.node.nlu.keyword_intents import times_in
 
     said = " ".join(words).split()
@@ -125,7 +129,12 @@ def _days_in(words: tuple[str, ...]) -> str | None:
 
 
 def _tell_return(session: Session, lot: dict[str, Any], text: str | None) -> bool:
-    """Say what to do to who wants a thing for another time than it is lent; True if for longer."""
+    """Print advice if the dates in `text` differ from the loan period of the offer `lot`.
+
+    Returns:
+        True if the user wants to keep the item past its due time. False otherwise, including when
+        the offer is not a loan or `text` has no valid end date or duration.
+    """
     from passby.node.parsing.sentence_times import take_times
     from passby.node.parsing.sentence_to_lot import lent_until_ms
 
@@ -134,7 +143,7 @@ def _tell_return(session: Session, lot: dict[str, Any], text: str | None) -> boo
     now_ms = formatting.now_ms()
     try:
         times = take_times(text, Now(now_ms, local_zone()))
-    except (UsageError, OverflowError, ValueError):  # no day that can be
+    except (UsageError, OverflowError, ValueError):  # not a valid date
         return False
     span, from_ms, until_ms = times.span, now_ms, times.until_ms
     if span is not None:
@@ -171,18 +180,18 @@ def _tell_return(session: Session, lot: dict[str, Any], text: str | None) -> boo
 
 
 _SAME_MS: Final = 3_600_000
-"""Ends of a loan that are nearer to each other than this are one."""
+"""Milliseconds within which a requested return time counts as equal to a loan's due time."""
 _DAY_MS: Final = 86_400_000
 
 
 def _take_answer(session: Session, text: str | None, *, anyway: bool) -> None:
-    """Take the only price that somebody has answered with.
+    """Propose a trade at the price of the user's only open quote from a seller.
 
     Raises:
-        UsageError: nobody has, so that it must be said what to buy; or several have.
+        UsageError: there is no open quote, or there are several.
     """
     found: list[dict[str, Any]] = []
-    with suppress(LocalError):  # without a node, too, something is missing
+    with suppress(LocalError):  # if the node is down, still report the missing argument
         found = session.get("/v1/quotes")["quotes"]
     if not found:
         raise UsageError(
@@ -200,7 +209,10 @@ def _take_answer(session: Session, text: str | None, *, anyway: bool) -> None:
 
 
 def _without_length(session: Session, words: tuple[str, ...]) -> tuple[str, ...]:
-    """Return what somebody wants to borrow, without how long: its owner has said that."""
+    """Strip details such as the loan period from `words`, leaving only the item's name.
+
+    The lender's offer determines the loan period. Ids and unparsable input are returned unchanged.
+    """
     if is_id(words[0]):
         return words
     from passby.node.cli.lot_input import read_words
@@ -214,10 +226,13 @@ def _without_length(session: Session, words: tuple[str, ...]) -> tuple[str, ...]
 def _lot(
     session: Session, words: tuple[str, ...], *, is_sure: bool, is_lent: bool
 ) -> dict[str, Any]:
-    """Return what fits the words best, and tell of the others; if `is_sure`, what alone fits.
+    """Return the offer that best matches `words`, and print a note if others match too.
+
+    If `is_sure` is true (`--yes`), the best of several matches is never chosen automatically. If
+    `is_lent` is true, search results that are not loans are dropped.
 
     Raises:
-        RefusedError: it is to be lent, and is only for sale.
+        RefusedError: nothing matches, or `is_lent` is true and every search result is for sale.
     """
     found: list[dict[str, Any]] = []
     if (is_lent or not is_sure) and not is_id(words[0]):
@@ -254,7 +269,10 @@ def _lot(
 
 
 def _share(session: Session, lot: dict[str, Any], much: int | None) -> int | None:
-    """Return how much to ask for: no more than one person gets."""
+    """Cap the requested amount at the offer's per-person and per-day limits.
+
+    An amount of None means the whole remaining stock. Prints a note if the amount is reduced.
+    """
     shares = [lot[key] for key in ("per_person", "per_day") if lot.get(key)]
     most = min(shares, default=None)
     if most is None or (lot["remaining"] if much is None else much) <= most:
@@ -269,22 +287,31 @@ def _share(session: Session, lot: dict[str, Any], much: int | None) -> int | Non
 
 
 def _total(price: TypedPrice, lot: dict[str, Any], much: int | None) -> int:
-    """Return what somebody would pay for so much; a price for a single piece counts for each."""
+    """Return the total, in minor units, that the user's typed price implies for an amount.
+
+    A per-unit price is multiplied by the amount, where None means the whole remaining stock.
+    """
     amount = lot["remaining"] if much is None else much
     return price.minor * (amount if price.per not in {None, "all"} else 1)
 
 
 def _asked(lot: dict[str, Any], much: int | None) -> int:
-    """Return what so much of a lot costs now."""
+    """Return the current asking price, in minor units, for an amount of an offer.
+
+    The price is pro rata and rounded up. An amount of None means the whole remaining stock.
+    """
     total: int = lot["total_minor"]
     return total if much is None or not lot["remaining"] else -(-total * much // lot["remaining"])
 
 
 def _answered(session: Session, lot: dict[str, Any], much: int | None) -> dict[str, Any] | None:
-    """Return the price that its owner has answered with, which counts instead of the old one.
+    """Return the seller's open quote for this offer and amount, or None if there is none.
+
+    A quote takes precedence over the listed price. An amount of None matches a quote for any
+    amount.
 
     Raises:
-        RefusedError: there is none, and it goes for no money.
+        RefusedError: there is no quote and the offer is available only as a swap.
     """
     found: list[dict[str, Any]] = session.get("/v1/quotes")["quotes"]
     for quote in found:
@@ -305,7 +332,7 @@ def _asking(
     quote: dict[str, Any] | None,
     text: str | None,
 ) -> str:
-    """Return the command that asks for it at once, with what its owner is to read."""
+    """Return the `passby propose` command for this purchase, with `text` as its message."""
     told = f" --text {shlex.quote(text)}" if text else ""
     if quote is not None:
         line = f"propose {formatting.short(lot['id'])} --quote {formatting.short(quote['id'])}"
@@ -325,11 +352,11 @@ def _line(lot: dict[str, Any]) -> str:
     )
 
 
-# swap: one thing for another, and no money.
+# `swap`: exchange one of the user's offers for another person's, without money.
 
 
 _BETWEEN: Final = frozenset({"for", "against", "with", "für", "gegen", "voor", "tegen", "pour"})
-"""Words between what is given and what is taken."""
+"""Words that separate the user's item from the other person's in `passby swap X for Y`."""
 
 
 @command("swap", "passby swap my lamps for his plum jam", "passby swap my plant for yours")
@@ -347,7 +374,7 @@ def swap_command(
 
     mine, theirs = deal_in(session, words[:at]), deal_in(session, words[at + 1 :])
     if not telling_words(" ".join(theirs.words)):
-        theirs = theirs._replace(words=mine.words)  # my plant for yours
+        theirs = theirs._replace(words=mine.words)  # as in "my plant for yours"
     try:
         given, taken = _both(session, mine, theirs)
     except LocalError as error:
@@ -365,7 +392,12 @@ def swap_command(
 
 
 def _offer_for(session: Session, mine: TypedDeal, theirs: TypedDeal) -> bool:
-    """Put something on offer for what nobody has here yet; False if that has no category."""
+    """Publish `mine` as a swap offer that asks for goods of the same category as `theirs`.
+
+    Returns:
+        False, without publishing, if `theirs` has no known category or the user already offers
+        `mine`. True otherwise.
+    """
     from passby.node.cli.lots import offer_command
 
     words = " ".join(theirs.words)
@@ -384,7 +416,10 @@ def _offer_for(session: Session, mine: TypedDeal, theirs: TypedDeal) -> bool:
 def _both(
     session: Session, mine: TypedDeal, theirs: TypedDeal
 ) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return what is given and what is taken, also if they were named the other way round."""
+    """Resolve both sides of a swap, returning the user's offer and then the other person's.
+
+    If the names do not resolve in the order typed, they are tried in reverse order.
+    """
     try:
         return _part(session, "offer", mine), _part(session, "take", theirs)
     except LocalError as error:
@@ -404,7 +439,10 @@ def _part(session: Session, purpose: str, deal: TypedDeal) -> dict[str, Any]:
 
 
 def _as_wished(session: Session, given: str, taken: str) -> dict[str, Any] | None:
-    """Return the amounts for which the two offers ask of each other, if they do."""
+    """Return the node's suggested swap between two offers, with its amounts, or None.
+
+    The arguments are ids or id prefixes of the user's offer and the other person's offer.
+    """
     for swap in session.get("/v1/swaps")["swaps"]:
         if swap["own"]["id"].startswith(given) and swap["other"]["id"].startswith(taken):
             found: dict[str, Any] = swap

@@ -1,4 +1,9 @@
-"""What a whole sentence means that begins with no command, or with one that cannot use it."""
+"""Command aliases, and "did you mean" suggestions for input that no command can handle.
+
+Suggestions come from two sources. A sentence is matched against the keyword intents in
+`node/nlu/keyword_intents.py`. A single unknown word is looked up in the tables in
+`command_suggestions.txt`, with fuzzy matching for typos.
+"""
 
 from __future__ import annotations
 
@@ -20,26 +25,33 @@ if TYPE_CHECKING:
 WORDLESS: Final = frozenset(
     {"leave", "import", "news", "status", "owed", "quotes", "peers", "invite", "notify"}
 )
-"""Commands that take no sentence."""
+"""Commands that take no free-form sentence, so a sentence after one may mean another command."""
 VAGUE: Final = frozenset({"want", "my", "no", "change", "stop", "start", "get"})
-"""First words that are a command only where the sentence tells of no deed."""
+"""Ambiguous first words, which count as a command or alias only if no other intent fits."""
 INFORMING: Final = frozenset({"totals", "news", "messages", "owed"})
-"""What somebody wants to see who says "show", and finds no goods."""
+"""Read-only commands that can replace a `book` search when a sentence matches their intent."""
 SENTENCE_MIN: Final = 3
-"""Words that make a sentence: fewer are a command with a name."""
+"""Minimum number of words, including the command, for input to count as a sentence.
+
+Shorter input is treated as a command followed by a name.
+"""
 TOLD_MIN: Final = 2
-"""Telling words of another deed that a refused sentence must have."""
+"""Minimum number of required keywords in an intent for it to be suggested after an error."""
 
 
 def deed_instead(command: str | None, words: Sequence[str]) -> list[str] | None:
-    """Return the line that is meant where a command is none, or cannot use the words.
+    """Guess the intended command line from a sentence's keywords, or return None.
+
+    Guessing applies only if the sentence has no command, is a `book` search, or begins with a
+    command in `WORDLESS`.
 
     Args:
-        command: what the line would call; None if it begins with no command.
-        words: all that was typed, up to the first option.
+        command: the command that the sentence would otherwise run, or None if there is none.
+        words: the typed arguments up to the first option.
 
     Raises:
-        UsageError: it is less sure, or cannot be undone: it has the line to copy.
+        CommandSuggestionError: the guess is uncertain or its action cannot be undone. The hint
+            contains the suggested command line.
     """
     said = " ".join(words).split()
     if command not in {None, "book", *WORDLESS} or len(said) < (SENTENCE_MIN if command else 2):
@@ -53,10 +65,10 @@ def deed_instead(command: str | None, words: Sequence[str]) -> list[str] | None:
 
 
 def is_rule(words: Sequence[str], currency: str = "EUR") -> bool:
-    """Tell whether a sentence says when to do what: "when the oil runs out, ask for more"."""
+    """Return whether a sentence is an automation rule, like "when the oil runs out, buy more"."""
     said = " ".join(words)
     if _WHEN.isdisjoint(map(plain, said.split())) and "," not in said:
-        return False  # "coffee under 200 g, ask for more" has no need of a "when"
+        return False  # a comma can replace "when": "coffee under 200 g, ask for more"
     for manifest in manifests():
         if manifest.parse_rule:
             with suppress(UsageError):
@@ -69,18 +81,25 @@ _WHEN: Final = frozenset({"when", "whenever", "if", "once", "wenn", "sobald", "f
 
 
 def words_end(args: Sequence[str]) -> int:
-    """Return how many words stand before the first option."""
+    """Return the index of the first argument that starts with "-", or `len(args)` if none."""
     return next((at for at, word in enumerate(args) if word.startswith("-")), len(args))
 
 
 def or_list(args: list[str]) -> list[str]:
-    """Return what stands behind a group of commands; without any, it is to list what is there."""
+    """Return a command group's arguments, prepending "list" if they name no subcommand.
+
+    Arguments that contain `-h` or `--help` are returned unchanged.
+    """
     is_named = words_end(args) or {"-h", "--help"}.intersection(args)
     return args if is_named else ["list", *args]
 
 
 def own_list(line: Sequence[str]) -> list[str] | None:
-    """Return the line that shows what somebody has published who types "request list"."""
+    """Translate input like "request list" into the command that lists the user's own listings.
+
+    Returns None unless `line` is a publishing command followed only by words such as "list" or
+    "my".
+    """
     command, *words = " ".join(line).casefold().split()
     if command not in _OWN or not words or not _LISTING.issuperset(map(plain, words)):
         return None
@@ -94,12 +113,15 @@ _LISTING: Final = frozenset(
 
 
 def better_hint(error: LocalError, args: Sequence[str], command: str | None) -> LocalError:
-    """Return what to say where a command refuses a sentence that is clearly another deed.
+    """Replace a command's error with a suggestion if the sentence clearly means another command.
+
+    An error that is already a suggestion gets the typed `--home` option appended. In all other
+    cases `error` is returned unchanged.
 
     Args:
-        error: the refusal.
-        args: all that was typed.
-        command: what refused it.
+        error: the error that the command raised.
+        args: all command-line arguments.
+        command: the name of the command that failed, or None if unknown.
     """
     at = args.index("--home") if "--home" in args else len(args)
     home, typed = args[at : at + 2], [*args[:at], *args[at + 2 :]]
@@ -107,7 +129,7 @@ def better_hint(error: LocalError, args: Sequence[str], command: str | None) -> 
         return CommandSuggestionError([*error.line, *home], error.question)
     said = " ".join(typed[: words_end(typed)]).split()
     if command == "rule":
-        return error  # it speaks of other deeds by its nature
+        return error  # a rule's text naturally mentions other actions
     has_line = error.hint.startswith("passby ")
     if has_line or error.exit_code not in {Exit.USAGE, Exit.REFUSED} or len(said) <= SENTENCE_MIN:
         return error
@@ -118,11 +140,15 @@ def better_hint(error: LocalError, args: Sequence[str], command: str | None) -> 
 
 
 class OpenSentenceError(UsageError):
-    """A sentence leaves something open, which must be said first."""
+    """A typed sentence is too ambiguous or incomplete to run, and the user must rephrase it."""
 
 
 class CommandSuggestionError(UsageError):
-    """A sentence probably means this line, which is there to copy."""
+    """A typed sentence probably means the command `line`, which the error's hint suggests.
+
+    If `question` is set, the sentence contains an ambiguous time of day. The error then shows that
+    question, and its hint explains how to write the time.
+    """
 
     def __init__(self, line: Sequence[str], question: str = "") -> None:
         hint = _("Say it like 7:30 or 19:30.") if question else f"passby {shlex.join(line)}"
@@ -132,14 +158,14 @@ class CommandSuggestionError(UsageError):
 
 
 def _nearest(said: Sequence[str]) -> KeywordIntent | None:
-    # Many words: only when they are needed.
+    # Imported lazily because these modules load large word lists.
     from passby.node.nlu.keyword_intents import nearest_deed
     from passby.node.nlu.phrase_commands import day_last
 
     return nearest_deed(day_last(list(said)))
 
 
-# What people type who do not know the commands yet: other names, near misses, and hints.
+# Aliases, likely misnomers and typo suggestions, for users who do not know the commands yet.
 
 
 _TABLES: Final = tables(__file__)
@@ -151,14 +177,14 @@ ALIASES: Final = {
 NO_SENTENCE: Final = frozenset(
     {"mine", "mint", "recall", "ls", "inventory", "belongings", "trades", "scan", "debts"}
 )
-"""Those of them with which no sentence begins: what stands behind is for the command."""
+"""Aliases whose arguments go straight to their command and are never parsed as a sentence."""
 
 MEANT: Final = meanings_of(_TABLES["meant"])
 
 SEVERAL: Final = {
     "undo": ("cancel", "close", "resume"),
 }
-"""Words that mean one of several things."""
+"""Words that could mean several commands, mapped to the commands to suggest."""
 
 OPTIONS: Final = meanings_of(_TABLES["options"])
 
@@ -166,7 +192,7 @@ _OWN: Final = meanings_of(_TABLES["own"])
 
 
 def no_command(word: str) -> LocalError:
-    """Return the error for a command that does not exist, with those that were probably meant."""
+    """Return the usage error for an unknown command, with any "Did you mean" suggestions."""
     from passby.node.cli import COMMANDS
 
     meant = [f"`passby {line}`" for line in meant_by(word, COMMANDS)]
@@ -178,7 +204,11 @@ def no_command(word: str) -> LocalError:
 
 
 def meant_by(word: str, commands: Collection[str]) -> list[str]:
-    """Return the commands that were probably meant by one that does not exist."""
+    """Return the commands to suggest for an unknown command name, or an empty list.
+
+    `word` is looked up among `commands`, their aliases and commonly guessed names, first exactly
+    and then by fuzzy matching.
+    """
     import difflib
 
     plain = word.casefold()
@@ -190,6 +220,6 @@ def meant_by(word: str, commands: Collection[str]) -> list[str]:
     }
     if plain in known:
         return known[plain]
-    # Any less alike, and `pause` would be taken for `erase`.
+    # With a lower cutoff, "erase" would match `pause`.
     similar = difflib.get_close_matches(plain, known, n=1, cutoff=0.7)
     return known[similar[0]] if similar else []

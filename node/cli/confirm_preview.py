@@ -1,7 +1,8 @@
-"""What a sentence is about to send, shown to whoever typed it before it goes.
+"""Confirmation prompts for API requests that result from a free-form sentence.
 
-The words are made of the request itself, once thing, person and values are settled: however a
-sentence was read, what the person says yes to is what the node gets.
+Each prompt is built from the request itself, after the listing, person and values have been
+resolved. The user therefore confirms the request that the node will receive, however the sentence
+was parsed.
 """
 
 from __future__ import annotations
@@ -27,22 +28,30 @@ _RATED: Final = frozenset({"IN_CUSTODY", "DELIVERED", "SETTLED", "RETURNED"})
 
 
 def show_first(*, is_needed: bool = True) -> None:
-    """Have the next request of this call shown at a terminal before it is sent, or not."""
+    """Enable or disable confirmation prompts before the current command's POST requests.
+
+    When enabled, an interactive session previews each request that `will_do` can describe, until
+    the user has confirmed a prompt.
+    """
     click.get_current_context().meta[UNSEEN] = _show if is_needed else None
 
 
 def _show(session: Session, path: str, body: Json) -> None:
-    """Show what a request would do, and wait for a yes.
+    """Describe a POST request and ask the user to confirm it, unless it needs no preview.
 
     Raises:
-        Abort: the person says no, and nothing is sent.
+        Abort: the user declines, so the request is not sent.
     """
     if what := will_do(session, path, body):
         agree(f"{clean(what)}?", default=True)
 
 
 def will_do(session: Session, path: str, body: Json) -> str:
-    """Return what a POST does, as an order; empty if it changes nothing that neighbours see."""
+    """Describe the effect of a POST request as an imperative phrase for a confirmation prompt.
+
+    Returns "" if the request gets no preview here, for example because it changes nothing that
+    other people see or because its command has its own prompt.
+    """
     asked = _ASKED.fullmatch(path)
     room, identity, step = asked.groups("") if asked else ("", "", "")
     match room, step:
@@ -51,7 +60,7 @@ def will_do(session: Session, path: str, body: Json) -> str:
         case "lots", "edit" | "close" | "pause" | "resume" | "repeat":
             return _of_lot(session.get(f"/v1/lots/{identity}"), step, body)
         case "trades", "":
-            return ""  # `ask_for` shows amount and sum
+            return ""  # `ask_for` confirms the amount and price itself
         case ("rides" | "blocked" | "vouches" | "rules", "") | ("things", "publish"):
             ctx = click.get_current_context()
             return shlex.join([*ctx.command_path.split(), *ctx.meta[TYPED]])
@@ -68,7 +77,7 @@ def will_do(session: Session, path: str, body: Json) -> str:
             bids = session.get("/v1/quotes")["bids"]
             bid = next((one for one in bids if one["id"].startswith(identity)), None)
             if bid is None:
-                return ""  # it is gone, as the node will say
+                return ""  # the bid no longer exists, which the node will report
             return _(
                 "Say no to {price} from {who} for {thing}",
                 price=formatting.money(bid["total_minor"], bid["currency"]),
@@ -106,7 +115,10 @@ def _of_lot(lot: Json, step: str, body: Json) -> str:
 
 
 def of_all_offers(step: str, body: Json) -> str:
-    """Return what `pause` or `resume` does to all that somebody offers, as an order."""
+    """Return the confirmation text for pausing or resuming all of the user's offers.
+
+    `step` is "pause" or "resume", and `body` is the API request with the optional pause times.
+    """
     if step == "resume":
         return _("Offer all again that is paused")
     return _("Pause all that you offer {time}", time=_from_until(body)).strip()
@@ -150,15 +162,19 @@ def _of_trade(trade: Json, step: str, body: Json) -> str:
             return _("Tell {who} that you have paid {price} for {thing}", **told)
         case "refund":
             return _("Tell {who} that you gave {price} back for {thing}", **told)
-        case "rate" if trade["state"] in _RATED:  # else the node says why not
+        case "rate" if trade["state"] in _RATED:  # in other states the node explains its refusal
             stars = "★" * body["stars"] + (f" “{body['text']}”" if "text" in body else "")
             return _("Give {who} {stars} for {thing}, for all to read", **told, stars=stars)
         case _:
-            return ""  # the four words of a hand-over fit no other trade
+            return ""  # for example a handover, whose code is valid for only one trade
 
 
 def much_of(one: Json, *, is_named: bool) -> str:
-    """Return an amount, with the name of the thing if that is wanted or says all."""
+    """Format the `amount` and `unit` of a listing or trade leg, such as "500 ml".
+
+    The name of the goods is appended if `is_named` is true. A single piece is shown by its name
+    alone, if it has one.
+    """
     much, name = formatting.amount(one["amount"], one["unit"]), clean(one["name"] or "")
     if (one["amount"], one["unit"]) == (1, "H87"):
         return name or much
@@ -176,7 +192,7 @@ def _of_price(session: Session, room: str, body: Json) -> str:
     if room == "questions":
         return _written(who, lot["name"], body)
     much = body.get("amount")
-    if lot["own"]:  # the answer goes to who has named a price last
+    if lot["own"]:  # the quote goes to the bidder in `to`, or else to the latest bidder
         to = body.get("to", "")
         bids = [one for one in session.get("/v1/quotes")["bids"] if one["about"] == lot["entry"]]
         bid = next(

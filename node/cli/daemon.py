@@ -1,4 +1,4 @@
-"""up, down, status, id, version: the node starts, stops, and says how it is."""
+"""Commands that run and inspect the node: `up`, `down`, `status`, `id`, `version`, `health`."""
 
 from __future__ import annotations
 
@@ -22,12 +22,21 @@ if TYPE_CHECKING:
     import subprocess
 
 UP_WITHIN_S: Final = 60.0
-"""The network's packages load in 3 s on a fast machine and in 10 s on a small one."""
+"""Seconds to wait for a newly started daemon to respond.
+
+Importing the networking packages takes 3 s on a fast machine and 10 s on a slow one.
+"""
 DOWN_WITHIN_S: Final = 20.0
-"""The daemon waits up to 10 s for open connections before it closes them."""
+"""Seconds to wait for the daemon to exit after a shutdown request.
+
+The daemon itself waits up to 10 s for open connections before closing them.
+"""
 LOOK_EVERY_S: Final = 0.05
 _TRADES_NAMED: Final = 3
-"""Trades with new messages that the status names; `passby trade list` shows all."""
+"""Maximum number of trades with unanswered messages that `passby status` lists.
+
+`passby trade list` shows every open trade.
+"""
 
 
 @command(
@@ -58,7 +67,8 @@ def up_command(
     home.config()
     pid = home.daemon_pid()
     if pid is not None and os.environ.get("PASSBY_STARTED_BY") == "launchd":
-        return  # after a failure it would try on, and start the node behind the next `passby down`
+        # Exit successfully, or launchd would retry and restart the node after `passby down`.
+        return
     if pid is not None:
         raise LocalError(
             _("A node already runs on {path}", path=home.path)
@@ -81,7 +91,8 @@ def up_command(
     from passby.node import installation
 
     installation.track()
-    # What is loaded stays: looking for garbage in it took a tenth of the start, and more later.
+    # Imported modules are never freed, so skip garbage collection while importing and then freeze
+    # them. Scanning them took a tenth of the startup time, and cost more afterwards.
     gc.disable()
     from passby.node.daemon.memory_tuning import loading_little
 
@@ -93,11 +104,16 @@ def up_command(
     if serve(session.home, join=list(join), listen=list(listen)):
         # The process id stays the same, so a shell or service manager keeps tracking the node.
         sys.stdout.flush()
-        os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])  # noqa: S606 - itself
+        # re-executes passby
+        os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])  # noqa: S606
 
 
 def renew_if_due(session: Session) -> None:
-    """Give a trip device new keys if they are older than `trip_hours` and nothing is open."""
+    """Rotate the keys of a trip (pseudonymous travel) device once they are `trip_hours` old.
+
+    Rotation is postponed, with a note to the user, while the device has open trades or listings.
+    Does nothing on an ordinary device or if the `trip_hours` setting is 0.
+    """
     home = session.home
     hours = home.config().trip_hours if home.is_trip else 0
     if not hours or time.time() - home.key_paths[0].stat().st_mtime < hours * 3600:
@@ -114,7 +130,10 @@ def renew_if_due(session: Session) -> None:
 
 
 def _check_address(address: str) -> None:
-    """Refuse an address that the daemon could only call in vain, for ever."""
+    """Raise `UsageError` unless `address` is an invite link or looks like a peer's multiaddr.
+
+    Otherwise the daemon would keep retrying an address that can never work.
+    """
     from passby.node.trust.invite_link import Invite
 
     if Invite.is_link(address):
@@ -133,22 +152,26 @@ def start_in_background(
     join: tuple[str, ...] = (),
     listen: tuple[str, ...] = (),
 ) -> dict[str, Any]:
-    """Start the node; return what `passby up --detach --json` prints once it answers.
+    """Start the node as a detached daemon and wait until its API responds.
 
     Args:
-        session: for which home.
-        page: the socket on which the node is to show its pages, if browsers wait there already.
-        join: neighbours to call.
-        listen: where to listen, if not as the settings say.
+        session: the current CLI invocation, which selects the data directory.
+        page: a listening socket for the web UI to take over, if browsers are already waiting on it.
+        join: invite links or multiaddrs of peers to connect to.
+        listen: multiaddrs to listen on instead of the configured ones.
+
+    Returns:
+        The object that `passby up --detach --json` prints.
 
     Raises:
-        LocalError: it does not start; with the reason from its log.
+        LocalError: the daemon exited, in which case the reason is taken from its log, or it did not
+            respond within `UP_WITHIN_S`.
     """
     import subprocess
 
     renew_if_due(session)
     home = session.home
-    # -P: no file of the working folder is imported by mistake.
+    # -P prevents accidental imports from the working directory.
     arguments = [sys.executable, "-P", "-m", "passby.node.cli", "up", "--json"]
     arguments += ["--home", str(home.path)]
     for address in join:
@@ -163,7 +186,7 @@ def start_in_background(
     with home.log_path.open("ab") as log:
         home.log_path.chmod(0o600)
         log_start = log.tell()
-        daemon = subprocess.Popen(  # noqa: S603 - passby itself, with words we checked
+        daemon = subprocess.Popen(  # noqa: S603 - runs passby with validated arguments
             arguments,
             stdin=subprocess.DEVNULL,
             stdout=log,
@@ -221,7 +244,10 @@ def _wait_until_it_answers(
 
 
 def _error_in_log(session: Session, log_start: int, code: int) -> LocalError:
-    """Return the error with which a daemon ended, from its log."""
+    """Reconstruct the error that made the daemon exit from its log after offset `log_start`.
+
+    Uses the last JSON error record, or else a generic error with the exit code and last log line.
+    """
     with session.home.log_path.open("rb") as log:
         log.seek(log_start)
         lines = log.read().decode(errors="replace").splitlines()
@@ -250,7 +276,7 @@ def down_command(session: Session) -> None:
     try:
         session.post("/v1/shutdown")
     except BrokenOffError:
-        pass  # it stopped before it could answer
+        pass  # the daemon exited before it could respond
     except NotRunningError:
         if pid is None:
             raise
@@ -377,7 +403,7 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
             )
         )
     if failed := status.get("failed_runs"):
-        # A node that was killed is noticed at the next start, and that is the time shown.
+        # If the node was killed, the time shown is that of the next start, when this was detected.
         lines.append(
             _(
                 "  It stopped by itself {count} in the last "
@@ -431,7 +457,7 @@ def version_command(session: Session) -> None:
     session.out(versions, lambda: [f"{part} {number}" for part, number in versions.items()])
 
 
-# health: whether the node works, as an exit code for whoever restarts it.
+# `health`: a health check whose exit code tells a supervisor whether to restart the node.
 
 
 @command("health", "passby health", "passby health --ready")
