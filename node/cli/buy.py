@@ -71,31 +71,31 @@ def buy_command(
     if not words:
         _take_answer(session, text, anyway=anyway)
         return
-    when = _days_in(words)
+    dates = _time_expression(words)
     if lent:
-        words = _without_length(session, words)
+        words = _without_loan_period(session, words)
     deal = deal_in(session, words)
     lot = _lot(session, deal.words, is_sure=yes, is_lent=lent)
     tell_known(session, lot["id"], anyway=anyway)
-    typed = deal.amount if amount is None else amount_option(session, amount, measure)
-    much = None if typed is None else in_unit(typed, lot["unit"])
-    if much is None and lot["unit"] == Unit.SEAT:
-        much = 1  # default to one seat rather than every free seat
-    much = _share(session, lot, much)
-    text = text or when
+    typed_amount = deal.amount if amount is None else amount_option(session, amount, measure)
+    quantity = None if typed_amount is None else in_unit(typed_amount, lot["unit"])
+    if quantity is None and lot["unit"] == Unit.SEAT:
+        quantity = 1  # default to one seat rather than every free seat
+    quantity = _capped_amount(session, lot, quantity)
+    text = text or dates
     # omit the requested dates from the prompt if they exceed the loan period
-    when = None if _tell_return(session, lot, text) else when
-    quote = _answered(session, lot, much)
-    named = None if deal.price is None else _total(deal.price, lot, much)
-    if deal.price is not None and named is not None and named < _asked(lot, much):
+    dates = None if _check_loan_period(session, lot, text) else dates
+    quote = _answered(session, lot, quantity)
+    named_minor = None if deal.price is None else _typed_total(deal.price, lot, quantity)
+    if deal.price is not None and named_minor is not None and named_minor < _asked(lot, quantity):
         currency = deal.price.currency
-        if quote is None or quote["currency"] != currency or named < quote["total_minor"]:
-            offer_price(session, lot["id"], named, currency, much, text)
+        if quote is None or quote["currency"] != currency or named_minor < quote["total_minor"]:
+            offer_price(session, lot["id"], named_minor, currency, quantity, text)
             return
         yes = True  # the seller's quote is within the user's price, so skip confirmation
     body: dict[str, Any] = {"lot": lot["id"], **({"text": text} if text else {})}
-    if much is not None:
-        body |= {"amount": much, "unit": lot["unit"]}
+    if quantity is not None:
+        body |= {"amount": quantity, "unit": lot["unit"]}
     line = f"{_line(lot)}."
     if quote is not None:
         body = {"quote": quote["id"], **({"text": text} if text else {})}
@@ -103,32 +103,34 @@ def buy_command(
         line = _("{who} lets you have it for {price}.", who=listed_by(lot), price=price)
     if not yes:
         if not session.can_ask:
-            asking = _asking(session, lot, much, quote, text) + " --anyway" * anyway
-            raise UsageError(line, _("To ask for it: {asking}", asking=asking))
-        seen = seen_in_lot(lot, lot["remaining"] if much is None else much, formatting.now_ms())
+            propose_line = _asking(session, lot, quantity, quote, text) + " --anyway" * anyway
+            raise UsageError(line, _("To ask for it: {asking}", asking=propose_line))
+        seen = seen_in_lot(
+            lot, lot["remaining"] if quantity is None else quantity, formatting.now_ms()
+        )
         click.echo(with_weekdays(line))
-        agree(question(seen if quote is None else [quote], when))
+        agree(question(seen if quote is None else [quote], dates))
         if quote is None:  # a quote's terms cannot change
             body["seen"] = seen
     elif quote is None:
         body["seen"] = []
         if deal.price is not None:
-            body["seen"] = [{"total_minor": named, "currency": deal.price.currency}]
+            body["seen"] = [{"total_minor": named_minor, "currency": deal.price.currency}]
     ask_for(session, body)
 
 
-def _days_in(words: tuple[str, ...]) -> str | None:
+def _time_expression(words: tuple[str, ...]) -> str | None:
     """Return the first time expression in `words`, such as "this weekend", or None.
 
     The `buy` command sends the expression to the seller as a message, unless `--text` is given.
     """
     from passby.node.nlu.keyword_intents import times_in
 
-    said = " ".join(words).split()
-    return next((" ".join(said[start:end]) for start, end in times_in(said)), None)
+    tokens = " ".join(words).split()
+    return next((" ".join(tokens[start:end]) for start, end in times_in(tokens)), None)
 
 
-def _tell_return(session: Session, lot: dict[str, Any], text: str | None) -> bool:
+def _check_loan_period(session: Session, lot: dict[str, Any], text: str | None) -> bool:
     """Print advice if the dates in `text` differ from the loan period of the offer `lot`.
 
     Returns:
@@ -152,34 +154,44 @@ def _tell_return(session: Session, lot: dict[str, Any], text: str | None) -> boo
     until_ms = from_ms + times.lent_s * 1000 if times.lent_s else until_ms
     fixed_ms = lent_until_ms(lot, now_ms)
     due_ms = fixed_ms or from_ms + lot["lent_s"] * 1000
-    if until_ms is None or abs(until_ms - due_ms) < _SAME_MS:
+    if until_ms is None or abs(until_ms - due_ms) < _DUE_TOLERANCE_MS:
         return False
-    told = {"loan": loan(lot), "words": text}
+    placeholders = {"loan": loan(lot), "words": text}
     if until_ms < due_ms:
-        session.note(_("It is {loan}, so “{words}” fits: you may bring it back early.", **told))
+        session.note(
+            _("It is {loan}, so “{words}” fits: you may bring it back early.", **placeholders)
+        )
     else:
         end = (
             formatting.span(times.lent_s) if times.lent_s and not span else formatting.day(until_ms)
         )
-        later = shlex.join(["later", lot["name"] or "", end])
+        later_line = shlex.join(["later", lot["name"] or "", end])
         session.note(
             _(
                 "It is {loan}, and “{words}” is longer: its owner can agree to that only after "
                 "the hand-over. Then ask: {command}",
-                **told,
-                command=session.line(later),
+                **placeholders,
+                command=session.line(later_line),
             )
         )
-    days, lent = (max(1, round(ms / _DAY_MS)) for ms in (until_ms - from_ms, lot["lent_s"] * 1000))
-    if lot["total_minor"] and days != lent and is_single(lot) and not fixed_ms:
-        price = formatting.money(-(-lot["total_minor"] * days // lent), lot["price"]["currency"])
-        bid = shlex.join(["bid", formatting.short(lot["id"]), "--price", price, "--text", text])
-        told = {"command": session.line(bid)}
-        session.note(_("A loan has one price. To offer one for your days: {command}", **told))
+    wanted_days, lent_days = (
+        max(1, round(ms / _DAY_MS)) for ms in (until_ms - from_ms, lot["lent_s"] * 1000)
+    )
+    if lot["total_minor"] and wanted_days != lent_days and is_single(lot) and not fixed_ms:
+        price = formatting.money(
+            -(-lot["total_minor"] * wanted_days // lent_days), lot["price"]["currency"]
+        )
+        bid_line = shlex.join(
+            ["bid", formatting.short(lot["id"]), "--price", price, "--text", text]
+        )
+        placeholders = {"command": session.line(bid_line)}
+        session.note(
+            _("A loan has one price. To offer one for your days: {command}", **placeholders)
+        )
     return until_ms > due_ms
 
 
-_SAME_MS: Final = 3_600_000
+_DUE_TOLERANCE_MS: Final = 3_600_000
 """Milliseconds within which a requested return time counts as equal to a loan's due time."""
 _DAY_MS: Final = 86_400_000
 
@@ -190,25 +202,27 @@ def _take_answer(session: Session, text: str | None, *, anyway: bool) -> None:
     Raises:
         UsageError: there is no open quote, or there are several.
     """
-    found: list[dict[str, Any]] = []
+    quotes: list[dict[str, Any]] = []
     with suppress(LocalError):  # if the node is down, still report the missing argument
-        found = session.get("/v1/quotes")["quotes"]
-    if not found:
+        quotes = session.get("/v1/quotes")["quotes"]
+    if not quotes:
         raise UsageError(
             "Something is missing behind the command.",
             _("Like this: {examples}", examples="passby buy ladder"),
         )
-    if found[1:]:
+    if quotes[1:]:
         raise UsageError(
             _("Which price do you take?"),
-            "\n".join(f"{command_to_take(session, one)}  {price_line(one)}" for one in found),
+            "\n".join(
+                f"{command_to_take(session, quote)}  {price_line(quote)}" for quote in quotes
+            ),
         )
-    tell_known(session, found[0]["lot"], anyway=anyway)
-    check_price(session, found[0])
-    ask_for(session, {"quote": found[0]["id"], **({"text": text} if text else {})})
+    tell_known(session, quotes[0]["lot"], anyway=anyway)
+    check_price(session, quotes[0])
+    ask_for(session, {"quote": quotes[0]["id"], **({"text": text} if text else {})})
 
 
-def _without_length(session: Session, words: tuple[str, ...]) -> tuple[str, ...]:
+def _without_loan_period(session: Session, words: tuple[str, ...]) -> tuple[str, ...]:
     """Strip details such as the loan period from `words`, leaving only the item's name.
 
     The lender's offer determines the loan period. Ids and unparsable input are returned unchanged.
@@ -234,77 +248,81 @@ def _lot(
     Raises:
         RefusedError: nothing matches, or `is_lent` is true and every search result is for sale.
     """
-    found: list[dict[str, Any]] = []
+    offers: list[dict[str, Any]] = []
     if (is_lent or not is_sure) and not is_id(words[0]):
         query = {"side": "offer", "own": 0, "text": " ".join(words)}
-        found = session.get("/v1/book", **query)["lots"]
-    if is_lent and found:
-        sold, found = found[0], [one for one in found if one["lent_s"]]
-        if not found:
-            asking = f"ask {formatting.short(sold['id'])} {_('can I borrow it?')}"
+        offers = session.get("/v1/book", **query)["lots"]
+    if is_lent and offers:
+        for_sale, offers = offers[0], [offer for offer in offers if offer["lent_s"]]
+        if not offers:
+            ask_line = f"ask {formatting.short(for_sale['id'])} {_('can I borrow it?')}"
             raise RefusedError(
-                _("That is for sale, and not lent: {what}.", what=_line(sold)),
-                _("To ask its owner: {command}", command=session.line(asking)),
+                _("That is for sale, and not lent: {what}.", what=_line(for_sale)),
+                _("To ask its owner: {command}", command=session.line(ask_line)),
             )
-        if is_sure and found[1:]:
-            found = []
-    if not found:
+        if is_sure and offers[1:]:
+            offers = []
+    if not offers:
         try:
-            found = [session.get(f"/v1/lots/{which(session, 'take', words)}")]
+            offers = [session.get(f"/v1/lots/{which(session, 'take', words)}")]
         except LocalError as error:
             query = {"side": "offer", "own": 0, "limit": 2}
-            found = found_otherwise(session, " ".join(words), query)
-            if error.exit_code != Exit.REFUSED or not found or (is_sure and found[1:]):
+            offers = found_otherwise(session, " ".join(words), query)
+            if error.exit_code != Exit.REFUSED or not offers or (is_sure and offers[1:]):
                 raise
-    if found[1:]:
-        more = session.line(f"find {' '.join(words)}")
+    if offers[1:]:
+        find_line = session.line(f"find {' '.join(words)}")
         session.note(
             _(
                 "{count} found, the best is below. See all: {more}",
-                count=formatting.count(len(found), "offer"),
-                more=more,
+                count=formatting.count(len(offers), "offer"),
+                more=find_line,
             )
         )
-    return found[0]
+    return offers[0]
 
 
-def _share(session: Session, lot: dict[str, Any], much: int | None) -> int | None:
+def _capped_amount(session: Session, lot: dict[str, Any], quantity: int | None) -> int | None:
     """Cap the requested amount at the offer's per-person and per-day limits.
 
     An amount of None means the whole remaining stock. Prints a note if the amount is reduced.
     """
-    shares = [lot[key] for key in ("per_person", "per_day") if lot.get(key)]
-    most = min(shares, default=None)
-    if most is None or (lot["remaining"] if much is None else much) <= most:
-        return much
+    limits = [lot[key] for key in ("per_person", "per_day") if lot.get(key)]
+    limit = min(limits, default=None)
+    if limit is None or (lot["remaining"] if quantity is None else quantity) <= limit:
+        return quantity
     session.note(
         _(
             "One person gets at most {amount} of this, so that is what you ask for.",
-            amount=formatting.amount(most, lot["unit"]),
+            amount=formatting.amount(limit, lot["unit"]),
         )
     )
-    return int(most)
+    return int(limit)
 
 
-def _total(price: TypedPrice, lot: dict[str, Any], much: int | None) -> int:
+def _typed_total(price: TypedPrice, lot: dict[str, Any], quantity: int | None) -> int:
     """Return the total, in minor units, that the user's typed price implies for an amount.
 
     A per-unit price is multiplied by the amount, where None means the whole remaining stock.
     """
-    amount = lot["remaining"] if much is None else much
+    amount = lot["remaining"] if quantity is None else quantity
     return price.minor * (amount if price.per not in {None, "all"} else 1)
 
 
-def _asked(lot: dict[str, Any], much: int | None) -> int:
+def _asked(lot: dict[str, Any], quantity: int | None) -> int:
     """Return the current asking price, in minor units, for an amount of an offer.
 
     The price is pro rata and rounded up. An amount of None means the whole remaining stock.
     """
     total: int = lot["total_minor"]
-    return total if much is None or not lot["remaining"] else -(-total * much // lot["remaining"])
+    return (
+        total
+        if quantity is None or not lot["remaining"]
+        else -(-total * quantity // lot["remaining"])
+    )
 
 
-def _answered(session: Session, lot: dict[str, Any], much: int | None) -> dict[str, Any] | None:
+def _answered(session: Session, lot: dict[str, Any], quantity: int | None) -> dict[str, Any] | None:
     """Return the seller's open quote for this offer and amount, or None if there is none.
 
     A quote takes precedence over the listed price. An amount of None matches a quote for any
@@ -313,9 +331,9 @@ def _answered(session: Session, lot: dict[str, Any], much: int | None) -> dict[s
     Raises:
         RefusedError: there is no quote and the offer is available only as a swap.
     """
-    found: list[dict[str, Any]] = session.get("/v1/quotes")["quotes"]
-    for quote in found:
-        if quote["lot"] == lot["id"] and much in {None, quote["amount"]}:
+    quotes: list[dict[str, Any]] = session.get("/v1/quotes")["quotes"]
+    for quote in quotes:
+        if quote["lot"] == lot["id"] and quantity in {None, quote["amount"]}:
             return quote
     if lot["price"]["minor"] == 0 and lot.get("swap"):
         raise RefusedError(
@@ -328,24 +346,24 @@ def _answered(session: Session, lot: dict[str, Any], much: int | None) -> dict[s
 def _asking(
     session: Session,
     lot: dict[str, Any],
-    much: int | None,
+    quantity: int | None,
     quote: dict[str, Any] | None,
     text: str | None,
 ) -> str:
     """Return the `passby propose` command for this purchase, with `text` as its message."""
-    told = f" --text {shlex.quote(text)}" if text else ""
+    text_argument = f" --text {shlex.quote(text)}" if text else ""
     if quote is not None:
         line = f"propose {formatting.short(lot['id'])} --quote {formatting.short(quote['id'])}"
-        return session.line(line + told)
-    amount = "" if much is None else f' --amount "{formatting.amount(much, lot["unit"])}"'
-    return taking(session, lot, amount + told, much)
+        return session.line(line + text_argument)
+    amount = "" if quantity is None else f' --amount "{formatting.amount(quantity, lot["unit"])}"'
+    return taking(session, lot, amount + text_argument, quantity)
 
 
 def _line(lot: dict[str, Any]) -> str:
-    much = "" if is_single(lot) else f", {formatting.amount(lot['remaining'], lot['unit'])}"
+    quantity = "" if is_single(lot) else f", {formatting.amount(lot['remaining'], lot['unit'])}"
     return _(
         "{what}, {price}, from {who}, {distance} away",
-        what=named(lot) + much,
+        what=named(lot) + quantity,
         price=price_of(lot),
         who=listed_by(lot),
         distance=formatting.distance(lot["distance_m"]),
@@ -355,7 +373,9 @@ def _line(lot: dict[str, Any]) -> str:
 # `swap`: exchange one of the user's offers for another person's, without money.
 
 
-_BETWEEN: Final = frozenset({"for", "against", "with", "für", "gegen", "voor", "tegen", "pour"})
+_SWAP_SEPARATORS: Final = frozenset(
+    {"for", "against", "with", "für", "gegen", "voor", "tegen", "pour"}
+)
 """Words that separate the user's item from the other person's in `passby swap X for Y`."""
 
 
@@ -367,31 +387,39 @@ def swap_command(
     session: Session, *, words: tuple[str, ...], anyway: bool, text: str | None
 ) -> None:
     """Ask for something, and give something of yours for it. Nobody owes money then."""
-    at = next((at for at, word in enumerate(words) if word.casefold() in _BETWEEN), 0)
-    if not at or at == len(words) - 1:
+    separator_index = next(
+        (index for index, word in enumerate(words) if word.casefold() in _SWAP_SEPARATORS), 0
+    )
+    if not separator_index or separator_index == len(words) - 1:
         raise UsageError(_("What do you want for it?"), "passby swap my lamps for his plum jam")
     from passby.node.api.resolve_matching import telling_words
 
-    mine, theirs = deal_in(session, words[:at]), deal_in(session, words[at + 1 :])
+    mine, theirs = (
+        deal_in(session, words[:separator_index]),
+        deal_in(session, words[separator_index + 1 :]),
+    )
     if not telling_words(" ".join(theirs.words)):
         theirs = theirs._replace(words=mine.words)  # as in "my plant for yours"
     try:
-        given, taken = _both(session, mine, theirs)
+        own_part, other_part = _resolve_swap(session, mine, theirs)
     except LocalError as error:
-        if error.exit_code != Exit.REFUSED or not _offer_for(session, mine, theirs):
+        if error.exit_code != Exit.REFUSED or not _publish_swap_offer(session, mine, theirs):
             raise
         if not can_be_done(session, "take", theirs.words):
             return
-        given, taken = _both(session, mine, theirs)
-    tell_known(session, taken["lot"], anyway=anyway)
-    fitting = _as_wished(session, given["lot"], taken["lot"])
-    body: dict[str, Any] = {**taken, "given": [given], "even": True}
-    if "amount" not in taken and "amount" not in given and fitting:
-        body |= {"amount": fitting["gets"], "given": [{**given, "amount": fitting["gives"]}]}
+        own_part, other_part = _resolve_swap(session, mine, theirs)
+    tell_known(session, other_part["lot"], anyway=anyway)
+    suggestion = _suggested_swap(session, own_part["lot"], other_part["lot"])
+    body: dict[str, Any] = {**other_part, "given": [own_part], "even": True}
+    if "amount" not in other_part and "amount" not in own_part and suggestion:
+        body |= {
+            "amount": suggestion["gets"],
+            "given": [{**own_part, "amount": suggestion["gives"]}],
+        }
     ask_for(session, body | ({"text": text} if text else {}))
 
 
-def _offer_for(session: Session, mine: TypedDeal, theirs: TypedDeal) -> bool:
+def _publish_swap_offer(session: Session, mine: TypedDeal, theirs: TypedDeal) -> bool:
     """Publish `mine` as a swap offer that asks for goods of the same category as `theirs`.
 
     Returns:
@@ -406,14 +434,14 @@ def _offer_for(session: Session, mine: TypedDeal, theirs: TypedDeal) -> bool:
         return False
     if can_be_done(session, "take", theirs.words):
         words = session.get(f"/v1/lots/{which(session, 'take', theirs.words)}")["name"]
-    much = "1 piece" if theirs.amount is None else formatting.amount(*theirs.amount[:2])
+    quantity = "1 piece" if theirs.amount is None else formatting.amount(*theirs.amount[:2])
     run_instead(
-        session, offer_command, name=mine.words, swap=(f"{much} of {category}",), text=words
+        session, offer_command, name=mine.words, swap=(f"{quantity} of {category}",), text=words
     )
     return True
 
 
-def _both(
+def _resolve_swap(
     session: Session, mine: TypedDeal, theirs: TypedDeal
 ) -> tuple[dict[str, Any], dict[str, Any]]:
     """Resolve both sides of a swap, returning the user's offer and then the other person's.
@@ -421,30 +449,30 @@ def _both(
     If the names do not resolve in the order typed, they are tried in reverse order.
     """
     try:
-        return _part(session, "offer", mine), _part(session, "take", theirs)
+        return _swap_part(session, "offer", mine), _swap_part(session, "take", theirs)
     except LocalError as error:
         if error.exit_code != Exit.REFUSED:
             raise
         try:
-            return _part(session, "offer", theirs), _part(session, "take", mine)
+            return _swap_part(session, "offer", theirs), _swap_part(session, "take", mine)
         except LocalError:
             raise error from None
 
 
-def _part(session: Session, purpose: str, deal: TypedDeal) -> dict[str, Any]:
+def _swap_part(session: Session, purpose: str, deal: TypedDeal) -> dict[str, Any]:
     lot: dict[str, Any] = {"lot": which(session, purpose, deal.words)}
     if deal.amount is not None:
         lot |= {"amount": deal.amount.value, "unit": deal.amount.unit.value}
     return lot
 
 
-def _as_wished(session: Session, given: str, taken: str) -> dict[str, Any] | None:
+def _suggested_swap(session: Session, own_id: str, other_id: str) -> dict[str, Any] | None:
     """Return the node's suggested swap between two offers, with its amounts, or None.
 
     The arguments are ids or id prefixes of the user's offer and the other person's offer.
     """
     for swap in session.get("/v1/swaps")["swaps"]:
-        if swap["own"]["id"].startswith(given) and swap["other"]["id"].startswith(taken):
-            found: dict[str, Any] = swap
-            return found
+        if swap["own"]["id"].startswith(own_id) and swap["other"]["id"].startswith(other_id):
+            suggestion: dict[str, Any] = swap
+            return suggestion
     return None

@@ -53,36 +53,36 @@ def deed_instead(command: str | None, words: Sequence[str]) -> list[str] | None:
         CommandSuggestionError: the guess is uncertain or its action cannot be undone. The hint
             contains the suggested command line.
     """
-    said = " ".join(words).split()
-    if command not in {None, "book", *WORDLESS} or len(said) < (SENTENCE_MIN if command else 2):
+    tokens = " ".join(words).split()
+    if command not in {None, "book", *WORDLESS} or len(tokens) < (SENTENCE_MIN if command else 2):
         return None
-    near = _nearest(said)
-    if near is None or (command == "book" and near.line[0] not in INFORMING):
+    intent = _nearest_intent(tokens)
+    if intent is None or (command == "book" and intent.line[0] not in INFORMING):
         return None
-    if near.is_sure:
-        return near.line
-    raise CommandSuggestionError(near.line)
+    if intent.is_sure:
+        return intent.line
+    raise CommandSuggestionError(intent.line)
 
 
 def is_rule(words: Sequence[str], currency: str = "EUR") -> bool:
     """Return whether a sentence is an automation rule, like "when the oil runs out, buy more"."""
-    said = " ".join(words)
-    if _WHEN.isdisjoint(map(plain, said.split())) and "," not in said:
+    sentence = " ".join(words)
+    if _CONDITION_WORDS.isdisjoint(map(plain, sentence.split())) and "," not in sentence:
         return False  # a comma can replace "when": "coffee under 200 g, ask for more"
     for manifest in manifests():
         if manifest.parse_rule:
             with suppress(UsageError):
-                manifest.parse_rule(said, currency)
+                manifest.parse_rule(sentence, currency)
                 return True
     return False
 
 
-_WHEN: Final = frozenset({"when", "whenever", "if", "once", "wenn", "sobald", "falls"})
+_CONDITION_WORDS: Final = frozenset({"when", "whenever", "if", "once", "wenn", "sobald", "falls"})
 
 
 def words_end(args: Sequence[str]) -> int:
     """Return the index of the first argument that starts with "-", or `len(args)` if none."""
-    return next((at for at, word in enumerate(args) if word.startswith("-")), len(args))
+    return next((index for index, word in enumerate(args) if word.startswith("-")), len(args))
 
 
 def or_list(args: list[str]) -> list[str]:
@@ -90,8 +90,8 @@ def or_list(args: list[str]) -> list[str]:
 
     Arguments that contain `-h` or `--help` are returned unchanged.
     """
-    is_named = words_end(args) or {"-h", "--help"}.intersection(args)
-    return args if is_named else ["list", *args]
+    has_subcommand = words_end(args) or {"-h", "--help"}.intersection(args)
+    return args if has_subcommand else ["list", *args]
 
 
 def own_list(line: Sequence[str]) -> list[str] | None:
@@ -101,12 +101,16 @@ def own_list(line: Sequence[str]) -> list[str] | None:
     "my".
     """
     command, *words = " ".join(line).casefold().split()
-    if command not in _OWN or not words or not _LISTING.issuperset(map(plain, words)):
+    if (
+        command not in _OWN_LIST_COMMANDS
+        or not words
+        or not _LIST_WORDS.issuperset(map(plain, words))
+    ):
         return None
-    return _OWN[command].split()
+    return _OWN_LIST_COMMANDS[command].split()
 
 
-_LISTING: Final = frozenset(
+_LIST_WORDS: Final = frozenset(
     {"list", "ls", "show", "all", "mine", "my", "liste", "alle", "meine", "zeigen", "lijst"}
     | {"mijn", "toon", "tous", "toutes", "lista", "todo", "todos", "todas"}
 )
@@ -123,20 +127,27 @@ def better_hint(error: LocalError, args: Sequence[str], command: str | None) -> 
         args: all command-line arguments.
         command: the name of the command that failed, or None if unknown.
     """
-    at = args.index("--home") if "--home" in args else len(args)
-    home, typed = args[at : at + 2], [*args[:at], *args[at + 2 :]]
+    home_index = args.index("--home") if "--home" in args else len(args)
+    home_args, typed = (
+        args[home_index : home_index + 2],
+        [*args[:home_index], *args[home_index + 2 :]],
+    )
     if isinstance(error, CommandSuggestionError):
-        return CommandSuggestionError([*error.line, *home], error.question)
-    said = " ".join(typed[: words_end(typed)]).split()
+        return CommandSuggestionError([*error.line, *home_args], error.question)
+    tokens = " ".join(typed[: words_end(typed)]).split()
     if command == "rule":
         return error  # a rule's text naturally mentions other actions
-    has_line = error.hint.startswith("passby ")
-    if has_line or error.exit_code not in {Exit.USAGE, Exit.REFUSED} or len(said) <= SENTENCE_MIN:
+    suggests_command = error.hint.startswith("passby ")
+    if (
+        suggests_command
+        or error.exit_code not in {Exit.USAGE, Exit.REFUSED}
+        or len(tokens) <= SENTENCE_MIN
+    ):
         return error
-    near = _nearest(said)
-    if near is None or near.told < TOLD_MIN or near.line[0] == command:
+    intent = _nearest_intent(tokens)
+    if intent is None or intent.told < TOLD_MIN or intent.line[0] == command:
         return error
-    return CommandSuggestionError([*near.line, *home])
+    return CommandSuggestionError([*intent.line, *home_args])
 
 
 class OpenSentenceError(UsageError):
@@ -157,12 +168,12 @@ class CommandSuggestionError(UsageError):
         self.question = question
 
 
-def _nearest(said: Sequence[str]) -> KeywordIntent | None:
+def _nearest_intent(tokens: Sequence[str]) -> KeywordIntent | None:
     # Imported lazily because these modules load large word lists.
     from passby.node.nlu.keyword_intents import nearest_deed
     from passby.node.nlu.phrase_commands import day_last
 
-    return nearest_deed(day_last(list(said)))
+    return nearest_deed(day_last(list(tokens)))
 
 
 # Aliases, likely misnomers and typo suggestions, for users who do not know the commands yet.
@@ -188,17 +199,23 @@ SEVERAL: Final = {
 
 OPTIONS: Final = meanings_of(_TABLES["options"])
 
-_OWN: Final = meanings_of(_TABLES["own"])
+_OWN_LIST_COMMANDS: Final = meanings_of(_TABLES["own"])
 
 
 def no_command(word: str) -> LocalError:
     """Return the usage error for an unknown command, with any "Did you mean" suggestions."""
     from passby.node.cli import COMMANDS
 
-    meant = [f"`passby {line}`" for line in meant_by(word, COMMANDS)]
-    likely = ", ".join(meant[:-1]) + (" or " if meant[1:] else "") + "".join(meant[-1:])
+    suggestions = [f"`passby {line}`" for line in meant_by(word, COMMANDS)]
+    alternatives = (
+        ", ".join(suggestions[:-1])
+        + (" or " if suggestions[1:] else "")
+        + "".join(suggestions[-1:])
+    )
     hint = (
-        _("Did you mean {likely}?", likely=likely) if meant else "See all commands: passby --help"
+        _("Did you mean {likely}?", likely=alternatives)
+        if suggestions
+        else "See all commands: passby --help"
     )
     return LocalError(_("There is no command {word!r}.", word=word), hint, Exit.USAGE)
 
@@ -212,14 +229,14 @@ def meant_by(word: str, commands: Collection[str]) -> list[str]:
     import difflib
 
     plain = word.casefold()
-    known = {
-        **{one: [one] for one in commands},
-        **{one: [" ".join(line)] for one, line in ALIASES.items()},
-        **{one: [line] for one, line in MEANT.items()},
-        **{one: list(lines) for one, lines in SEVERAL.items()},
+    suggestions_by_word = {
+        **{name: [name] for name in commands},
+        **{name: [" ".join(line)] for name, line in ALIASES.items()},
+        **{name: [line] for name, line in MEANT.items()},
+        **{name: list(lines) for name, lines in SEVERAL.items()},
     }
-    if plain in known:
-        return known[plain]
+    if plain in suggestions_by_word:
+        return suggestions_by_word[plain]
     # With a lower cutoff, "erase" would match `pause`.
-    similar = difflib.get_close_matches(plain, known, n=1, cutoff=0.7)
-    return known[similar[0]] if similar else []
+    similar = difflib.get_close_matches(plain, suggestions_by_word, n=1, cutoff=0.7)
+    return suggestions_by_word[similar[0]] if similar else []

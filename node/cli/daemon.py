@@ -32,7 +32,7 @@ DOWN_WITHIN_S: Final = 20.0
 The daemon itself waits up to 10 s for open connections before closing them.
 """
 LOOK_EVERY_S: Final = 0.05
-_TRADES_NAMED: Final = 3
+_UNANSWERED_SHOWN_MAX: Final = 3
 """Maximum number of trades with unanswered messages that `passby status` lists.
 
 `passby trade list` shows every open trade.
@@ -82,8 +82,8 @@ def up_command(
     for address in join:
         _check_address(address)
     if detach:
-        answer = start_in_background(session, join=join, listen=listen)
-        session.out(answer, lambda: _up_lines(session, answer))
+        result = start_in_background(session, join=join, listen=listen)
+        session.out(result, lambda: _up_lines(session, result))
         return
     renew_if_due(session)
     import gc
@@ -125,8 +125,8 @@ def renew_if_due(session: Session) -> None:
             _("  Trades or offers are open, so this device keeps its keys until they are finished.")
         )
         return
-    former = renew(home, formatting.now_ms())
-    session.note(_("  New keys for a new day. Your old home is {former}.", former=former))
+    old_directory = renew(home, formatting.now_ms())
+    session.note(_("  New keys for a new day. Your old home is {former}.", former=old_directory))
 
 
 def _check_address(address: str) -> None:
@@ -178,11 +178,11 @@ def start_in_background(
         arguments += ["--join", address]
     for address in listen:
         arguments += ["--listen", address]
-    handed = {}
+    socket_environment = {}
     if page is not None:
         from passby.node.web.server import hand_over
 
-        handed = hand_over(page)
+        socket_environment = hand_over(page)
     with home.log_path.open("ab") as log:
         home.log_path.chmod(0o600)
         log_start = log.tell()
@@ -192,10 +192,10 @@ def start_in_background(
             stdout=log,
             stderr=log,
             start_new_session=True,
-            env={**os.environ, **handed},
+            env={**os.environ, **socket_environment},
             pass_fds=[] if page is None else [page.fileno()],
         )
-    _wait_until_it_answers(session, daemon, log_start)
+    _wait_until_ready(session, daemon, log_start)
     status = session.get("/v1/status")
     return {
         "pid": daemon.pid,
@@ -205,23 +205,21 @@ def start_in_background(
     }
 
 
-def _up_lines(session: Session, up: dict[str, Any]) -> list[str]:
+def _up_lines(session: Session, result: dict[str, Any]) -> list[str]:
     name = session.home.config().name
     return [
-        _("{name} is up, process {pid}.", name=clean(name), pid=up["pid"]),
+        _("{name} is up, process {pid}.", name=clean(name), pid=result["pid"]),
         *formatting.facts(
             [
-                *(("address", clean(address)) for address in up["addresses"]),
-                ("log", up["log"]),
+                *(("address", clean(address)) for address in result["addresses"]),
+                ("log", result["log"]),
                 ("stop it", session.line("down")),
             ]
         ),
     ]
 
 
-def _wait_until_it_answers(
-    session: Session, daemon: subprocess.Popen[bytes], log_start: int
-) -> None:
+def _wait_until_ready(session: Session, daemon: subprocess.Popen[bytes], log_start: int) -> None:
     deadline = time.monotonic() + UP_WITHIN_S
     while True:
         try:
@@ -253,17 +251,21 @@ def _error_in_log(session: Session, log_start: int, code: int) -> LocalError:
         lines = log.read().decode(errors="replace").splitlines()
     for line in reversed(lines):
         try:
-            said = json.loads(line)
+            record = json.loads(line)
         except ValueError:
             continue
-        match said:
-            case {"error": {"message": str(message), "hint": str(hint), "exit_code": int(its)}}:
-                return LocalError(message, hint, Exit(its) if its in list(Exit) else None)
+        match record:
+            case {
+                "error": {"message": str(message), "hint": str(hint), "exit_code": int(exit_code)}
+            }:
+                return LocalError(
+                    message, hint, Exit(exit_code) if exit_code in list(Exit) else None
+                )
             case _:
                 continue
-    last = f": {lines[-1].strip()}" if lines else "."
+    last_line = f": {lines[-1].strip()}" if lines else "."
     return LocalError(
-        _("The node stopped at once (exit code {code}){last}", code=code, last=last),
+        _("The node stopped at once (exit code {code}){last}", code=code, last=last_line),
         _("Its log may say more: {log_path}", log_path=session.home.log_path),
     )
 
@@ -308,23 +310,31 @@ def status_command(session: Session) -> None:
 
 
 def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
-    turn = status["your_turn"]
+    pending_count = status["your_turn"]
     trades = formatting.count(status["trades_open"], "open trade")
-    if turn:
+    if pending_count:
         trades += click.style(
-            _(", {turn} waiting for you: {command}", turn=turn, command=session.line("trade list")),
+            _(
+                ", {turn} waiting for you: {command}",
+                turn=pending_count,
+                command=session.line("trade list"),
+            ),
             fg="yellow",
             bold=True,
         )
     wishes = formatting.count(status["wishes"], "wish", "wishes") if status.get("wishes") else ""
-    if met := status.get("wishes_met"):
+    if matched_count := status.get("wishes_met"):
         wishes += click.style(
-            _(", {met} on offer now: {command}", met=met, command=session.line("wish list")),
+            _(
+                ", {met} on offer now: {command}",
+                met=matched_count,
+                command=session.line("wish list"),
+            ),
             fg="yellow",
         )
     prices = ", ".join(
-        said
-        for number, said in (
+        label
+        for number, label in (
             (
                 status["bids"],
                 formatting.count(status["bids"], "price to answer", "prices to answer"),
@@ -340,11 +350,11 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
         prices = click.style(f"{prices}: {session.line('quotes')}", fg="yellow")
     messages = ""
     if unanswered := status["unanswered"]:
-        where = ", ".join(
+        show_commands = ", ".join(
             session.line(f"trade show {formatting.short(trade)}")
-            for trade in unanswered[:_TRADES_NAMED]
+            for trade in unanswered[:_UNANSWERED_SHOWN_MAX]
         )
-        messages = click.style(_("to answer: {where}", where=where), fg="yellow")
+        messages = click.style(_("to answer: {where}", where=show_commands), fg="yellow")
     head = status.get("head") or {}
     lines = [
         click.style(clean(status["name"]), bold=True)
@@ -357,7 +367,7 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
             [
                 (
                     "neighbours",
-                    _("{peers:,} connected", peers=status["peers"]) + _how_to_join(session, status),
+                    _("{peers:,} connected", peers=status["peers"]) + _invite_hint(session, status),
                 ),
                 (
                     "ledger",
@@ -402,39 +412,39 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
                 _("  clock: {fault}", fault=clean(status["clock"].get("note") or "")), fg="red"
             )
         )
-    if failed := status.get("failed_runs"):
+    if failed_runs := status.get("failed_runs"):
         # If the node was killed, the time shown is that of the next start, when this was detected.
         lines.append(
             _(
                 "  It stopped by itself {count} in the last "
                 "24 hours, last noticed at {moment}: {why}",
-                count=formatting.count(len(failed), "time"),
-                moment=formatting.moment(failed[-1]["ended_ms"]),
-                why=clean(failed[-1]["why"]),
+                count=formatting.count(len(failed_runs), "time"),
+                moment=formatting.moment(failed_runs[-1]["ended_ms"]),
+                why=clean(failed_runs[-1]["why"]),
             )
         )
     lines += [f"  {clean(note)}" for note in status.get("notes", [])]
     return lines
 
 
-def _how_to_join(session: Session, status: dict[str, Any]) -> str:
+def _invite_hint(session: Session, status: dict[str, Any]) -> str:
     return "" if status["peers"] else _("; bring one in: {command}", command=session.line("invite"))
 
 
 @command("id", "passby id", "passby id --json")
 def id_command(session: Session) -> None:
     """Show who your node is: its keys, its name and its addresses."""
-    me = session.get("/v1/id")
+    identity = session.get("/v1/id")
     session.out(
-        me,
+        identity,
         lambda: formatting.facts(
             [
-                ("name", clean(me["name"])),
-                ("chain", clean(me["author"])),
-                ("root", clean(me["root"])),
-                ("peer", clean(me["peer_id"])),
-                ("cell", clean(me["cell"])),
-                *(("address", clean(address)) for address in me["addresses"]),
+                ("name", clean(identity["name"])),
+                ("chain", clean(identity["author"])),
+                ("root", clean(identity["root"])),
+                ("peer", clean(identity["peer_id"])),
+                ("cell", clean(identity["cell"])),
+                *(("address", clean(address)) for address in identity["addresses"]),
             ]
         ),
     )
@@ -449,12 +459,12 @@ def version_command(session: Session) -> None:
     from passby.node.version import own_version
 
     versions = {"passby": own_version(), "python": platform.python_version()}
-    for part in ("libp2p", "pysqlite3", "h3"):
+    for package in ("libp2p", "pysqlite3", "h3"):
         try:
-            versions[part] = metadata.version(part)
+            versions[package] = metadata.version(package)
         except metadata.PackageNotFoundError:
             continue
-    session.out(versions, lambda: [f"{part} {number}" for part, number in versions.items()])
+    session.out(versions, lambda: [f"{package} {version}" for package, version in versions.items()])
 
 
 # `health`: a health check whose exit code tells a supervisor whether to restart the node.
@@ -467,20 +477,20 @@ def health_command(session: Session, *, ready: bool) -> int:
 
     For containers and scripts. `passby doctor` tells people more.
     """
-    found = session.get("/readyz")
-    ok = found["ok"] if ready else found["store"] and found["clock"]
-    session.out({**found, "ok": ok}, lambda: _lines(found))
+    checks = session.get("/readyz")
+    ok = checks["ok"] if ready else checks["store"] and checks["clock"]
+    session.out({**checks, "ok": ok}, lambda: _lines(checks))
     return Exit.DONE if ok else Exit.FAILED
 
 
-def _lines(found: dict[str, Any]) -> list[str]:
-    wrong = [
+def _lines(checks: dict[str, Any]) -> list[str]:
+    problems = [
         text
         for name, text in (
             ("store", _("Nothing can be written: look at the disk.")),
             ("clock", _("The clock is wrong.")),
             ("neighbour", _("No neighbour has been seen yet.")),
         )
-        if not found[name]
+        if not checks[name]
     ]
-    return wrong or [_("Your node works.")]
+    return problems or [_("Your node works.")]
