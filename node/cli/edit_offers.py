@@ -1,4 +1,8 @@
-"""edit, pause, resume: your offers and requests change, and people see the same ones go on."""
+"""The `edit`, `pause`, `resume`, `repeat` and `share` commands for the user's own listings.
+
+A listing keeps its id when it is edited, paused or resumed. This module also handles input that
+starts with no command, such as "drill 28 euro", which can edit an offer or publish a new one.
+"""
 
 from __future__ import annotations
 
@@ -117,13 +121,14 @@ def edit_command(
 
 
 _ABLE = re.compile(r"(?i)\b(?:i|we|you) can\b")
-"""Words that name no watering can."""
+"""Matches the verb in "I can", so that it is not mistaken for an item such as a watering can."""
 
 
 def _is_own(session: Session, words: tuple[str, ...]) -> bool:
-    """Tell whether the thing of which a line speaks is on offer already: "old toaster, 5 euro".
+    """Return whether every word of the item name in a sentence matches an own listing.
 
-    A word that names nothing of one's own makes another thing of it.
+    For example, "old toaster, 5 euro" is about a new item if "old" matches none of the user's
+    listings, even if "toaster" does.
     """
     named = str(heard(session, words).get("thing", "")).split()
     return all(is_named(session, "own", [word]) for word in named)
@@ -165,7 +170,7 @@ def pause_command(
 _OPEN_END: Final = re.compile(
     r" (?:until i say so|until further notice|for now|for a while|bis auf weiteres|erstmal)$", re.I
 )
-"""An end that nobody knows yet."""
+"""Matches a trailing phrase that leaves a pause open-ended, such as "until further notice"."""
 _AROUND: Final = frozenset({"over", "during", "über", "während"})
 _EVERYTHING: Final = frozenset(
     {"all", "everything", "all offers", "all my offers", "my offers", "alles", "alle"}
@@ -174,9 +179,10 @@ _FROM_THEN: Final = frozenset({"from", "ab", "vanaf", "starting"})
 
 
 def _with_times(words: list[str]) -> tuple[list[str], dict[str, Any]]:
-    """Return what says which offer, and from when until when it is paused, if that stands behind.
+    """Split the arguments of `pause` into the offer's name and a trailing time expression.
 
-    A stretch of time begins with its first day: "next week" is from Monday on.
+    The second result has the pause's `from_ms`, `until_ms`, both or neither. A period includes its
+    start, so "next week" pauses the offer from Monday.
     """
     for at in range(len(words)):
         said = words[at + (words[at].casefold() in _AROUND) :]
@@ -213,7 +219,10 @@ def _for_each(
     *,
     every: bool,
 ) -> None:
-    """Pause or resume one offer, or all that are not paused or resumed yet."""
+    """Pause or resume the offer named by `lot`, or all applicable listings if `every` is true.
+
+    `body` holds the pause times. A name such as "everything" also selects all listings.
+    """
     if " ".join(lot).casefold() in _EVERYTHING:
         every, lot = True, ()
     if every and lot:
@@ -222,7 +231,7 @@ def _for_each(
         )
     if step == "resume" and not lot and not every:
         paused = session.get("/v1/book", own=1, limit=1000)["paused"]
-        # What is paused until one moment was paused at once, for a holiday.
+        # Several offers with the same pause end were probably paused together, so resume them all.
         every = len(paused) > 1 and len({one["paused_until_ms"] for one in paused}) == 1
     if not every:
         answer = session.post(f"/v1/lots/{which(session, step, lot)}/{step}", body)
@@ -233,7 +242,7 @@ def _for_each(
     answers = [one for switch in command_hooks(step) for one in switch(session, body)]
     own = session.get("/v1/book", own=1, limit=1000)
     if step == "pause":
-        # What is paused for a shorter time stays so for longer.
+        # Also extend existing pauses that would end earlier than this one.
         ends_ms = body.get("until_ms", 0)
         shorter = [one for one in own["paused"] if 0 < (one["paused_until_ms"] or 0) < ends_ms]
         found = [*own["lots"], *shorter]
@@ -250,7 +259,7 @@ _ONE: Final = frozenset({"day", "week", "month", "year"})
 _WEEKLY: Final = frozenset(
     {"weekly", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}
 )
-"""A day of the week comes again after a week, and not as soon as it comes next."""
+"""Words for a weekly interval. A weekday means 7 days, not the time until that day next occurs."""
 
 
 @command("repeat", 'passby repeat ab12cd34 --every "1 week"', "passby repeat ab12cd34 --stop")
@@ -282,7 +291,7 @@ def _every_s(length: str, now_ms: int) -> int:
 
 
 def _length(every: str) -> str:
-    """Return how long "week", "every week" or "saturday" is, in words that name a length."""
+    """Normalise an interval such as "week", "every week" or "saturday" to a form like "1 week"."""
     plain = " ".join(every.casefold().split()).removeprefix("every ")
     if plain in _WEEKLY:
         return "1 week"
@@ -290,7 +299,7 @@ def _length(every: str) -> str:
 
 
 def _shown(session: Session, answer: dict[str, Any]) -> str:
-    """Return what others see of a lot after a change."""
+    """Return a one-line summary of a listing after a pause, resume or repeat request."""
     lot = session.get(f"/v1/lots/{answer['id']}")
     ends = _(", ends {until}", until=formatting.until(lot["until_ms"])) if lot["until_ms"] else ""
     from_ms, until_ms = answer["paused_from_ms"], answer["paused_until_ms"]
@@ -306,7 +315,7 @@ def _shown(session: Session, answer: dict[str, Any]) -> str:
 
 
 def _paused(from_ms: int | None, until_ms: int | None) -> str:
-    """Return from when until when an offer is paused."""
+    """Return a label such as "Paused until 18:00" for a pause with an optional start and end."""
     if from_ms and until_ms:
         start, end = formatting.hour(from_ms), formatting.hour(until_ms)
         return _("Paused from {start} until {end}", start=start, end=end)
@@ -316,10 +325,10 @@ def _paused(from_ms: int | None, until_ms: int | None) -> str:
 
 
 def _changes(session: Session, lot: dict[str, Any], given: dict[str, Any]) -> dict[str, Any]:
-    """Return what was typed as fields of the local API's lots."""
+    """Convert the options of `passby edit` into the `changes` object of the API's edit request."""
     left = TypedAmount(lot["remaining"] or 1, Unit(lot["unit"]))
     changes = typed_fields(session, given, left)
-    # An empty text takes away what stood there.
+    # An empty string is sent too, because it clears the field.
     changes |= {key: given[key] for key in ("name", "text", "category") if given[key] is not None}
     if given["amount"]:
         amount = amount_option(session, given["amount"], None)
@@ -337,19 +346,26 @@ def _price(session: Session, lot: dict[str, Any], amount: TypedAmount, text: str
     return {"knots": [], **terms_json(typed)}
 
 
-# An own offer that is over, once more: sold, closed, run out, or back from whoever had it.
+# Relisting an offer that has ended: sold, closed, expired or returned by a borrower.
 
 
 _PAGE: Final = 1000
-"""Own entries that are looked through for it, the newest first."""
+"""Maximum number of the user's most recent ledger entries to search for an offer to relist."""
 _KEPT: Final = ("name", "category", "unit", "brand", "condition", "gtin", "text", "lent_s")
 _KEPT_AMOUNTS: Final = ("per_person", "per_day", "minimum", "step", "fits", "pay")
 
 
 def offer_again(session: Session, words: tuple[str, ...]) -> bool:
-    """Offer what the words name, though nothing of it is paused; tell whether there is any.
+    """Relist the user's offer named by `words`, for use when no paused offer matches.
 
-    What came back from a trade is put back, and what is on offer stays so.
+    Goods that were returned in a trade are put back on offer. An offer that is still open is only
+    reported. An offer that has ended is published again with its earlier terms.
+
+    Returns:
+        Whether a matching trade or offer was found.
+
+    Raises:
+        RefusedError: the goods are still promised to a buyer.
     """
     if can_be_done(session, "putback", words):
         from passby.node.cli.trade_steps import putback_command
@@ -384,7 +400,10 @@ def offer_again(session: Session, words: tuple[str, ...]) -> bool:
 
 
 def _before(session: Session, text: str) -> dict[str, Any] | None:
-    """Return the last own offer that is called so, in the form of the local API."""
+    """Return the user's latest offer named `text`, in the format of `POST /v1/lots`.
+
+    Returns None unless one of the last `_PAGE` ledger entries is an offer that clearly matches.
+    """
     from passby.node.api.resolve_matching import Candidate, named_by, telling_words
 
     entries = session.get("/v1/ledger/log", limit=_PAGE)["entries"]
@@ -405,7 +424,7 @@ def _before(session: Session, text: str) -> dict[str, Any] | None:
 
 
 _OPENED: Final = 3
-"""Where the stock of an entry says how much it opens with."""
+"""Index of the offer's initial quantity in the `stock` array of a ledger entry."""
 
 
 def _told(lot: dict[str, Any]) -> str:
@@ -413,7 +432,7 @@ def _told(lot: dict[str, Any]) -> str:
     return f"{clean(named(lot))}{much}, {price_of(lot)}"
 
 
-# share: a page for everybody of something that you offer, for the chat group of your street.
+# `share`: a public web page for one of the user's offers, to post in a neighbourhood chat.
 
 
 @command("share", "passby share ladder", "passby share ladder --off", "passby share")
@@ -443,11 +462,20 @@ def share_command(session: Session, *, lot: tuple[str, ...], off: bool) -> None:
         session.note(_("  It opens in your home network only. A certificate changes that."))
 
 
-# A line without a verb, as in a newspaper: "guitar lessons, 30 euro an hour".
+# Input without a verb, like a classified ad: "guitar lessons, 30 euro an hour".
 
 
 def offer_as_said(session: Session, words: tuple[str, ...]) -> None:
-    """Offer what begins with no command and has a price; of anything else, ask what is meant."""
+    """Handle input without a command, publishing it as an offer if it reads like a priced ad.
+
+    If the input is not clearly an ad, the user chooses between finding, requesting and offering the
+    item. If a neighbour already offers such an item, the user may be asked whether they are selling
+    or buying.
+
+    Raises:
+        LocalError: the first word looks like a misspelt command.
+        UsageError: a choice is needed and the session is not interactive.
+    """
     if not is_talk(words) and _is_mistyped(words):
         raise no_command(words[0])
     from passby.node.nlu.parser import is_for_all
@@ -476,7 +504,10 @@ def offer_as_said(session: Session, words: tuple[str, ...]) -> None:
 
 
 def is_talk(words: Sequence[str]) -> bool:
-    """Tell whether somebody speaks to another: that never puts anything on offer."""
+    """Return whether `words` read like a chat message, such as "thanks, that works for me".
+
+    Input that has no command and reads like this is never published as an offer automatically.
+    """
     bare = [plain(word) for word in " ".join(words).split()]
     first = next((word for word in bare if word not in known.BESIDE), "")
     is_answer = first in known.YES | known.NO | known.SORRY | known.THANKS
@@ -484,16 +515,19 @@ def is_talk(words: Sequence[str]) -> bool:
 
 
 def is_ad(session: Session, words: Sequence[str]) -> bool:
-    """Tell whether words without a verb name a thing."""
+    """Return whether `words` can be a classified ad, because the node recognises the product.
+
+    Also returns True if the words have two interpretations. Returns False if the request fails.
+    """
     try:
         said = session.post("/v1/understand", {"words": " ".join(words)})
     except LocalError:
         return False
-    return said.get("known") is not False  # of two readings, a person chooses first
+    return said.get("known") is not False  # None means ambiguous: the user is asked later
 
 
 def _is_mistyped(words: tuple[str, ...]) -> bool:
-    """Tell whether a line begins with a command in which a letter is wrong, and with no thing."""
+    """Return whether the first word is one typo away from a command, and a name follows it."""
     from passby.node.cli import COMMANDS
 
     first, *rest = " ".join(words).casefold().split()
@@ -505,4 +539,4 @@ def _is_mistyped(words: tuple[str, ...]) -> bool:
 
 
 _SHORT: Final = 3
-"""Letters of words that are all alike."""
+"""Length up to which command names are not checked for typos, as short words look too alike."""

@@ -1,4 +1,4 @@
-"""Files that a person names on the command line, and what is said when one cannot be used."""
+"""Click parameter types and error messages for file arguments, and the `--photo` option."""
 
 from __future__ import annotations
 
@@ -17,13 +17,17 @@ if TYPE_CHECKING:
     from passby.node.cli.framework import Session
 
 FILE: Final = click.Path(path_type=Path, dir_okay=False)
-"""A file to write, or one that need not be there."""
+"""Click type for a file path that need not exist, such as an output file."""
 EXISTING_FILE: Final = click.Path(path_type=Path, exists=True, dir_okay=False)
 FOLDER: Final = click.Path(path_type=Path, file_okay=False)
 
 
 def file_typed(words: Sequence[str]) -> str | None:
-    """Return the file that words name, spaces in its name or not; None if they say something."""
+    """Return `words` joined into a file path, or None if they do not look like a path.
+
+    Several words count as a path only if that file exists. A single word also counts if it contains
+    a slash or has a file extension.
+    """
     joined = " ".join(words)
     if not joined or Path(joined).expanduser().is_file():
         return joined or None
@@ -33,7 +37,7 @@ def file_typed(words: Sequence[str]) -> str | None:
 
 @contextmanager
 def writing(path: Path, exit_code: Exit = Exit.IO) -> Iterator[None]:
-    """Say in plain words that `path` cannot be written, if that fails within."""
+    """Convert an `OSError` in the `with` block into a `LocalError` about writing `path`."""
     try:
         yield
     except OSError as error:
@@ -45,7 +49,7 @@ def writing(path: Path, exit_code: Exit = Exit.IO) -> Iterator[None]:
 
 
 def unreadable(path: Path, error: OSError | UnicodeDecodeError) -> LocalError:
-    """Return the error for a file that cannot be read."""
+    """Return the user-facing `LocalError` for a file that could not be read or decoded."""
     reason = error.strerror if isinstance(error, OSError) else _("it is not a text file")
     return LocalError(
         _("{path} cannot be read: {reason}.", path=path, reason=reason),
@@ -54,7 +58,7 @@ def unreadable(path: Path, error: OSError | UnicodeDecodeError) -> LocalError:
     )
 
 
-# Photos that go with an offer, from files that a person names.
+# Photos to attach to an offer.
 
 
 photo_option: Final = click.option(
@@ -67,7 +71,11 @@ photo_option: Final = click.option(
 
 
 def taken_photos(session: Session, files: Iterable[Path]) -> list[str]:
-    """Hand photos to the node; return what a listing says of them."""
+    """Upload photo files to the node and return the values for a listing's `pictures` field.
+
+    Raises:
+        LocalError: a file cannot be read, or the node rejects it.
+    """
     found = []
     for file in files:
         try:

@@ -1,4 +1,4 @@
-"""What people read: tables, times, money, distances and short ids."""
+"""Formatting of tables, times, money, distances and ids for terminal output."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from passby.protocol.i18n import current_language, gettext_plural
 from passby.protocol.i18n import gettext as _
 
 PREFIX_MIN: Final = 6
-"""Characters of an id that a person must type at least."""
+"""Minimum number of hex digits that the user must type to abbreviate an id."""
 SHORT_ID: Final = 8
-"""Characters of an id that people see."""
+"""Number of hex digits shown of an id."""
 MINUTE_S: Final = 60
 HOUR_S: Final = 3600
 DAY_S: Final = 86_400
@@ -27,22 +27,25 @@ _SKIN: Final = "\U0001f3fb\U0001f3fc\U0001f3fd\U0001f3fe\U0001f3ff"
 
 
 def now_ms() -> int:
-    """Return the time, Unix milliseconds."""
+    """Return the current Unix time in milliseconds."""
     return time.time_ns() // 1_000_000
 
 
 def short(identity: str) -> str:
-    """Return the beginning of an id."""
+    """Return the first `SHORT_ID` characters of an id, sanitised for the terminal."""
     return clean(identity[:SHORT_ID])
 
 
 def who(name: str | None, key: str | None) -> str:
-    """Return a person's name, or the beginning of their key."""
+    """Return a person's display name, falling back to their abbreviated key, then "somebody"."""
     return clean(name) if name else short(key) if key else _("somebody")
 
 
 def amount(value: int, unit: str | None) -> str:
-    """Return an amount with its unit: "473 ml", "1.5 l"; without a known unit, the number."""
+    """Format a quantity in base units for display, such as "473 ml" or "1.5 l".
+
+    Without a unit, only the number is returned. An unknown unit code is appended as it is.
+    """
     if not unit:
         return str(value)
     from passby.node.parsing.amounts import TypedAmount
@@ -56,16 +59,18 @@ def amount(value: int, unit: str | None) -> str:
 
 
 def money(minor: int, currency: str) -> str:
-    """Return money with its currency: "4.00 EUR", "free"."""
+    """Format a sum in minor units (cents) for display, such as "4.00 EUR", or "free" for zero."""
     from passby.node.parsing.display_formatting import show_money
 
-    return clean(show_money(minor, currency))  # a peer's currency may be any three characters
+    return clean(show_money(minor, currency))  # a peer can send any three characters as currency
 
 
 def price(terms: dict[str, Any], unit: str, *, is_single: bool = False) -> str:
-    """Return a price with what it is for: "4.00 EUR per 946 ml", "2.00 EUR each", "free".
+    """Format a listing's price terms, such as "4.00 EUR per 946 ml", "2.00 EUR each" or "free".
 
-    A price that changes is shown as it is now, with its last step: "2.00 EUR each, free in 3 days".
+    A price that changes over time is shown at its current value, followed by its final value if
+    that is still to come: "2.00 EUR each, free in 3 days". `is_single` omits the "each" or "per"
+    part.
     """
     knots = terms.get("knots") or []
     ahead = [knot for knot in knots if knot[0] > now_ms()]
@@ -91,7 +96,7 @@ def price(terms: dict[str, Any], unit: str, *, is_single: bool = False) -> str:
 
 
 def category(path: str | None) -> str:
-    """Return a category: as it is typed, "tools/ladder"; in another language by its name there."""
+    """Format a category: its path, like "tools/ladder", in English, else its translated name."""
     if not path or current_language() == "en":
         return clean(path or "")
     from passby.geo.lexicon.classify import called
@@ -103,17 +108,17 @@ def category(path: str | None) -> str:
 
 
 def distance(metres: int | None) -> str:
-    """Return a distance: "350 m", "1.4 km"."""
+    """Format a distance in metres, such as "350 m" or "1.4 km". Returns "" for None."""
     if metres is None:
         return ""
     if metres < FAR_M:
         return f"{metres} m"
-    # Not rounded up, as in the reasons of a match, which stand beside it.
+    # Truncate, to agree with the distance in a match's reasons, which are shown next to this.
     return _("{km}.{tenth} km", km=metres // FAR_M, tenth=metres % FAR_M // 100)
 
 
 def span(seconds: float) -> str:
-    """Return a span of time in its largest unit: "3 min", "5 weeks"."""
+    """Format a duration, rounded to a single unit, such as "3 min" or "5 weeks"."""
     whole = max(0, round(seconds))
     if (weeks := round(whole / (7 * DAY_S))) >= 2:
         return gettext_plural(weeks, "{number} week", "{number} weeks")
@@ -129,7 +134,10 @@ def _days(count: int) -> str:
 
 
 def every(seconds: int) -> str:
-    """Return after how long something comes again, and no rounded number: a month is no 4 weeks."""
+    """Format the interval of a repeating offer, such as "1 month" or "20 days".
+
+    Unlike `span`, this does not round whole months or whole days to weeks.
+    """
     from passby.node.parsing.months import months_in
 
     if months := months_in(seconds):
@@ -139,7 +147,7 @@ def every(seconds: int) -> str:
 
 
 def moment(at_ms: int) -> str:
-    """Return a time of day for today, else a date with it, in the machine's own zone."""
+    """Format a timestamp in local time, as "HH:MM:SS" if today and else "YYYY-MM-DD HH:MM"."""
     at = time.localtime(at_ms / 1000)
     today = time.localtime()
     same = (at.tm_year, at.tm_yday) == (today.tm_year, today.tm_yday)
@@ -147,26 +155,29 @@ def moment(at_ms: int) -> str:
 
 
 def day(at_ms: int) -> str:
-    """Return a day on the calendar."""
+    """Format a timestamp as a local date, "YYYY-MM-DD"."""
     from passby.node.parsing.times import from_ms, local_zone
 
     return from_ms(at_ms, local_zone()).strftime("%Y-%m-%d")
 
 
 def hour(at_ms: int) -> str:
-    """Return a time of day for today, else a date with it; to the minute, for what is planned."""
+    """Format a scheduled time in local time, as "HH:MM" if today and else "YYYY-MM-DD HH:MM"."""
     said = moment(at_ms)
     return said[:5] if len(said) == len("00:00:00") else said
 
 
 def window(times: dict[str, int]) -> str:
-    """Return a span of time: "18:00 to 20:00", "2026-11-27 13:00 to 17:00", or whole days."""
+    """Format a time range with `from_ms` and `until_ms`, such as "2026-11-27 13:00 to 17:00".
+
+    Today's date is omitted, as in "18:00 to 20:00". A range of whole days is shown as dates.
+    """
     from passby.node.parsing.times import from_ms, local_zone, show_hours, show_moment
 
     ends_ms = (times["from_ms"], times["until_ms"])
     try:
         start, end = (from_ms(at_ms, local_zone()) for at_ms in ends_ms)
-    except UsageError:  # beyond the year 9999: a neighbour may write any number
+    except UsageError:  # a peer can send a timestamp beyond the year 9999
         begins, ends = (show_moment(at_ms, local_zone()) for at_ms in ends_ms)
         return _("{begins} to {ends}", begins=begins, ends=ends)
     if start.hour == start.minute == 0 and (end.hour, end.minute) == (23, 59):
@@ -177,7 +188,10 @@ def window(times: dict[str, int]) -> str:
 
 
 def place(cell: str) -> str:
-    """Return about where a cell is: "Haarlem", or "52.371,4.885" far from any town."""
+    """Return the name of the place near an H3 cell, or its coordinates if none is nearby.
+
+    Examples are "Haarlem" and "52.371,4.885".
+    """
     from passby.geo.cells import centre_of, parse_cell
     from passby.geo.places.reverse_geocode import place_near
 
@@ -186,7 +200,11 @@ def place(cell: str) -> str:
 
 
 def way(told: dict[str, Any] | None) -> str:
-    """Return from where to where a ride goes, and when: ": Haarlem to Utrecht, Fri 08:00"."""
+    """Format a ride's route and departure time as a suffix for a listing's name.
+
+    An example is ": Haarlem to Utrecht, from 08:00". `told` is the `way` field of a listing or
+    trade leg. Returns "" if it is None.
+    """
     if not told:
         return ""
     start, goal = told["from"] or "?", told["to"] or "?"
@@ -201,19 +219,22 @@ def way(told: dict[str, Any] | None) -> str:
 
 
 def until(at_ms: int | None) -> str:
-    """Return when something ends: "in 5 weeks", or "over"; within days, which day and hour."""
+    """Format a deadline relative to now, such as "in 5 weeks", or "over" if it has passed.
+
+    A deadline between one and seven days away is shown as a date and time. Returns "" for None.
+    """
     if at_ms is None:
         return ""
     left_s = at_ms / 1000 - time.time()
     if DAY_S <= left_s < 7 * DAY_S:
-        return hour(at_ms)  # tomorrow evening is not "in 2 days"
-    if span(left_s) == _days(days := round(left_s / DAY_S)):  # German bends this word here
+        return hour(at_ms)  # rounding could turn tomorrow evening into "in 2 days"
+    if span(left_s) == _days(days := round(left_s / DAY_S)):  # German inflects "days" after "in"
         return gettext_plural(days, "in {number} day", "in {number} days")
     return _("in {span}", span=span(left_s)) if left_s > 0 else _("over")
 
 
 def width(text: str) -> int:
-    """Return how many columns `text` takes."""
+    """Return the number of terminal columns that `text` occupies."""
     if text.isascii():
         return len(text)
     import unicodedata
@@ -221,7 +242,8 @@ def width(text: str) -> int:
     columns, before = 0, ""
     for letter in text:
         is_drawn = unicodedata.category(letter) not in {"Mn", "Me", "Cf"}
-        # A joiner makes one emoji of two, and a colour of the skin is part of the person.
+        # An emoji after a zero-width joiner, or a skin tone modifier, merges with the previous
+        # emoji.
         is_part = before == "\N{ZERO WIDTH JOINER}" and not letter.isalpha()
         if is_drawn and not is_part and letter not in _SKIN:
             columns += 2 if unicodedata.east_asian_width(letter) in "WF" else 1
@@ -232,12 +254,12 @@ def width(text: str) -> int:
 def table(
     head: Sequence[str], rows: Sequence[Sequence[str]], *, squeeze: int | None = None
 ) -> list[str]:
-    """Return aligned lines, a row each under the head.
+    """Format a table as lines with aligned columns, starting with a bold header line.
 
     Args:
-        head: the columns' names; one that starts with ">" is aligned to the right.
-        rows: the cells.
-        squeeze: the column to shorten if the terminal is too narrow.
+        head: the column headings, which are translated. A leading ">" right-aligns the column.
+        rows: the cells of each row.
+        squeeze: the index of the column to truncate if the terminal is too narrow.
     """
     titles = [_(name.lstrip(">")) for name in head]
     widths = [
@@ -263,7 +285,10 @@ def table(
 
 
 def facts(pairs: Sequence[tuple[str, str]]) -> list[str]:
-    """Return lines of a label and its value; pairs without a value are left out."""
+    """Format `(label, value)` pairs as aligned lines, skipping pairs with an empty value.
+
+    The labels are translated.
+    """
     kept = [(_(label), value) for label, value in pairs if value]
     wide = max((width(label) for label, _ in kept), default=0)
     return [
@@ -273,7 +298,10 @@ def facts(pairs: Sequence[tuple[str, str]]) -> list[str]:
 
 
 def count(number: int, one: str, many: str = "") -> str:
-    """Return "1 peer", "2 peers"."""
+    """Format a number with a translated singular or plural noun, such as "1 peer" or "2 peers".
+
+    `one` is the singular. `many` is the plural, which defaults to the singular plus "s".
+    """
     return f"{number:,} {gettext_plural(number, one, many or one + 's')}"
 
 

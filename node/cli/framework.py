@@ -1,4 +1,9 @@
-"""What all commands share: --home and --json, examples, output and questions."""
+"""The framework on which all CLI commands are built, as a thin layer over click.
+
+The `command` decorator adds `--home`, `--json` and usage examples to a command, and passes it a
+`Session`, which provides the API client, output and prompts. This module also translates click's
+help and error messages, and sanitises untrusted text for the terminal.
+"""
 
 from __future__ import annotations
 
@@ -29,16 +34,20 @@ if TYPE_CHECKING:
     from passby.node.api.client import Client
 
 
-# `--help` in the language of whoever reads it.
+# Translation of click's help and error messages.
 
 
 def _say_of_value(text: str) -> str:
-    """Say what is wrong with a value, without click's English names for kinds of values."""
+    """Translate one of click's invalid-value messages, dropping its English type names.
+
+    The message is returned unchanged if the current language is English.
+    """
     plain = re.sub(r"valid \{number_type\}", "number", text.removeprefix("{name} "))
     return text if current_language() == ENGLISH else _(plain)
 
 
-# click asks gettext, which knows one language for a whole process, and none of our catalogues.
+# click uses the standard gettext module, which has one language per process and does not know our
+# catalogues, so replace its translation functions.
 for _part in (click.core, click.exceptions, click.formatting, click.termui):
     vars(_part)["_"] = _
 vars(click.types)["_"] = _say_of_value
@@ -46,14 +55,14 @@ vars(click.types)["gettext_plural"] = lambda one, many, number: _(one if number 
 
 
 class LocalisedHelpFormatter(click.HelpFormatter):
-    """Writes headings, click's own too, in the language that is spoken."""
+    """A help formatter that translates section headings, including click's built-in ones."""
 
     def write_heading(self, heading: str) -> None:
         super().write_heading(_(heading))
 
 
 class LocalisedContext(click.Context):
-    """A call whose help is written so."""
+    """A click context that translates help headings and honours the `NO_COLOR` variable."""
 
     formatter_class = LocalisedHelpFormatter
 
@@ -65,7 +74,7 @@ class LocalisedContext(click.Context):
 
 @contextmanager
 def translated(command: click.Command) -> Iterator[None]:
-    """Give a command and its options their texts in the language that is spoken, for a while."""
+    """Replace the help texts of a command and its options with translations, within the block."""
     if current_language() == ENGLISH:
         yield
         return
@@ -83,17 +92,17 @@ def translated(command: click.Command) -> Iterator[None]:
 
 
 class LocalisedCommand(click.Command):
-    """A command whose help is in the reader's language."""
+    """A click command whose `--help` output is translated into the current language."""
 
     context_class = LocalisedContext
 
     def format_help(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the help in the reader's language."""
+        """Write the command's help in the current language."""
         with translated(self):
             super().format_help(ctx, formatter)
 
     def get_help_option(self, ctx: click.Context) -> click.Option | None:
-        """Return --help, explained in the language that is spoken now."""
+        """Return the `--help` option with its description in the current language."""
         option = super().get_help_option(ctx)
         if option is not None:
             option.help = _("Show this message and exit.")
@@ -114,18 +123,21 @@ home_option = click.option(
 
 
 TYPED: Final = "passby.typed"
-"""Where a call keeps what was typed behind the command, without --home."""
+"""Key in click's `Context.meta` for the arguments typed after the command, without `--home`."""
 
 
 UNSEEN: Final = "passby.unseen"
-"""Where a call keeps what shows a request until they have agreed; see `shown_first`."""
+"""Key in click's `Context.meta` for the callback that previews a POST request.
+
+The value is unset or None if no confirmation is pending. See `confirm_preview.show_first`.
+"""
 
 
 def agree(question: str, *, default: bool = False) -> None:
-    """Wait for a yes to what this call does.
+    """Ask the user a yes/no question, and on yes skip any further request previews.
 
     Raises:
-        Abort: the person says no.
+        Abort: the user answers no.
     """
     from passby.node.parsing.display_formatting import with_weekdays
 
@@ -134,23 +146,23 @@ def agree(question: str, *, default: bool = False) -> None:
 
 
 class Command(LocalisedCommand):
-    """A click command that ends its help with examples."""
+    """A click command whose help ends with usage examples."""
 
     examples: tuple[str, ...] = ()
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Read the words behind the command, and keep them to show how to say it better."""
+        """Parse the arguments, saving them under `TYPED` so that hints can repeat the command."""
         ctx.meta[TYPED] = _without_home(args)
         return super().parse_args(ctx, args)
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the examples below the options."""
+        """Write the epilogue and the usage examples below the options."""
         super().format_epilog(ctx, formatter)
         _write_examples(self.examples, formatter)
 
 
 def _without_home(args: list[str]) -> tuple[str, ...]:
-    """Return the words of a command without --home DIR, which `Session.line` adds."""
+    """Return `args` without the `--home DIR` option, which `Session.line` adds back."""
     at = args.index("--home") if "--home" in args else len(args)
     return tuple(one for one in args[:at] + args[at + 2 :] if not one.startswith("--home="))
 
@@ -158,24 +170,24 @@ def _without_home(args: list[str]) -> tuple[str, ...]:
 def _write_examples(examples: tuple[str, ...], formatter: click.HelpFormatter) -> None:
     with formatter.section("Example" if len(examples) == 1 else "Examples"):
         for line in examples:
-            # Not wrapped, so that each line can be copied.
+            # Do not wrap examples, so that each line can be copied.
             formatter.write(f"{'':{formatter.current_indent}}{line}\n")
 
 
 class CommandGroup(LocalisedCommand, click.Group):
-    """A command that only holds subcommands, such as `trade`."""
+    """A click group with translated help and usage examples, such as `passby trade`."""
 
     examples: tuple[str, ...] = ()
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the subcommands with a sentence each."""
+        """Write the list of subcommands, each with a translated one-line summary."""
         with ExitStack() as stack:
             for command in self.commands.values():
                 stack.enter_context(translated(command))
             super().format_commands(ctx, formatter)
 
     def add(self, name: str, *examples: str) -> Callable[[F], Command]:
-        """Make a subcommand of a function; see `command`."""
+        """Return a decorator that works like `command` and adds the result to this group."""
 
         def make(function: F) -> Command:
             made = command(name, *examples)(function)
@@ -185,7 +197,7 @@ class CommandGroup(LocalisedCommand, click.Group):
         return make
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the examples below the subcommands."""
+        """Write the usage examples and a pointer to the subcommands' own help."""
         super().format_epilog(ctx, formatter)
         _write_examples(self.examples, formatter)
         formatter.write(
@@ -197,29 +209,41 @@ class CommandGroup(LocalisedCommand, click.Group):
 
 
 ELSEWHERE: Final = ("init", "backup", "device add", "witness key")
-"""Commands that a hint names for another home than the one in use."""
+"""Commands to which `Session.addressed` does not add `--home` in a hint.
+
+Hints suggest running these commands on a different data directory from the current one.
+"""
 
 
 class Session:
-    """One call of the command line: for which home, and whether a person or a program reads."""
+    """The context of one CLI invocation: data directory, API client, output format and prompts.
+
+    Args:
+        told: the value of `--home`, or None for the default data directory.
+        as_json: whether to print JSON (`--json`) instead of human-readable text.
+    """
 
     def __init__(self, told: Path | None, *, as_json: bool) -> None:
         self.told = told
-        """What stood after --home, as it was typed."""
+        """The path given with `--home`, as typed, or None if the option was not used."""
         self.path = told.expanduser().absolute() if told else default_path()
         self.as_json = as_json
 
     @functools.cached_property
     def home(self) -> Home:
-        """The home, opened.
+        """The node's data directory, opened on first use.
 
         Raises:
-            ConfigError: there is none, or other users can read it.
+            ConfigError: the data directory does not exist, or other users can read it.
         """
         return Home.open(self.path)
 
     def database(self, exit_code: Exit = Exit.IO) -> Path:
-        """Return where the ledger's database is."""
+        """Return the path of the ledger database.
+
+        Raises:
+            LocalError: the database does not exist yet. The error carries `exit_code`.
+        """
         path = self.home.database_path
         if path.exists():
             return path
@@ -234,43 +258,59 @@ class Session:
 
     @property
     def is_running(self) -> bool:
-        """Whether a node seems to run on this home."""
+        """Whether the node appears to be running, judging by the existence of its API socket file."""
         return (self.path / "config.toml").exists() and self.home.socket_path.exists()
 
     @functools.cached_property
     def client(self) -> Client:
-        """The connection to the node that runs on this home."""
+        """The client for the local API of this data directory's node."""
         from passby.node.api.client import Client
 
         return Client(self.home, self.line("up"), sys.argv[1:])
 
     def answer_if_down(self) -> None:
-        """Have the home itself answer until this command ends, if its node does not run."""
+        """If the node is not running, serve its API in this process until the command ends.
+
+        Does nothing if the data directory has no ledger database yet.
+        """
         if self.home.daemon_pid() is None and self.home.database_path.exists():
             from passby.node.daemon.offline_api import answering
 
             click.get_current_context().with_resource(answering(self.home))
 
     def get(self, path: str, **query: Any) -> Any:
-        """Return the node's answer; keys whose value is None are left out."""
+        """Send a GET request to the node's API and return the decoded response.
+
+        Query parameters whose value is None are omitted.
+        """
         return self.client.call("GET", path, query=query)
 
     def post(self, path: str, body: dict[str, Any] | None = None) -> Any:
-        """Send `body` to the node and return its answer."""
+        """Send a POST request to the node's API and return the decoded response.
+
+        If `is_unseen` is true, the user may first be shown the request and asked to confirm it.
+        """
         if self.is_unseen:
             click.get_current_context().meta[UNSEEN](self, path, body or {})
         return self.client.call("POST", path, body=body or {})
 
     @property
     def is_unseen(self) -> bool:
-        """Whether this call was read from a sentence, and the person is still to see as what."""
+        """Whether the user has yet to confirm the action that was parsed from their sentence.
+
+        Always false in a non-interactive session.
+        """
         ctx = click.get_current_context(silent=True)
         return ctx is not None and ctx.meta.get(UNSEEN) is not None and self.can_ask
 
     def call(
         self, ability: Callable[Concatenate[Any, P], Awaitable[R]], *args: P.args, **asked: P.kwargs
     ) -> R:
-        """Return what a feature of the node answers, as a call of its method there would."""
+        """Call a feature's `@route` method through the node's API and return the response.
+
+        `ability` is the unbound method. The remaining arguments are its arguments, and are sent as
+        path parameters, query parameters or body fields according to the route.
+        """
         question = {**dict(zip(parameter_types_of(ability), args, strict=False)), **asked}
         method, path = route_of(ability)
         said = {name: value for name, value in question.items() if f"{{{name}}}" not in path}
@@ -280,7 +320,11 @@ class Session:
 
     @staticmethod
     def identity(text: str) -> str:
-        """Return an id, or the beginning of one, as it was typed."""
+        """Normalise a typed id or id prefix to lowercase hex, without a trailing ellipsis.
+
+        Raises:
+            UsageError: the text is not 6 to 64 hex digits.
+        """
         plain = text.strip().lower().rstrip("…")
         if not re.fullmatch(r"[0-9a-f]{6,64}", plain):
             raise UsageError(
@@ -291,12 +335,19 @@ class Session:
         return plain
 
     def line(self, command: str) -> str:
-        """Return `command` as a person types it for this home."""
+        """Return the shell command line that runs `command` on this data directory, for hints.
+
+        Prepends the program name, and appends `--home` if that option or `PASSBY_HOME` selected the
+        directory.
+        """
         home = self.told or told_by_environment()
         return f"{program()} {command}" + (f" --home {home}" if home else "")
 
     def addressed(self, hint: str) -> str:
-        """Return a hint with --home in the commands that are for this home."""
+        """Rewrite the backquoted `passby` commands in a hint so that they use this data directory.
+
+        Commands that already have `--home`, and those in `ELSEWHERE`, are left unchanged.
+        """
         return re.sub(
             r"`passby ([^`]+)`",
             lambda found: (
@@ -308,11 +359,11 @@ class Session:
         )
 
     def out(self, answer: Any, lines: Callable[[], list[str]]) -> None:
-        """Print `answer` as one line of JSON, or the lines for people."""
+        """Print `answer` as one line of JSON with `--json`, or else the text from `lines()`."""
         self.out_each([answer], lines)
 
     def out_each(self, answers: Iterable[Any], lines: Callable[[], list[str]]) -> None:
-        """Print each answer as a line of JSON, or the lines for people."""
+        """Print each of `answers` as a line of JSON with `--json`, or else the text from `lines()`."""
         if self.as_json:
             for answer in answers:
                 self.emit(answer)
@@ -321,12 +372,12 @@ class Session:
             click.echo(line)
 
     def emit(self, record: Any) -> None:
-        """Print one record of JSON on a line of its own."""
-        # ASCII only: text from peers must not control anybody's terminal.
+        """Print `record` as one line of JSON."""
+        # `json.dumps` emits only ASCII, so text from peers cannot inject terminal control codes.
         click.echo(json.dumps(record))
 
     def note(self, text: str) -> None:
-        """Print a remark on stderr, for people only."""
+        """Print an informational message to stderr, unless `--json` was given."""
         if not self.as_json:
             click.echo(text, err=True)
 
@@ -335,14 +386,14 @@ class Session:
         return not self.as_json and sys.stdin.isatty() and sys.stdout.isatty()
 
     def ask(self, question: str, otherwise: str) -> str:
-        """Return what the person answers.
+        """Prompt for a required value and return the user's input, stripped of whitespace.
 
         Args:
-            question: as it is shown.
-            otherwise: the option to give where nobody can be asked.
+            question: the prompt, which is translated.
+            otherwise: the option that supplies the value, suggested if prompting is not possible.
 
         Raises:
-            UsageError: nobody can be asked.
+            UsageError: the session is not interactive.
         """
         if not self.can_ask:
             raise UsageError(
@@ -354,7 +405,11 @@ class Session:
 
 
 def command(name: str, *examples: str) -> Callable[[F], Command]:
-    """Make a command of a function that takes a Session and the values of its options."""
+    """Return a decorator that turns a function into a CLI command with `--home` and `--json`.
+
+    The function receives a `Session`, followed by its click parameters as keyword arguments.
+    `examples` are the command lines shown at the end of the command's help.
+    """
 
     def make(function: F) -> Command:
         @click.option(
@@ -379,7 +434,7 @@ def command(name: str, *examples: str) -> Callable[[F], Command]:
                 raise
 
         made = click.command(name, cls=Command)(run)
-        # Its own options come first in its help, --json and --home last.
+        # List the command's own options first in its help, and --json and --home last.
         made.params = [*made.params[2:], *made.params[:2]]
         made.examples = examples
         return made
@@ -393,10 +448,13 @@ def asks(
     *examples: str,
     within: CommandGroup | None = None,
 ) -> Callable[[Callable[[Session, R], list[str]]], Command]:
-    """Make a command that asks a feature, of the function that says its answer to people.
+    """Return a decorator that builds a CLI command from a feature's `@route` method, `ability`.
 
-    What the ability takes are its options, and what has no default its words. Their help stands in
-    `Annotated`; the command's own is the docstring of the ability, up to its arguments.
+    The command calls the route, and the decorated function formats the response as lines of text.
+    Route parameters with a default become options, whose help comes from their `Annotated`
+    metadata. The others become positional arguments. The command's help is the route's docstring up
+    to its first `Args:`, `Returns:` or `Raises:` section. If `within` is given, the command is
+    added to that group.
     """
 
     def make(lines: Callable[[Session, R], list[str]]) -> Command:
@@ -404,7 +462,7 @@ def asks(
             said = {
                 each: " ".join(one) if type(one) is tuple else one for each, one in given.items()
             }
-            ask: Any = session.call  # click has read the options by the same signature
+            ask: Any = session.call  # click's parameters come from the same signature
             answer: R = ask(ability, **said)
             session.out(answer, lambda: lines(session, answer))
 
@@ -423,7 +481,7 @@ def asks(
 
 
 def _parameter(name: str, kind: Any, usual: Any) -> click.Parameter:
-    """Return the option, or the words, for what an ability takes."""
+    """Return a click option for a route parameter, or a positional argument if it is required."""
     if usual is inspect.Parameter.empty:
         return click.Argument([name], nargs=-1, required=True)
     told = "".join(getattr(kind, "__metadata__", ()))
@@ -435,7 +493,10 @@ def _parameter(name: str, kind: Any, usual: Any) -> click.Parameter:
 
 @functools.cache
 def _keep_remarks_back() -> None:
-    """Print no warnings beside the errors that a program reads; a daemon's log is set up later."""
+    """Stop log warnings from reaching stderr, where `--json` callers expect only JSON errors.
+
+    The daemon configures its own logging later.
+    """
     import logging
 
     logging.getLogger("passby").addHandler(logging.NullHandler())
@@ -456,7 +517,11 @@ def export_all(session: Session, target: Path | None) -> None:
 
 
 def run_instead(session: Session, other: click.Command | list[str], **given: Any) -> None:
-    """Run the command that was meant, for the same home; one of a feature by its words."""
+    """Invoke another command with the same data directory and output format.
+
+    `other` is a click command, or its path as a list of names, which is how a feature's command is
+    referenced. The keyword arguments are the command's already parsed parameters.
+    """
     ctx = click.get_current_context().parent
     assert ctx is not None, "a command stands below passby"
     if isinstance(other, list):
@@ -470,7 +535,10 @@ def run_instead(session: Session, other: click.Command | list[str], **given: Any
 
 
 def run_line(session: Session, line: list[str]) -> None:
-    """Run the words of another command within this call, for the same home."""
+    """Parse and run another command line in this process, with the same data directory.
+
+    `line` is the command's name followed by its arguments. `--json` is not inherited.
+    """
     root = click.get_current_context().find_root()
     assert isinstance(root.command, click.Group)
     found = root.command.get_command(root, line[0])
@@ -481,7 +549,7 @@ def run_line(session: Session, line: list[str]) -> None:
 
 
 def used_alone(option: str, example: str) -> UsageError:
-    """Return the error for an option that goes with no other, and no argument."""
+    """Return the usage error for an option that cannot be combined with any other input."""
     return UsageError(
         _("Use {option} without anything else.", option=option),
         _("Like this: {example}", example=example),
@@ -489,7 +557,11 @@ def used_alone(option: str, example: str) -> UsageError:
 
 
 def own_id(text: str, list_command: str) -> str:
-    """Return the id of something that only this node knows: a wish, a thing or a ride."""
+    """Normalise the typed id of a private, local object such as a saved search, item or route.
+
+    Raises:
+        UsageError: the text is not alphanumeric. The hint suggests `list_command`.
+    """
     plain = text.strip().lower()
     if not plain.isalnum():
         raise UsageError(
@@ -501,19 +573,21 @@ def own_id(text: str, list_command: str) -> str:
 
 _JOINERS: Final = "\N{ZERO WIDTH NON-JOINER}\N{ZERO WIDTH JOINER}"
 _JOINED: Final = frozenset({"Lo", "Mn", "Mc", "So", "Sk"})
-"""Kinds of characters that joiners shape: letters without capitals, their signs, and emoji."""
+"""Unicode categories that zero-width joiners shape: caseless letters, their marks, and emoji."""
 
 
 _BLANKS: Final = "\u00a0\u2007\u2009\u202f\u3000"
-"""Spaces that French and Japanese keyboards type."""
+"""Non-ASCII spaces, as typed on French and Japanese keyboards, which `clean` turns into " "."""
 
 
 def clean(text: str) -> str:
-    """Return text from others without characters that could control the terminal or fake a name.
+    """Sanitise untrusted text so that it cannot control the terminal or spoof a name.
 
-    Joiners stay where they shape what is read, as in Persian, in Hindi and between two emoji.
+    Non-printable characters become U+FFFD, except that the spaces in `_BLANKS` become ordinary
+    spaces. Zero-width joiners and non-joiners are kept where they affect rendering, as in Persian,
+    in Hindi and between two emoji.
     """
-    if text.isprintable():  # nearly every text, and a copy of everything has millions
+    if text.isprintable():  # fast path: a full export cleans millions of strings
         return text
     return "".join(
         letter
@@ -526,7 +600,7 @@ def clean(text: str) -> str:
 
 
 def _is_shaped(around: str) -> bool:
-    """Tell whether a joiner, in the middle, stands between characters that it shapes."""
+    """Return whether the joiner in the middle of three characters affects their rendering."""
     import unicodedata
 
     return len(around) == 3 and {unicodedata.category(one) for one in around[::2]} <= _JOINED

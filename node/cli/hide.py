@@ -38,7 +38,14 @@ def unhide_command(session: Session, *, words: tuple[str, ...]) -> None:
 
 
 def _is_person(session: Session, words: Sequence[str], step: str) -> bool:
-    """Return whether a person is called so, and no offer of yours."""
+    """Return whether `words` name a person rather than one of the user's offers.
+
+    If both match, an exact name match wins. Failing that, the user is asked.
+
+    Raises:
+        RefusedError: neither a person nor an offer matches.
+        UsageError: the user must be asked and the session is not interactive.
+    """
     person, offer = (_found(session, purpose, words) for purpose in ("person", step))
     if not person and not offer:
         raise RefusedError(

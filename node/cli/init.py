@@ -1,4 +1,4 @@
-"""init: make a home."""
+"""The `init` command, which creates a data directory with keys and settings."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 
 TRIP_NAME: Final = "traveller"
-"""The name of a trip device whose owner gives none."""
+"""Default display name of a trip (pseudonymous travel) device."""
 TRIP_LISTEN: Final = "/ip4/0.0.0.0/tcp/0"
-"""Any free port."""
+"""Default listen address of a trip (pseudonymous travel) device, which uses any free port."""
 
 
 @command(
@@ -102,15 +102,15 @@ def init_command(
     fields: dict[str, object] = {
         "name": unicodedata.normalize("NFC", name.strip()),
         "cell": cell,
-        # On its owner's home network, a trip device would show whose it is.
+        # On the owner's LAN, mDNS would reveal who owns a trip device.
         "mdns": not trip if mdns is None else mdns,
-        # For the same reason its neighbours must not tell others its address.
+        # For the same reason, peers must not pass on a trip device's address.
         "tell": not trip,
-        # Whoever runs the network there could read in its router what opened a port.
+        # The network's operator could see in the router which program opened a port.
         "ports": "leave" if trip else "ask",
     }
     typed = {
-        # At the same address, its owner's other node may have the usual port.
+        # The owner's main node may be using the default port on the same host.
         "listen": list(listen) or ([TRIP_LISTEN] if trip else []),
         "bootstrap": list(bootstrap),
         "currency": currency and currency.upper(),
@@ -134,7 +134,11 @@ def init_command(
 
 
 def show_words(session: Session, home: Home, words: str, then: str, *, yes: bool = False) -> None:
-    """Show the 24 words of a new home until they are on paper, and what comes then."""
+    """Print the recovery phrase `words` of a new data directory, followed by the hint `then`.
+
+    In an interactive session, unless `yes` is true, this waits for a key press and then clears the
+    screen.
+    """
     cell = home.config().cell
     session.out(
         {**_made(home), "words": words},
@@ -143,12 +147,12 @@ def show_words(session: Session, home: Home, words: str, then: str, *, yes: bool
     if session.can_ask and not yes:
         click.pause(_("Press any key when you have written the words on paper ..."))
         click.clear()
-        # The words are off the screen, and with them what to do next.
+        # Clearing the screen also removed the next-step hint.
         click.echo(then)
 
 
 def _tell_of_words(session: Session, home: Home, then: str) -> None:
-    """Say where the 24 words of a new home wait, and what comes then."""
+    """Report a new data directory whose recovery phrase is stored there to be written down later."""
     session.out(
         _made(home),
         lambda: [
@@ -205,7 +209,11 @@ def _ask_for_certificate(session: Session, home: Home) -> None:
 
 
 def home_cell_at(session: Session, place: str) -> str:
-    """Return the cell of a typed place; on a terminal it asks again until there is one."""
+    """Resolve a typed place to the H3 cell that is published as the user's location.
+
+    An interactive session prompts again until a place is recognised. Otherwise an unrecognised
+    place raises `UsageError`.
+    """
     from passby.node.home.named_places import OwnPlaces
 
     places = OwnPlaces(None, None, about_here())
@@ -224,7 +232,7 @@ def home_cell_at(session: Session, place: str) -> str:
 
 
 def _where(cell: str) -> str:
-    """Return where a cell is, so that a person notices longitude typed before latitude."""
+    """Describe a cell's location, so that the user notices swapped latitude and longitude."""
     from passby.geo.cells import centre_of, parse_cell
     from passby.geo.places.reverse_geocode import nearest_place
 
@@ -251,7 +259,7 @@ def _welcome(session: Session, cell: str) -> list[str]:
 
 
 def word_rows(words: Sequence[str]) -> list[str]:
-    """Return the 24 words with their numbers, six in a row."""
+    """Format the words of a recovery phrase as numbered rows of six."""
     return [
         "  " + "  ".join(f"{at + 1:2} {words[at]:<9}" for at in range(row, row + 6)).rstrip()
         for row in range(0, len(words), 6)
