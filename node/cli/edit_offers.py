@@ -90,58 +90,58 @@ def edit_command(
     Say behind its name what is new, or with options. It gets another name only if you say so:
     passby edit jam call it plum jam
     """
-    if moved and _ends_in_moment(lot) and is_named(session, "later", lot):
+    if moved and _ends_with_time(lot) and is_named(session, "later", lot):
         from passby.node.cli.trade_steps import later_command
 
         run_instead(session, later_command, words=lot, text=None)
         return
-    named = _ABLE.sub("", " ".join(lot)).split()
-    if said and not (is_named(session, "own", named) and _is_own(session, lot)):
+    name_words = _MODAL_CAN.sub("", " ".join(lot)).split()
+    if said and not (is_named(session, "own", name_words) and _names_own_listing(session, lot)):
         offer_as_said(session, lot)
         return
-    thing = thing_in(session, "own", lot)
-    now = session.get(f"/v1/lots/{thing.id}")
-    news = read_news(session, thing, now)
-    if news is None:
-        close_if_sure(session, str(now["id"]))
+    target = thing_in(session, "own", lot)
+    listing = session.get(f"/v1/lots/{target.id}")
+    update = read_news(session, target, listing)
+    if update is None:
+        close_if_sure(session, str(listing["id"]))
         return
-    changes = {**news.changes, **_changes(session, now, given)}
+    changes = {**update.changes, **_changes(session, listing, given)}
     if photo:
         changes["pictures"] = taken_photos(session, photo)
-    if not changes and not news.every_s:
+    if not changes and not update.every_s:
         raise UsageError(
             "Nothing is changed.", "Say what is new, like `passby edit ladder to 3 euro`"
         )
-    answer: dict[str, Any] = {}
+    response: dict[str, Any] = {}
     if changes:
-        answer = session.post(f"/v1/lots/{thing.id}/edit", {"changes": changes})
-    if news.every_s:
-        answer = session.post(f"/v1/lots/{thing.id}/repeat", {"every_s": news.every_s})
-    session.out(answer, lambda: [changed_line(now, session.get(f"/v1/lots/{thing.id}"))])
+        response = session.post(f"/v1/lots/{target.id}/edit", {"changes": changes})
+    if update.every_s:
+        response = session.post(f"/v1/lots/{target.id}/repeat", {"every_s": update.every_s})
+    session.out(response, lambda: [changed_line(listing, session.get(f"/v1/lots/{target.id}"))])
 
 
-_ABLE = re.compile(r"(?i)\b(?:i|we|you) can\b")
+_MODAL_CAN = re.compile(r"(?i)\b(?:i|we|you) can\b")
 """Matches the verb in "I can", so that it is not mistaken for an item such as a watering can."""
 
 
-def _is_own(session: Session, words: tuple[str, ...]) -> bool:
+def _names_own_listing(session: Session, words: tuple[str, ...]) -> bool:
     """Return whether every word of the item name in a sentence matches an own listing.
 
     For example, "old toaster, 5 euro" is about a new item if "old" matches none of the user's
     listings, even if "toaster" does.
     """
-    named = str(heard(session, words).get("thing", "")).split()
-    return all(is_named(session, "own", [word]) for word in named)
+    name_words = str(heard(session, words).get("thing", "")).split()
+    return all(is_named(session, "own", [word]) for word in name_words)
 
 
-def _ends_in_moment(words: tuple[str, ...]) -> bool:
-    for at in range(1, len(words)):
+def _ends_with_time(words: tuple[str, ...]) -> bool:
+    for start in range(1, len(words)):
         with suppress(UsageError):
-            return moment_option(" ".join(words[at:])) > 0
+            return moment_option(" ".join(words[start:])) > 0
     return False
 
 
-_ALL = click.option("--all", "every", is_flag=True, help="All that you offer.")
+_ALL_OPTION = click.option("--all", "every", is_flag=True, help="All that you offer.")
 
 
 @command(
@@ -151,7 +151,7 @@ _ALL = click.option("--all", "every", is_flag=True, help="All that you offer.")
     'passby pause --all --until "2 weeks"',
 )
 @click.argument("lot", nargs=-1, metavar="[LOT] [WHEN]")
-@_ALL
+@_ALL_OPTION
 @click.option("--until", metavar="TIME", help="Offer it again then by itself.")
 def pause_command(
     session: Session, *, lot: tuple[str, ...], every: bool, until: str | None
@@ -160,58 +160,58 @@ def pause_command(
 
     With a time and no LOT it is all that you offer, for a holiday.
     """
-    words, body = _with_times(_OPEN_END.sub("", " ".join(lot)).split())
+    words, body = _split_pause_times(_OPEN_END.sub("", " ".join(lot)).split())
     if until:
         body["until_ms"] = moment_option(until)
     every = every or bool(lot and not words)
-    _for_each(session, "pause", tuple(words), body, every=every)
+    _pause_or_resume(session, "pause", tuple(words), body, every=every)
 
 
 _OPEN_END: Final = re.compile(
     r" (?:until i say so|until further notice|for now|for a while|bis auf weiteres|erstmal)$", re.I
 )
 """Matches a trailing phrase that leaves a pause open-ended, such as "until further notice"."""
-_AROUND: Final = frozenset({"over", "during", "über", "während"})
+_DURING_WORDS: Final = frozenset({"over", "during", "über", "während"})
 _EVERYTHING: Final = frozenset(
     {"all", "everything", "all offers", "all my offers", "my offers", "alles", "alle"}
 )
-_FROM_THEN: Final = frozenset({"from", "ab", "vanaf", "starting"})
+_FROM_WORDS: Final = frozenset({"from", "ab", "vanaf", "starting"})
 
 
-def _with_times(words: list[str]) -> tuple[list[str], dict[str, Any]]:
+def _split_pause_times(words: list[str]) -> tuple[list[str], dict[str, Any]]:
     """Split the arguments of `pause` into the offer's name and a trailing time expression.
 
     The second result has the pause's `from_ms`, `until_ms`, both or neither. A period includes its
     start, so "next week" pauses the offer from Monday.
     """
-    for at in range(len(words)):
-        said = words[at + (words[at].casefold() in _AROUND) :]
+    for start in range(len(words)):
+        time_words = words[start + (words[start].casefold() in _DURING_WORDS) :]
         with suppress(UsageError):
-            span = span_option(" ".join(said))
+            span = span_option(" ".join(time_words))
             if (
-                said[0].casefold() in _FROM_THEN
+                time_words[0].casefold() in _FROM_WORDS
                 and span["until_ms"] - span["from_ms"] <= formatting.DAY_S * 1000
             ):
-                return words[:at], {"from_ms": span["from_ms"]}
-            return words[:at], span
+                return words[:start], {"from_ms": span["from_ms"]}
+            return words[:start], span
         with suppress(UsageError):
-            return words[:at], {"until_ms": moment_option(" ".join(said))}
+            return words[:start], {"until_ms": moment_option(" ".join(time_words))}
     return words, {}
 
 
 @command("resume", "passby resume ab12cd34", "passby resume --all")
 @click.argument("lot", nargs=-1)
-@_ALL
+@_ALL_OPTION
 def resume_command(session: Session, *, lot: tuple[str, ...], every: bool) -> None:
     """Offer again what you have paused, or what has come back or is over."""
     is_all = " ".join(lot).casefold() in _EVERYTHING
-    is_meant = every or is_all or not lot or is_id(lot[0]) or can_be_done(session, "resume", lot)
-    if not is_meant and offer_again(session, lot):
+    has_target = every or is_all or not lot or is_id(lot[0]) or can_be_done(session, "resume", lot)
+    if not has_target and offer_again(session, lot):
         return
-    _for_each(session, "resume", lot, {}, every=every)
+    _pause_or_resume(session, "resume", lot, {}, every=every)
 
 
-def _for_each(
+def _pause_or_resume(
     session: Session,
     step: Literal["pause", "resume"],
     lot: tuple[str, ...],
@@ -232,30 +232,36 @@ def _for_each(
     if step == "resume" and not lot and not every:
         paused = session.get("/v1/book", own=1, limit=1000)["paused"]
         # Several offers with the same pause end were probably paused together, so resume them all.
-        every = len(paused) > 1 and len({one["paused_until_ms"] for one in paused}) == 1
+        every = len(paused) > 1 and len({offer["paused_until_ms"] for offer in paused}) == 1
     if not every:
-        answer = session.post(f"/v1/lots/{which(session, step, lot)}/{step}", body)
-        session.out(answer, lambda: [_shown(session, answer)])
+        response = session.post(f"/v1/lots/{which(session, step, lot)}/{step}", body)
+        session.out(response, lambda: [_shown(session, response)])
         return
     if session.is_unseen:
         agree(f"{of_all_offers(step, body)}?", default=True)
-    answers = [one for switch in command_hooks(step) for one in switch(session, body)]
-    own = session.get("/v1/book", own=1, limit=1000)
+    results = [result for hook in command_hooks(step) for result in hook(session, body)]
+    own_book = session.get("/v1/book", own=1, limit=1000)
     if step == "pause":
         # Also extend existing pauses that would end earlier than this one.
         ends_ms = body.get("until_ms", 0)
-        shorter = [one for one in own["paused"] if 0 < (one["paused_until_ms"] or 0) < ends_ms]
-        found = [*own["lots"], *shorter]
+        shorter = [
+            offer for offer in own_book["paused"] if 0 < (offer["paused_until_ms"] or 0) < ends_ms
+        ]
+        targets = [*own_book["lots"], *shorter]
     else:
-        found = [*own["paused"], *own["paused_ahead"]]
-    done = {one["id"] for one in answers}
-    lots = list(dict.fromkeys(one["id"] for one in found if one["id"] not in done))
-    answers += [session.post(f"/v1/lots/{one}/{step}", body) for one in lots]
-    nothing = [_("There is nothing to {step}.", step=step)]
-    session.out({"lots": answers}, lambda: [_shown(session, one) for one in answers] or nothing)
+        targets = [*own_book["paused"], *own_book["paused_ahead"]]
+    handled_ids = {result["id"] for result in results}
+    lot_ids = list(
+        dict.fromkeys(offer["id"] for offer in targets if offer["id"] not in handled_ids)
+    )
+    results += [session.post(f"/v1/lots/{lot_id}/{step}", body) for lot_id in lot_ids]
+    empty_message = [_("There is nothing to {step}.", step=step)]
+    session.out(
+        {"lots": results}, lambda: [_shown(session, result) for result in results] or empty_message
+    )
 
 
-_ONE: Final = frozenset({"day", "week", "month", "year"})
+_INTERVAL_UNITS: Final = frozenset({"day", "week", "month", "year"})
 _WEEKLY: Final = frozenset(
     {"weekly", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}
 )
@@ -275,14 +281,14 @@ def repeat_command(
             "Say how often it comes again.", 'For instance --every "1 week"; or --stop'
         )
     now_ms = formatting.now_ms()
-    every_s = None if every is None else _every_s(_length(every), now_ms)
-    answer = session.post(f"/v1/lots/{which(session, 'offer', lot)}/repeat", {"every_s": every_s})
-    what = (
+    every_s = None if every is None else _every_s(_normalise_interval(every), now_ms)
+    response = session.post(f"/v1/lots/{which(session, 'offer', lot)}/repeat", {"every_s": every_s})
+    schedule = (
         _("Comes again by itself every {span}", span=formatting.every(every_s))
         if every_s
         else _("Does not come again")
     )
-    session.out(answer, lambda: [f"{what}. {_shown(session, answer)}"])
+    session.out(response, lambda: [f"{schedule}. {_shown(session, response)}"])
 
 
 def _every_s(length: str, now_ms: int) -> int:
@@ -290,31 +296,31 @@ def _every_s(length: str, now_ms: int) -> int:
     return months * MONTH_S if months else (parse_until(length, now_ms, UTC) - now_ms) // 1000
 
 
-def _length(every: str) -> str:
+def _normalise_interval(every: str) -> str:
     """Normalise an interval such as "week", "every week" or "saturday" to a form like "1 week"."""
     plain = " ".join(every.casefold().split()).removeprefix("every ")
     if plain in _WEEKLY:
         return "1 week"
-    return f"1 {plain}" if plain in _ONE else plain
+    return f"1 {plain}" if plain in _INTERVAL_UNITS else plain
 
 
-def _shown(session: Session, answer: dict[str, Any]) -> str:
+def _shown(session: Session, response: dict[str, Any]) -> str:
     """Return a one-line summary of a listing after a pause, resume or repeat request."""
-    lot = session.get(f"/v1/lots/{answer['id']}")
+    lot = session.get(f"/v1/lots/{response['id']}")
     ends = _(", ends {until}", until=formatting.until(lot["until_ms"])) if lot["until_ms"] else ""
-    from_ms, until_ms = answer["paused_from_ms"], answer["paused_until_ms"]
-    is_bare = answer["paused"] or is_single(lot)
-    left = "" if is_bare else f", {formatting.amount(lot['remaining'], lot['unit'])}"
-    what = f"{named(lot)}{left}, {price_of(lot)}{ends}"
-    state = _paused(from_ms, until_ms) if answer["paused"] or from_ms else _("Now")
-    shown = f"{state}: {what}. ({formatting.short(answer['id'])})"
-    comes_back = answer["repeats_every_s"] or answer.get("comes_back")
+    from_ms, until_ms = response["paused_from_ms"], response["paused_until_ms"]
+    omit_amount = response["paused"] or is_single(lot)
+    remaining = "" if omit_amount else f", {formatting.amount(lot['remaining'], lot['unit'])}"
+    description = f"{named(lot)}{remaining}, {price_of(lot)}{ends}"
+    state = _pause_label(from_ms, until_ms) if response["paused"] or from_ms else _("Now")
+    summary = f"{state}: {description}. ({formatting.short(response['id'])})"
+    comes_back = response["repeats_every_s"] or response.get("comes_back")
     if until_ms and until_ms >= (lot["until_ms"] or math.inf) and not comes_back:
-        return _("{shown} It ends before that, and does not come back.", shown=shown)
-    return shown
+        return _("{shown} It ends before that, and does not come back.", shown=summary)
+    return summary
 
 
-def _paused(from_ms: int | None, until_ms: int | None) -> str:
+def _pause_label(from_ms: int | None, until_ms: int | None) -> str:
     """Return a label such as "Paused until 18:00" for a pause with an optional start and end."""
     if from_ms and until_ms:
         start, end = formatting.hour(from_ms), formatting.hour(until_ms)
@@ -324,26 +330,28 @@ def _paused(from_ms: int | None, until_ms: int | None) -> str:
     return _("Paused until {end}", end=formatting.hour(until_ms)) if until_ms else _("Paused")
 
 
-def _changes(session: Session, lot: dict[str, Any], given: dict[str, Any]) -> dict[str, Any]:
+def _changes(session: Session, lot: dict[str, Any], options: dict[str, Any]) -> dict[str, Any]:
     """Convert the options of `passby edit` into the `changes` object of the API's edit request."""
-    left = TypedAmount(lot["remaining"] or 1, Unit(lot["unit"]))
-    changes = typed_fields(session, given, left)
+    remaining = TypedAmount(lot["remaining"] or 1, Unit(lot["unit"]))
+    changes = typed_fields(session, options, remaining)
     # An empty string is sent too, because it clears the field.
-    changes |= {key: given[key] for key in ("name", "text", "category") if given[key] is not None}
-    if given["amount"]:
-        amount = amount_option(session, given["amount"], None)
+    changes |= {
+        key: options[key] for key in ("name", "text", "category") if options[key] is not None
+    }
+    if options["amount"]:
+        amount = amount_option(session, options["amount"], None)
         changes["amount"] = in_unit(amount, lot["unit"])
-    if given["price"]:
-        changes["price"] = _price(session, lot, left, given["price"])
+    if options["price"]:
+        changes["price"] = _price(session, lot, remaining, options["price"])
     return changes
 
 
 def _price(session: Session, lot: dict[str, Any], amount: TypedAmount, text: str) -> dict[str, Any]:
     zone, currency = local_zone(), lot["currency"]
-    typed = parse_terms(
+    terms = parse_terms(
         text, amount, formatting.now_ms(), zone, currency, measure_of(session, None)
     )
-    return {"knots": [], **terms_json(typed)}
+    return {"knots": [], **terms_json(terms)}
 
 
 # Relisting an offer that has ended: sold, closed, expired or returned by a borrower.
@@ -351,8 +359,8 @@ def _price(session: Session, lot: dict[str, Any], amount: TypedAmount, text: str
 
 _PAGE: Final = 1000
 """Maximum number of the user's most recent ledger entries to search for an offer to relist."""
-_KEPT: Final = ("name", "category", "unit", "brand", "condition", "gtin", "text", "lent_s")
-_KEPT_AMOUNTS: Final = ("per_person", "per_day", "minimum", "step", "fits", "pay")
+_COPIED_FIELDS: Final = ("name", "category", "unit", "brand", "condition", "gtin", "text", "lent_s")
+_COPIED_TERMS: Final = ("per_person", "per_day", "minimum", "step", "fits", "pay")
 
 
 def offer_again(session: Session, words: tuple[str, ...]) -> bool:
@@ -382,13 +390,13 @@ def offer_again(session: Session, words: tuple[str, ...]) -> bool:
         lot = session.get(f"/v1/lots/{which(session, 'offer', words)}")
         session.out(lot, lambda: [_("That is on offer already: {what}.", what=_told(lot))])
         return True
-    before = _before(session, " ".join(words))
-    if before is None:
+    previous_offer = _before(session, " ".join(words))
+    if previous_offer is None:
         return False
-    (result,) = session.post("/v1/lots", {"lots": [before]})["results"]
+    (result,) = session.post("/v1/lots", {"lots": [previous_offer]})["results"]
     lot = session.get(f"/v1/lots/{result['id']}")
-    change = _("10% cheaper") if lot["total_minor"] else _("one week longer")
-    line = session.line(f"edit {formatting.short(lot['id'])} {change}")
+    example_change = _("10% cheaper") if lot["total_minor"] else _("one week longer")
+    line = session.line(f"edit {formatting.short(lot['id'])} {example_change}")
     session.out(
         lot,
         lambda: [
@@ -407,19 +415,25 @@ def _before(session: Session, text: str) -> dict[str, Any] | None:
     from passby.node.api.resolve_matching import Candidate, named_by, telling_words
 
     entries = session.get("/v1/ledger/log", limit=_PAGE)["entries"]
-    offers = {one["id"]: one for one in entries if one["type_name"] == "offer" and one["payload"]}
-    there = [Candidate(key, "offer", one["payload"]["name"]) for key, one in offers.items()]
-    found = named_by(telling_words(text), there)
-    if not found.found or found.is_guess:
+    offers = {
+        log_entry["id"]: log_entry
+        for log_entry in entries
+        if log_entry["type_name"] == "offer" and log_entry["payload"]
+    }
+    candidates = [
+        Candidate(key, "offer", log_entry["payload"]["name"]) for key, log_entry in offers.items()
+    ]
+    name_match = named_by(telling_words(text), candidates)
+    if not name_match.found or name_match.is_guess:
         return None
-    entry = offers[found.found[0].id]
-    said, amount = entry["payload"], entry["stock"][_OPENED]
-    minor, per_amount, currency, *_ = said["price"]
+    entry = offers[name_match.found[0].id]
+    payload, amount = entry["payload"], entry["stock"][_OPENED]
+    minor, per_amount, currency, *_ = payload["price"]
     return {
         "side": "offer",
         "amount": amount,
         "price": {"minor": minor, "per_amount": per_amount, "currency": currency},
-        **{key: said[key] for key in (*_KEPT, *_KEPT_AMOUNTS) if said.get(key)},
+        **{key: payload[key] for key in (*_COPIED_FIELDS, *_COPIED_TERMS) if payload.get(key)},
     }
 
 
@@ -428,8 +442,8 @@ _OPENED: Final = 3
 
 
 def _told(lot: dict[str, Any]) -> str:
-    much = "" if is_single(lot) else f", {formatting.amount(lot['remaining'], lot['unit'])}"
-    return f"{clean(named(lot))}{much}, {price_of(lot)}"
+    quantity = "" if is_single(lot) else f", {formatting.amount(lot['remaining'], lot['unit'])}"
+    return f"{clean(named(lot))}{quantity}, {price_of(lot)}"
 
 
 # `share`: a public web page for one of the user's offers, to post in a neighbourhood chat.
@@ -446,19 +460,24 @@ def share_command(session: Session, *, lot: tuple[str, ...], off: bool) -> None:
     """
     if not lot and not off:
         shared = session.get("/v1/shared")["offers"]
-        none = [_("You have shared nothing: {command}", command=session.line("share ladder"))]
-        rows = [
-            [formatting.short(one["id"]), clean(one["name"]), one["link"] or ""] for one in shared
+        empty_message = [
+            _("You have shared nothing: {command}", command=session.line("share ladder"))
         ]
-        heads = ["id", "what", "link"]
-        session.out_each(shared, lambda: formatting.table(heads, rows, squeeze=1) if rows else none)
+        rows = [
+            [formatting.short(offer["id"]), clean(offer["name"]), offer["link"] or ""]
+            for offer in shared
+        ]
+        headers = ["id", "what", "link"]
+        session.out_each(
+            shared, lambda: formatting.table(headers, rows, squeeze=1) if rows else empty_message
+        )
         return
-    made = session.post(f"/v1/lots/{which(session, 'own', lot)}/share", {"on": not off})
+    response = session.post(f"/v1/lots/{which(session, 'own', lot)}/share", {"on": not off})
     if off:
-        session.out(made, lambda: [_("Its link leads nowhere now.")])
+        session.out(response, lambda: [_("Its link leads nowhere now.")])
         return
-    session.out(made, lambda: [clean(made["link"])])
-    if not made["from_afar"]:
+    session.out(response, lambda: [clean(response["link"])])
+    if not response["from_afar"]:
         session.note(_("  It opens in your home network only. A certificate changes that."))
 
 
@@ -480,25 +499,30 @@ def offer_as_said(session: Session, words: tuple[str, ...]) -> None:
         raise no_command(words[0])
     from passby.node.nlu.parser import is_for_all
 
-    text, said = " ".join(words), read_words(session, words)
-    about = {
+    text, sentence = " ".join(words), read_words(session, words)
+    labels = {
         "find": _("look for it"),
         "request": _("ask all neighbours for it"),
         "offer": _("offer it to all neighbours"),
         "buy": _("ask for it"),
     }
     verbs: Sequence[str]
-    if said.price is None or is_talk(words) or not is_for_all(text) or not is_ad(session, words):
+    if (
+        sentence.price is None
+        or is_talk(words)
+        or not is_for_all(text)
+        or not is_ad(session, words)
+    ):
         question, verbs = _("What about “{thing}”?", thing=text), ("find", "request", "offer")
-    elif said.price.minor and not each_priced(text) and is_named(session, "take", words):
-        question = _("Do you sell “{thing}”, or would you buy one?", thing=said.name)
+    elif sentence.price.minor and not each_priced(text) and is_named(session, "take", words):
+        question = _("Do you sell “{thing}”, or would you buy one?", thing=sentence.name)
         verbs = ("offer", "buy")
     else:
         from passby.node.cli.lots import lend_command, offer_command
 
-        run_instead(session, lend_command if said.is_lent else offer_command, name=words)
+        run_instead(session, lend_command if sentence.is_lent else offer_command, name=words)
         return
-    line = chosen_line(session, question, [(about[verb], [verb, *words]) for verb in verbs])
+    line = chosen_line(session, question, [(labels[verb], [verb, *words]) for verb in verbs])
     show_first()
     run_line(session, [*ALIASES.get(line[0], line[:1]), *line[1:]])
 
@@ -508,10 +532,10 @@ def is_talk(words: Sequence[str]) -> bool:
 
     Input that has no command and reads like this is never published as an offer automatically.
     """
-    bare = [plain(word) for word in " ".join(words).split()]
-    first = next((word for word in bare if word not in known.BESIDE), "")
-    is_answer = first in known.YES | known.NO | known.SORRY | known.THANKS
-    return is_answer or not (known.TALKING | known.YOURS).isdisjoint(bare)
+    tokens = [plain(word) for word in " ".join(words).split()]
+    first = next((word for word in tokens if word not in known.BESIDE), "")
+    is_reply = first in known.YES | known.NO | known.SORRY | known.THANKS
+    return is_reply or not (known.TALKING | known.YOURS).isdisjoint(tokens)
 
 
 def is_ad(session: Session, words: Sequence[str]) -> bool:
@@ -520,10 +544,10 @@ def is_ad(session: Session, words: Sequence[str]) -> bool:
     Also returns True if the words have two interpretations. Returns False if the request fails.
     """
     try:
-        said = session.post("/v1/understand", {"words": " ".join(words)})
+        response = session.post("/v1/understand", {"words": " ".join(words)})
     except LocalError:
         return False
-    return said.get("known") is not False  # None means ambiguous: the user is asked later
+    return response.get("known") is not False  # None means ambiguous: the user is asked later
 
 
 def _is_mistyped(words: tuple[str, ...]) -> bool:
@@ -531,12 +555,12 @@ def _is_mistyped(words: tuple[str, ...]) -> bool:
     from passby.node.cli import COMMANDS
 
     first, *rest = " ".join(words).casefold().split()
-    is_name_there = any(
-        word[:1].isalpha() and word not in {"euro", "euros", "for"} for word in rest
+    has_name = any(word[:1].isalpha() and word not in {"euro", "euros", "for"} for word in rest)
+    known = (name for name in (*COMMANDS, *ALIASES) if name[0] == first[0] and f"{name}s" != first)
+    return has_name and any(
+        len(name) > _SHORT_COMMAND_MAX and is_typo(first, name) for name in known
     )
-    known = (one for one in (*COMMANDS, *ALIASES) if one[0] == first[0] and f"{one}s" != first)
-    return is_name_there and any(len(one) > _SHORT and is_typo(first, one) for one in known)
 
 
-_SHORT: Final = 3
+_SHORT_COMMAND_MAX: Final = 3
 """Length up to which command names are not checked for typos, as short words look too alike."""

@@ -31,8 +31,8 @@ def file_typed(words: Sequence[str]) -> str | None:
     joined = " ".join(words)
     if not joined or Path(joined).expanduser().is_file():
         return joined or None
-    is_name = len(words) == 1 and ("/" in joined or bool(Path(joined).suffix))
-    return joined if is_name else None
+    looks_like_path = len(words) == 1 and ("/" in joined or bool(Path(joined).suffix))
+    return joined if looks_like_path else None
 
 
 @contextmanager
@@ -76,11 +76,11 @@ def taken_photos(session: Session, files: Iterable[Path]) -> list[str]:
     Raises:
         LocalError: a file cannot be read, or the node rejects it.
     """
-    found = []
+    pictures = []
     for file in files:
         try:
             photo = file.read_bytes()
         except OSError as error:
             raise unreadable(file, error) from error
-        found.append(session.client.call("POST", "/v1/pictures", body=photo)["picture"])
-    return found
+        pictures.append(session.client.call("POST", "/v1/pictures", body=photo)["picture"])
+    return pictures

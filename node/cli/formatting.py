@@ -23,7 +23,7 @@ MINUTE_S: Final = 60
 HOUR_S: Final = 3600
 DAY_S: Final = 86_400
 FAR_M: Final = 1000
-_SKIN: Final = "\U0001f3fb\U0001f3fc\U0001f3fd\U0001f3fe\U0001f3ff"
+_SKIN_TONES: Final = "\U0001f3fb\U0001f3fc\U0001f3fd\U0001f3fe\U0001f3ff"
 
 
 def now_ms() -> int:
@@ -73,7 +73,7 @@ def price(terms: dict[str, Any], unit: str, *, is_single: bool = False) -> str:
     part.
     """
     knots = terms.get("knots") or []
-    ahead = [knot for knot in knots if knot[0] > now_ms()]
+    future_knots = [knot for knot in knots if knot[0] > now_ms()]
     minor = terms["minor"]
     if knots:
         from passby.protocol.price import price_from
@@ -82,17 +82,21 @@ def price(terms: dict[str, Any], unit: str, *, is_single: bool = False) -> str:
     if minor >= ANY_PRICE_MINOR:
         return _("any price")
     paid = money(minor, terms["currency"])
-    then = f", {money(ahead[-1][1], terms['currency'])} {until(ahead[-1][0])}" if ahead else ""
+    final_price = (
+        f", {money(future_knots[-1][1], terms['currency'])} {until(future_knots[-1][0])}"
+        if future_knots
+        else ""
+    )
     if not minor:
-        return paid + then
+        return paid + final_price
     if is_single:
-        return paid + then
+        return paid + final_price
     per = amount(terms["per_amount"], unit)
     return (
         _("{paid} each", paid=paid)
         if per == amount(1, "H87")
         else _("{paid} per {per}", paid=paid, per=per.removeprefix("1 "))
-    ) + then
+    ) + final_price
 
 
 def category(path: str | None) -> str:
@@ -103,8 +107,8 @@ def category(path: str | None) -> str:
 
     if path == "other":
         return _("other things")
-    listed = path if "/" in path else f"{path}/"
-    return clean(called(listed, current_language().partition("-")[0]) or path)
+    lexicon_path = path if "/" in path else f"{path}/"
+    return clean(called(lexicon_path, current_language().partition("-")[0]) or path)
 
 
 def distance(metres: int | None) -> str:
@@ -119,14 +123,14 @@ def distance(metres: int | None) -> str:
 
 def span(seconds: float) -> str:
     """Format a duration, rounded to a single unit, such as "3 min" or "5 weeks"."""
-    whole = max(0, round(seconds))
-    if (weeks := round(whole / (7 * DAY_S))) >= 2:
+    whole_s = max(0, round(seconds))
+    if (weeks := round(whole_s / (7 * DAY_S))) >= 2:
         return gettext_plural(weeks, "{number} week", "{number} weeks")
-    for size, sign in ((DAY_S, ""), (HOUR_S, "h"), (MINUTE_S, "min")):
-        if whole >= size:
-            count = round(whole / size)
-            return f"{count} {sign}" if sign else _days(count)
-    return f"{whole} s"
+    for unit_s, symbol in ((DAY_S, ""), (HOUR_S, "h"), (MINUTE_S, "min")):
+        if whole_s >= unit_s:
+            count = round(whole_s / unit_s)
+            return f"{count} {symbol}" if symbol else _days(count)
+    return f"{whole_s} s"
 
 
 def _days(count: int) -> str:
@@ -148,10 +152,10 @@ def every(seconds: int) -> str:
 
 def moment(at_ms: int) -> str:
     """Format a timestamp in local time, as "HH:MM:SS" if today and else "YYYY-MM-DD HH:MM"."""
-    at = time.localtime(at_ms / 1000)
+    local_time = time.localtime(at_ms / 1000)
     today = time.localtime()
-    same = (at.tm_year, at.tm_yday) == (today.tm_year, today.tm_yday)
-    return time.strftime("%H:%M:%S" if same else "%Y-%m-%d %H:%M", at)
+    is_today = (local_time.tm_year, local_time.tm_yday) == (today.tm_year, today.tm_yday)
+    return time.strftime("%H:%M:%S" if is_today else "%Y-%m-%d %H:%M", local_time)
 
 
 def day(at_ms: int) -> str:
@@ -163,8 +167,8 @@ def day(at_ms: int) -> str:
 
 def hour(at_ms: int) -> str:
     """Format a scheduled time in local time, as "HH:MM" if today and else "YYYY-MM-DD HH:MM"."""
-    said = moment(at_ms)
-    return said[:5] if len(said) == len("00:00:00") else said
+    text = moment(at_ms)
+    return text[:5] if len(text) == len("00:00:00") else text
 
 
 def window(times: dict[str, int]) -> str:
@@ -207,13 +211,13 @@ def way(told: dict[str, Any] | None) -> str:
     """
     if not told:
         return ""
-    start, goal = told["from"] or "?", told["to"] or "?"
-    ends = (
+    start, destination = told["from"] or "?", told["to"] or "?"
+    route = (
         _("within {start}", start=start)
-        if start == goal
-        else _("{start} to {goal}", start=start, goal=goal)
+        if start == destination
+        else _("{start} to {goal}", start=start, goal=destination)
     )
-    return f": {ends}" + (
+    return f": {route}" + (
         _(", from {hour}", hour=hour(told["window"]["from_ms"])) if told["window"] else ""
     )
 
@@ -239,15 +243,15 @@ def width(text: str) -> int:
         return len(text)
     import unicodedata
 
-    columns, before = 0, ""
+    columns, previous = 0, ""
     for letter in text:
-        is_drawn = unicodedata.category(letter) not in {"Mn", "Me", "Cf"}
+        is_visible = unicodedata.category(letter) not in {"Mn", "Me", "Cf"}
         # An emoji after a zero-width joiner, or a skin tone modifier, merges with the previous
         # emoji.
-        is_part = before == "\N{ZERO WIDTH JOINER}" and not letter.isalpha()
-        if is_drawn and not is_part and letter not in _SKIN:
+        is_joined = previous == "\N{ZERO WIDTH JOINER}" and not letter.isalpha()
+        if is_visible and not is_joined and letter not in _SKIN_TONES:
             columns += 2 if unicodedata.east_asian_width(letter) in "WF" else 1
-        before = letter
+        previous = letter
     return columns
 
 
@@ -263,22 +267,22 @@ def table(
     """
     titles = [_(name.lstrip(">")) for name in head]
     widths = [
-        max(width(title), *(width(row[at]) for row in rows)) if rows else width(title)
-        for at, title in enumerate(titles)
+        max(width(title), *(width(row[column]) for row in rows)) if rows else width(title)
+        for column, title in enumerate(titles)
     ]
     if squeeze is not None and sys.stdout.isatty():
         import shutil
 
-        over = sum(widths) + 2 * (len(widths) - 1) - shutil.get_terminal_size().columns
-        if over > 0:
-            widths[squeeze] = max(12, widths[squeeze] - over)
+        overflow = sum(widths) + 2 * (len(widths) - 1) - shutil.get_terminal_size().columns
+        if overflow > 0:
+            widths[squeeze] = max(12, widths[squeeze] - overflow)
 
     def line(cells: Sequence[str]) -> str:
         parts = []
-        for at, cell in enumerate(cells):
-            fitted = _cut(cell, widths[at])
-            pad = " " * (widths[at] - width(fitted))
-            parts.append(pad + fitted if head[at].startswith(">") else fitted + pad)
+        for column, cell in enumerate(cells):
+            fitted = _truncate(cell, widths[column])
+            pad = " " * (widths[column] - width(fitted))
+            parts.append(pad + fitted if head[column].startswith(">") else fitted + pad)
         return "  ".join(parts).rstrip()
 
     return [click.style(line(titles), bold=True), *(line(row) for row in rows)]
@@ -289,11 +293,11 @@ def facts(pairs: Sequence[tuple[str, str]]) -> list[str]:
 
     The labels are translated.
     """
-    kept = [(_(label), value) for label, value in pairs if value]
-    wide = max((width(label) for label, _ in kept), default=0)
+    rows = [(_(label), value) for label, value in pairs if value]
+    label_width = max((width(label) for label, _ in rows), default=0)
     return [
-        f"  {click.style(label, dim=True)}{' ' * (wide - width(label))}  {value}"
-        for label, value in kept
+        f"  {click.style(label, dim=True)}{' ' * (label_width - width(label))}  {value}"
+        for label, value in rows
     ]
 
 
@@ -305,12 +309,12 @@ def count(number: int, one: str, many: str = "") -> str:
     return f"{number:,} {gettext_plural(number, one, many or one + 's')}"
 
 
-def _cut(text: str, columns: int) -> str:
+def _truncate(text: str, columns: int) -> str:
     if width(text) <= columns:
         return text
-    cut = ""
+    prefix = ""
     for letter in text:
-        if width(cut + letter) >= columns:
+        if width(prefix + letter) >= columns:
             break
-        cut += letter
-    return cut + "…"
+        prefix += letter
+    return prefix + "…"

@@ -37,20 +37,20 @@ if TYPE_CHECKING:
 # Translation of click's help and error messages.
 
 
-def _say_of_value(text: str) -> str:
+def _translate_value_error(text: str) -> str:
     """Translate one of click's invalid-value messages, dropping its English type names.
 
     The message is returned unchanged if the current language is English.
     """
-    plain = re.sub(r"valid \{number_type\}", "number", text.removeprefix("{name} "))
-    return text if current_language() == ENGLISH else _(plain)
+    generic_text = re.sub(r"valid \{number_type\}", "number", text.removeprefix("{name} "))
+    return text if current_language() == ENGLISH else _(generic_text)
 
 
 # click uses the standard gettext module, which has one language per process and does not know our
 # catalogues, so replace its translation functions.
-for _part in (click.core, click.exceptions, click.formatting, click.termui):
-    vars(_part)["_"] = _
-vars(click.types)["_"] = _say_of_value
+for _module in (click.core, click.exceptions, click.formatting, click.termui):
+    vars(_module)["_"] = _
+vars(click.types)["_"] = _translate_value_error
 vars(click.types)["gettext_plural"] = lambda one, many, number: _(one if number == 1 else many)
 
 
@@ -78,16 +78,16 @@ def translated(command: click.Command) -> Iterator[None]:
     if current_language() == ENGLISH:
         yield
         return
-    options = [one for one in command.params if isinstance(one, click.Option)]
-    before = (command.help, command.epilog, [option.help for option in options])
+    options = [parameter for parameter in command.params if isinstance(parameter, click.Option)]
+    originals = (command.help, command.epilog, [option.help for option in options])
     command.help, command.epilog = _(command.help or ""), _(command.epilog or "")
     for option in options:
         option.help = _(option.help or "")
     try:
         yield
     finally:
-        command.help, command.epilog, texts = before
-        for option, text in zip(options, texts, strict=True):
+        command.help, command.epilog, option_texts = originals
+        for option, text in zip(options, option_texts, strict=True):
             option.help = text
 
 
@@ -163,8 +163,12 @@ class Command(LocalisedCommand):
 
 def _without_home(args: list[str]) -> tuple[str, ...]:
     """Return `args` without the `--home DIR` option, which `Session.line` adds back."""
-    at = args.index("--home") if "--home" in args else len(args)
-    return tuple(one for one in args[:at] + args[at + 2 :] if not one.startswith("--home="))
+    home_index = args.index("--home") if "--home" in args else len(args)
+    return tuple(
+        argument
+        for argument in args[:home_index] + args[home_index + 2 :]
+        if not argument.startswith("--home=")
+    )
 
 
 def _write_examples(examples: tuple[str, ...], formatter: click.HelpFormatter) -> None:
@@ -189,12 +193,12 @@ class CommandGroup(LocalisedCommand, click.Group):
     def add(self, name: str, *examples: str) -> Callable[[F], Command]:
         """Return a decorator that works like `command` and adds the result to this group."""
 
-        def make(function: F) -> Command:
-            made = command(name, *examples)(function)
-            self.add_command(made)
-            return made
+        def decorator(function: F) -> Command:
+            subcommand = command(name, *examples)(function)
+            self.add_command(subcommand)
+            return subcommand
 
-        return make
+        return decorator
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the usage examples and a pointer to the subcommands' own help."""
@@ -311,12 +315,16 @@ class Session:
         `ability` is the unbound method. The remaining arguments are its arguments, and are sent as
         path parameters, query parameters or body fields according to the route.
         """
-        question = {**dict(zip(parameter_types_of(ability), args, strict=False)), **asked}
+        arguments = {**dict(zip(parameter_types_of(ability), args, strict=False)), **asked}
         method, path = route_of(ability)
-        said = {name: value for name, value in question.items() if f"{{{name}}}" not in path}
-        there = path.format_map(question)
-        found: R = self.get(there, **said) if method == "GET" else self.post(there, said)
-        return found
+        fields = {name: value for name, value in arguments.items() if f"{{{name}}}" not in path}
+        concrete_path = path.format_map(arguments)
+        response: R = (
+            self.get(concrete_path, **fields)
+            if method == "GET"
+            else self.post(concrete_path, fields)
+        )
+        return response
 
     @staticmethod
     def identity(text: str) -> str:
@@ -325,14 +333,14 @@ class Session:
         Raises:
             UsageError: the text is not 6 to 64 hex digits.
         """
-        plain = text.strip().lower().rstrip("…")
-        if not re.fullmatch(r"[0-9a-f]{6,64}", plain):
+        normalised = text.strip().lower().rstrip("…")
+        if not re.fullmatch(r"[0-9a-f]{6,64}", normalised):
             raise UsageError(
                 _("{text!r} is not an id.", text=text),
                 "An id has digits and the letters a to f. Its first six characters are enough."
                 " `passby book` and `passby trade list` show them.",
             )
-        return plain
+        return normalised
 
     def line(self, command: str) -> str:
         """Return the shell command line that runs `command` on this data directory, for hints.
@@ -350,10 +358,10 @@ class Session:
         """
         return re.sub(
             r"`passby ([^`]+)`",
-            lambda found: (
-                found[0]
-                if found[1].startswith(ELSEWHERE) or " --home " in found[1]
-                else f"`{self.line(found[1])}`"
+            lambda match: (
+                match[0]
+                if match[1].startswith(ELSEWHERE) or " --home " in match[1]
+                else f"`{self.line(match[1])}`"
             ),
             hint,
         )
@@ -411,7 +419,7 @@ def command(name: str, *examples: str) -> Callable[[F], Command]:
     `examples` are the command lines shown at the end of the command's help.
     """
 
-    def make(function: F) -> Command:
+    def decorator(function: F) -> Command:
         @click.option(
             "--json",
             "as_json",
@@ -426,20 +434,20 @@ def command(name: str, *examples: str) -> Callable[[F], Command]:
         ) -> Any:
             session = Session(home_path or ctx.find_object(Path), as_json=as_json)
             if as_json:
-                _keep_remarks_back()
+                _silence_logging()
             try:
                 return function(session, **given)
             except LocalError as error:
                 error.hint = session.addressed(error.hint)
                 raise
 
-        made = click.command(name, cls=Command)(run)
+        click_command = click.command(name, cls=Command)(run)
         # List the command's own options first in its help, and --json and --home last.
-        made.params = [*made.params[2:], *made.params[:2]]
-        made.examples = examples
-        return made
+        click_command.params = [*click_command.params[2:], *click_command.params[:2]]
+        click_command.examples = examples
+        return click_command
 
-    return make
+    return decorator
 
 
 def asks(
@@ -457,42 +465,48 @@ def asks(
     added to that group.
     """
 
-    def make(lines: Callable[[Session, R], list[str]]) -> Command:
-        def run(session: Session, **given: Any) -> None:
-            said = {
-                each: " ".join(one) if type(one) is tuple else one for each, one in given.items()
+    def decorator(lines: Callable[[Session, R], list[str]]) -> Command:
+        def run(session: Session, **options: Any) -> None:
+            arguments = {
+                key: " ".join(value) if type(value) is tuple else value
+                for key, value in options.items()
             }
-            ask: Any = session.call  # click's parameters come from the same signature
-            answer: R = ask(ability, **said)
-            session.out(answer, lambda: lines(session, answer))
+            call: Any = session.call  # click's parameters come from the same signature
+            response: R = call(ability, **arguments)
+            session.out(response, lambda: lines(session, response))
 
-        usual = {each: one.default for each, one in inspect.signature(ability).parameters.items()}
+        defaults = {
+            key: parameter.default
+            for key, parameter in inspect.signature(ability).parameters.items()
+        }
         run.__doc__ = re.split(r"\n\s*(?:Args|Returns|Raises):", ability.__doc__ or "")[0]
-        made = command(name, *examples)(run)
-        made.params[:0] = [
-            _parameter(each, kind, usual[each])
-            for each, kind in parameter_types_of(ability).items()
+        click_command = command(name, *examples)(run)
+        click_command.params[:0] = [
+            _parameter(key, annotation, defaults[key])
+            for key, annotation in parameter_types_of(ability).items()
         ]
         if within is not None:
-            within.add_command(made)
-        return made
+            within.add_command(click_command)
+        return click_command
 
-    return make
+    return decorator
 
 
-def _parameter(name: str, kind: Any, usual: Any) -> click.Parameter:
+def _parameter(name: str, annotation: Any, default: Any) -> click.Parameter:
     """Return a click option for a route parameter, or a positional argument if it is required."""
-    if usual is inspect.Parameter.empty:
+    if default is inspect.Parameter.empty:
         return click.Argument([name], nargs=-1, required=True)
-    told = "".join(getattr(kind, "__metadata__", ()))
-    if kind is bool:
-        return click.Option([f"--{name.replace('_', '-')}"], is_flag=True, help=told)
-    number = click.INT if int in (kind, *get_args(kind)) else click.STRING
-    return click.Option([f"--{name.replace('_', '-')}"], type=number, default=usual, help=told)
+    help_text = "".join(getattr(annotation, "__metadata__", ()))
+    if annotation is bool:
+        return click.Option([f"--{name.replace('_', '-')}"], is_flag=True, help=help_text)
+    click_type = click.INT if int in (annotation, *get_args(annotation)) else click.STRING
+    return click.Option(
+        [f"--{name.replace('_', '-')}"], type=click_type, default=default, help=help_text
+    )
 
 
 @functools.cache
-def _keep_remarks_back() -> None:
+def _silence_logging() -> None:
     """Stop log warnings from reaching stderr, where `--json` callers expect only JSON errors.
 
     The daemon configures its own logging later.
@@ -525,12 +539,12 @@ def run_instead(session: Session, other: click.Command | list[str], **given: Any
     ctx = click.get_current_context().parent
     assert ctx is not None, "a command stands below passby"
     if isinstance(other, list):
-        found: click.Command | None = ctx.command
+        target: click.Command | None = ctx.command
         for name in other:
-            assert isinstance(found, click.Group)
-            found = found.get_command(ctx, name)
-        assert found is not None
-        other = found
+            assert isinstance(target, click.Group)
+            target = target.get_command(ctx, name)
+        assert target is not None
+        other = target
     ctx.invoke(other, home_path=session.told, as_json=session.as_json, **given)
 
 
@@ -541,11 +555,11 @@ def run_line(session: Session, line: list[str]) -> None:
     """
     root = click.get_current_context().find_root()
     assert isinstance(root.command, click.Group)
-    found = root.command.get_command(root, line[0])
-    assert found is not None, line
-    home = ["--home", str(session.told)] if session.told else []
-    with found.make_context(line[0], [*line[1:], *home], parent=root) as ctx:
-        found.invoke(ctx)
+    target = root.command.get_command(root, line[0])
+    assert target is not None, line
+    home_args = ["--home", str(session.told)] if session.told else []
+    with target.make_context(line[0], [*line[1:], *home_args], parent=root) as ctx:
+        target.invoke(ctx)
 
 
 def used_alone(option: str, example: str) -> UsageError:
@@ -562,17 +576,17 @@ def own_id(text: str, list_command: str) -> str:
     Raises:
         UsageError: the text is not alphanumeric. The hint suggests `list_command`.
     """
-    plain = text.strip().lower()
-    if not plain.isalnum():
+    normalised = text.strip().lower()
+    if not normalised.isalnum():
         raise UsageError(
             _("{text!r} is not an id.", text=text),
             _("The ids are in this list: {list_command}", list_command=list_command),
         )
-    return plain
+    return normalised
 
 
 _JOINERS: Final = "\N{ZERO WIDTH NON-JOINER}\N{ZERO WIDTH JOINER}"
-_JOINED: Final = frozenset({"Lo", "Mn", "Mc", "So", "Sk"})
+_JOINABLE_CATEGORIES: Final = frozenset({"Lo", "Mn", "Mc", "So", "Sk"})
 """Unicode categories that zero-width joiners shape: caseless letters, their marks, and emoji."""
 
 
@@ -590,17 +604,20 @@ def clean(text: str) -> str:
     if text.isprintable():  # fast path: a full export cleans millions of strings
         return text
     return "".join(
-        letter
-        if letter.isprintable() or (letter in _JOINERS and _is_shaped(text[at - 1 : at + 2]))
+        char
+        if char.isprintable() or (char in _JOINERS and _is_shaped(text[index - 1 : index + 2]))
         else " "
-        if letter in _BLANKS
+        if char in _BLANKS
         else "\N{REPLACEMENT CHARACTER}"
-        for at, letter in enumerate(text)
+        for index, char in enumerate(text)
     )
 
 
-def _is_shaped(around: str) -> bool:
+def _is_shaped(context: str) -> bool:
     """Return whether the joiner in the middle of three characters affects their rendering."""
     import unicodedata
 
-    return len(around) == 3 and {unicodedata.category(one) for one in around[::2]} <= _JOINED
+    return (
+        len(context) == 3
+        and {unicodedata.category(char) for char in context[::2]} <= _JOINABLE_CATEGORIES
+    )

@@ -55,7 +55,7 @@ def _is_person(session: Session, words: Sequence[str], step: str) -> bool:
     if not person or not offer:
         return bool(person)
     is_person, is_offer = (
-        folded(str(one["name"])) == folded(" ".join(words)) for one in (person, offer)
+        folded(str(candidate["name"])) == folded(" ".join(words)) for candidate in (person, offer)
     )
     if is_person != is_offer:
         return is_person
@@ -65,18 +65,21 @@ def _is_person(session: Session, words: Sequence[str], step: str) -> bool:
     raise UsageError(
         question,
         "\n".join(
-            session.line(f"{name} {one['id'][:8]}")
-            for name, one in (("block" if step == "pause" else "unblock", person), (step, offer))
+            session.line(f"{name} {candidate['id'][:8]}")
+            for name, candidate in (
+                ("block" if step == "pause" else "unblock", person),
+                (step, offer),
+            )
         ),
     )
 
 
 def _found(session: Session, purpose: str, words: Sequence[str]) -> dict[str, Any] | None:
     try:
-        answer = session.get("/v1/which", **{"for": purpose}, words=" ".join(words))
+        response = session.get("/v1/which", **{"for": purpose}, words=" ".join(words))
     except LocalError as error:
         if error.exit_code == Exit.REFUSED:
             return None
         raise
-    found: dict[str, Any] = answer["found"][0]
-    return found
+    candidate: dict[str, Any] = response["found"][0]
+    return candidate

@@ -88,7 +88,7 @@ def init_command(
     from passby.node.home.initialize import create_home, create_home_for, refuse_taken
 
     refuse_taken(session.path)
-    root = None if person is None else _typed_root(person)
+    root = None if person is None else _parse_root_key(person)
     if name is None and trip:
         name = TRIP_NAME
     if name is None:
@@ -109,7 +109,7 @@ def init_command(
         # The network's operator could see in the router which program opened a port.
         "ports": "leave" if trip else "ask",
     }
-    typed = {
+    optional_fields = {
         # The owner's main node may be using the default port on the same host.
         "listen": list(listen) or ([TRIP_LISTEN] if trip else []),
         "bootstrap": list(bootstrap),
@@ -117,20 +117,20 @@ def init_command(
         "measure": measure,
         "language": current_language(),
     }
-    fields |= {key: value for key, value in typed.items() if value}
+    fields |= {key: value for key, value in optional_fields.items() if value}
     config = first_config(fields)
     if root is not None:
         home = create_home_for(session.path, config, root, now_ms=formatting.now_ms(), trip=trip)
-        _ask_for_certificate(session, home)
+        _report_certificate_needed(session, home)
         return
-    home, words = create_home(
+    home, phrase = create_home(
         session.path, config, now_ms=formatting.now_ms(), trip=trip, later=later
     )
-    then = _("Next: {command}", command=session.line("up"))
+    next_step = _("Next: {command}", command=session.line("up"))
     if later:
-        _tell_of_words(session, home, then)
+        _report_stored_phrase(session, home, next_step)
     else:
-        show_words(session, home, words, then, yes=yes)
+        show_words(session, home, phrase, next_step, yes=yes)
 
 
 def show_words(session: Session, home: Home, words: str, then: str, *, yes: bool = False) -> None:
@@ -142,7 +142,7 @@ def show_words(session: Session, home: Home, words: str, then: str, *, yes: bool
     cell = home.config().cell
     session.out(
         {**_made(home), "words": words},
-        lambda: [*_welcome(session, cell), "", *_on_paper(words), "", then],
+        lambda: [*_welcome_lines(session, cell), "", *_recovery_phrase_lines(words), "", then],
     )
     if session.can_ask and not yes:
         click.pause(_("Press any key when you have written the words on paper ..."))
@@ -151,17 +151,17 @@ def show_words(session: Session, home: Home, words: str, then: str, *, yes: bool
         click.echo(then)
 
 
-def _tell_of_words(session: Session, home: Home, then: str) -> None:
+def _report_stored_phrase(session: Session, home: Home, next_step: str) -> None:
     """Report a new data directory whose recovery phrase is stored there to be written down later."""
     session.out(
         _made(home),
         lambda: [
-            *_welcome(session, home.config().cell),
+            *_welcome_lines(session, home.config().cell),
             _(
                 "Your 24 words wait in it. Write them down soon: {command}",
                 command=session.line("device words"),
             ),
-            then,
+            next_step,
         ],
     )
 
@@ -177,7 +177,7 @@ def _made(home: Home) -> dict[str, object]:
     }
 
 
-def _typed_root(text: str) -> bytes:
+def _parse_root_key(text: str) -> bytes:
     from passby.protocol.keys import is_point
 
     try:
@@ -192,11 +192,11 @@ def _typed_root(text: str) -> bytes:
     return root
 
 
-def _ask_for_certificate(session: Session, home: Home) -> None:
+def _report_certificate_needed(session: Session, home: Home) -> None:
     device = home.ledger_key().public.hex()
-    answer = {"home": str(home.path), "author": device, "awaits": "certificate"}
+    result = {"home": str(home.path), "author": device, "awaits": "certificate"}
     session.out(
-        answer,
+        result,
         lambda: [
             _(
                 "Your home is {path}. It still needs a certificate from your other device.",
@@ -219,19 +219,19 @@ def home_cell_at(session: Session, place: str) -> str:
     places = OwnPlaces(None, None, about_here())
     while True:
         try:
-            found = places.find(place)
+            location = places.find(place)
         except UsageError as error:
             if not session.can_ask:
                 raise
             click.echo(f"{error.message} {error.hint}")
             place = click.prompt(_("Town, postcode or degrees"))
             continue
-        if found.note:
-            session.note(found.note)
-        return home_cell(found.cell)
+        if location.note:
+            session.note(location.note)
+        return home_cell(location.cell)
 
 
-def _where(cell: str) -> str:
+def _describe_location(cell: str) -> str:
     """Describe a cell's location, so that the user notices swapped latitude and longitude."""
     from passby.geo.cells import centre_of, parse_cell
     from passby.geo.places.reverse_geocode import nearest_place
@@ -251,9 +251,9 @@ def _where(cell: str) -> str:
     )
 
 
-def _welcome(session: Session, cell: str) -> list[str]:
+def _welcome_lines(session: Session, cell: str) -> list[str]:
     return [
-        _("Your home is {folder}, {where}.", folder=session.path, where=_where(cell)),
+        _("Your home is {folder}, {where}.", folder=session.path, where=_describe_location(cell)),
         _("Neighbours learn only its cell, {cell}: an area of 0.7 km².", cell=cell),
     ]
 
@@ -261,15 +261,16 @@ def _welcome(session: Session, cell: str) -> list[str]:
 def word_rows(words: Sequence[str]) -> list[str]:
     """Format the words of a recovery phrase as numbered rows of six."""
     return [
-        "  " + "  ".join(f"{at + 1:2} {words[at]:<9}" for at in range(row, row + 6)).rstrip()
+        "  "
+        + "  ".join(f"{index + 1:2} {words[index]:<9}" for index in range(row, row + 6)).rstrip()
         for row in range(0, len(words), 6)
     ]
 
 
-def _on_paper(words: str) -> list[str]:
+def _recovery_phrase_lines(phrase: str) -> list[str]:
     return [
         _("These 24 words are your key. You see them only now, and they are saved nowhere:"),
         _("write them down and keep the paper. With them you can go on if this device is lost."),
         "",
-        *word_rows(words.split()),
+        *word_rows(phrase.split()),
     ]
