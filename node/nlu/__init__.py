@@ -1,7 +1,16 @@
-"""What a sentence means: the words of a person become a reading, or a question to them.
+"""Natural-language understanding: turns a typed sentence into a command or a question.
 
-`read` in `reader` is what others call. `said` parts a sentence into words. A small network that was
-trained on labelled sentences tells what the sentence is about and what each word stands for
-(`tagger`); `meanings` and `when` make values of these words. If a word is left over, the answer is
-a question.
+`parser.read` is the core. A small neural network trained on labelled sentences (`tagger`) predicts
+the sentence's intent and a slot label for each token. `slot_values` and `time_slots` convert the
+labelled spans to values. If the parser cannot account for a word, it returns a clarifying question
+instead of a result.
+
+Two entry points produce command lines:
+
+- `dispatch.meant` interprets a sentence by itself, using the parser and fixed phrase patterns.
+- `multi_action.steps_in` splits a sentence into clauses and ranks the candidate actions for each
+  clause against the user's trades, conversations and listings.
+
+Identifiers in this package call an intent a "deed" or "do", an action a "step", a listing a "lot",
+and the arguments of a command a "line".
 """

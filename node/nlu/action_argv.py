@@ -1,6 +1,8 @@
-"""The command line that takes one step with one subject, with the values that a clause names.
+"""Builds the command line for one candidate action on one subject, such as a trade.
 
-A price, an amount or a day that is said and that the step has no place for makes it no such step.
+The values come from a parsed clause. Most builders reject their action, by returning None, if the
+clause names a price, amount or day that conflicts with it. For example, a clause with a new price
+is not a plain acceptance.
 """
 
 from __future__ import annotations
@@ -32,22 +34,24 @@ if TYPE_CHECKING:
     from passby.node.parsing.datetime_grammar import Now
 
 _HAGGLED_MAX: Final = 3
-"""How many times as much or as little as was named a bare number may be, and still be a price."""
+"""Factor by which a bare number may differ from a subject's price and count as a price."""
 _ORDERS: Final = words("refuse reject decline cancel withdraw lehne storniere")
 _CANNOT: Final = words("can't cannot nicht niet")
 _HOUR_MS: Final = 3_600_000
 _UNITS: Final = {"H87": "piece", "GRM": "g", "MLT": "ml"}
-"""What a reading calls the units of the API in which goods are counted."""
+"""Maps the API's unit codes for goods to the unit names that the parser uses."""
 
 
 class StepLine(NamedTuple):
-    """A step, as it is run and as it is shown.
+    """The command line for a candidate action, with a label to show to the user.
 
     Attributes:
-        line: the words behind `passby`; empty where the sentence is to be read by itself.
-        about: what it does, for a person who chooses.
-        is_theirs: the sum or the day that was said is the one that the subject has.
-        is_sure: it can be taken without a choice; else it may be only words.
+        line: the arguments after `passby`. Empty if the clause should be parsed without context
+            instead.
+        about: a short description of the action, shown when the user has to choose.
+        is_theirs: the price or day in the clause matches the one that the subject already has.
+        is_sure: the command may run without asking the user to choose. If false, the clause may be
+            just a message.
     """
 
     line: list[str]
@@ -57,12 +61,12 @@ class StepLine(NamedTuple):
 
     @property
     def is_words(self) -> bool:
-        """Whether it only sends the words on."""
+        """Whether the command only sends a message (`say` or `ask`)."""
         return self.line[:1] in (["say"], ["ask"])
 
 
 class _StepSaid(NamedTuple):
-    """All that a line is made of."""
+    """The inputs of a command builder: subject, clause, current time and local context."""
 
     one: Subject
     said: Clause
@@ -76,7 +80,11 @@ class _StepSaid(NamedTuple):
 
     @property
     def other_price(self) -> int | None:
-        """The price that is named last, unless it is that of the subject."""
+        """The last price in the clause that differs from the subject's price, or None.
+
+        The value is in minor units. Explicit prices take precedence over bare numbers, which count
+        only if they are within a factor of `_HAGGLED_MAX` of the subject's price.
+        """
         theirs = self.one.minor or 0
         near = range(theirs // _HAGGLED_MAX, theirs * _HAGGLED_MAX + 1)
         named = [*(minor for minor in self.said.numbers if minor in near), *self.said.prices]
@@ -93,12 +101,16 @@ class _StepSaid(NamedTuple):
 
     @property
     def with_time(self) -> list[str]:
-        """The words for the other person, where they say when."""
+        """A `--text` option that forwards the clause if it names a time, or else no option."""
         return [f"--text={self.said.text}"] if self.said.time else []
 
     @property
     def with_reason(self) -> list[str]:
-        """The words for the other person, unless they are only an order to passby."""
+        """A `--reason` option that forwards the clause to the other party.
+
+        Empty if the clause is only an instruction to passby, that is, it starts with a verb such as
+        "decline" and has no comma.
+        """
         said = self.said
         return [] if said.bare[0] in _ORDERS and "," not in said.text else [f"--reason={said.text}"]
 
@@ -107,7 +119,11 @@ class _StepSaid(NamedTuple):
 
 
 def line_for(step: str, one: Subject, said: Clause, now: Now, home: KnownHere) -> StepLine | None:
-    """Return the line that takes a step with a subject; None if the clause cannot mean that."""
+    """Return the command for action `step` on subject `one`, as expressed by clause `said`.
+
+    Returns None if the clause cannot mean this action. An action other than a message or a
+    read-only query is also rejected if the clause names a currency that differs from the subject's.
+    """
     asked = _StepSaid(one, said, now, home)
     make = _LINES.get(step)
     told = make(asked) if make else _of_lot(step, asked)
@@ -123,18 +139,23 @@ _FORBIDDING: Final = re.compile(
     r"(?:please |bitte )?(?:do not|don't|dont|never|nicht|niet) (?!need|want|mind)"
 )
 _FOR_GOOD: Final = words("nobody_came refund rate dispute decline refuse")
-"""Steps that cannot be taken back, and for which a question is no order."""
+"""Irreversible actions. If phrased as a question, they need the user's confirmation."""
 
 
 def _is_hedged(step: str, asked: _StepSaid) -> bool:
-    """Tell whether words say more of a step than its line can: only if, or not at all."""
+    """Return whether the clause qualifies the action in a way that a command cannot express.
+
+    Examples are a prohibition ("don't accept"), a question about an irreversible action, and a
+    condition ("if ...") on a binding action.
+    """
     one, said = asked.one, asked.said
     if _FORBIDDING.match(" ".join(said.bare)) or (step in _FOR_GOOD and said.is_question):
         return True
     if one.kind in STEPS_OF_LOTS:
         return False
-    is_free = step in ("accept", "take") and one.minor and said.has(known.FREE)  # or to be had?
-    # A sum or a day may be that of the other thing.
+    # "free" may mean "no charge" or "available"
+    is_free = step in ("accept", "take") and one.minor and said.has(known.FREE)
+    # If the clause names several items, its price or day may belong to another item.
     is_shared = said.things[1:] and (said.prices or said.time) and step in _BINDING
     return bool(is_free or is_shared or (step in _BINDING | _FOR_GOOD and said.has(known.IF)))
 
@@ -143,9 +164,11 @@ _BINDING: Final = words("accept take counter agree cancel got_paid")
 
 
 def line_alone(deed: str, said: Clause, now: Now, home: KnownHere) -> StepLine:
-    """Return the choice that a clause is about nothing that is there.
+    """Return the candidate command for an intent that refers to no existing subject.
 
-    It has a line only where the reader would not make one by itself, for want of a sure deed.
+    The command line is empty, which means "parse the clause without context", with one exception.
+    If the intent `deed` publishes a listing and the parser alone would ask a question, the clause
+    is parsed again with that intent forced.
     """
     if deed not in PUBLISHED:
         return StepLine([], _("something else"))
@@ -156,7 +179,10 @@ def line_alone(deed: str, said: Clause, now: Now, home: KnownHere) -> StepLine:
 
 
 def _published(deed: str, said: Clause, now: Now, home: KnownHere) -> list[str]:
-    """Return the line that offers something or asks for it; all can have it, whoever is named."""
+    """Return the command that publishes the clause as a listing, or [] if parsing fails.
+
+    Names of people are removed first, because a listing is open to everyone.
+    """
     text = said.text
     for name in said.labels.get("who", ()):
         text = re.sub(rf"(?i)(?:\b(?:to|for|an|für) )?{re.escape(name)}", "", text, count=1)
@@ -166,7 +192,11 @@ def _published(deed: str, said: Clause, now: Now, home: KnownHere) -> list[str]:
 
 
 def _of_lot(step: str, asked: _StepSaid) -> StepLine | None:
-    """Return the step with an offer or a request; without a line where a word is left over."""
+    """Build the command for an action on an offer or a request.
+
+    The result has an empty command line if the clause cannot be turned into this action, for
+    example because the parser cannot account for a word.
+    """
     one, said = asked.one, asked.said
     found = read(said.text, asked.now, asked.home, do=step)
     line = None
@@ -183,7 +213,7 @@ def _of_lot(step: str, asked: _StepSaid) -> StepLine | None:
         return asked.told([step, one.id], _(_OF_LOTS[step]), is_sure=False)
     if then := line_for_then(line or [], said.text.split(), asked.now):
         return asked.told(then, " ".join([_(_OF_LOTS[then[0]]), *then[2:]]), is_sure=False)
-    if not line:  # the words are read by themselves, and may not do this
+    if not line:  # parsed without context, the clause may mean another action
         return StepLine([], _("something else"))
     is_guessed = said.prices[1:] or (step == "buy" and said.numbers)
     return asked.told(
@@ -196,12 +226,17 @@ def _of_lot(step: str, asked: _StepSaid) -> StepLine | None:
 _ADDED: Final = re.compile(
     r"(?i)^(?:add|mention|note|put|ergänze|schreib)\b.*?(?: that|,? dass|:) (\S.*)"
 )
-"""What is to stand in an offer besides."""
+"""Captures text to add to an offer's description, as in "mention that ..."."""
 _OF_LOTS: Final = lines_of(tables(__file__)["lots"])
 
 
 def _taken(step: str, asked: _StepSaid) -> list[str] | None:
-    """Return the line that asks for an offer; whatever else is said, its owner reads."""
+    """Build a `buy` or `bid` command for a clause that the parser could not fully parse.
+
+    The whole clause is sent to the seller as text. Returns None if the amount or price is unusable:
+    a bid needs exactly one total price in the default currency, and a purchase must not name a
+    price.
+    """
     said = asked.said
     much = [f"--amount={amount_typed(*one)}" for one in said.amounts]
     named = {*said.prices[-1:], *(said.numbers if step == "bid" else ())}
@@ -221,16 +256,23 @@ def _say(asked: _StepSaid) -> StepLine:
     said, text = asked.said, asked.said.text
     told = said.labels.get("text", ())
     if told and said.people and said.deeds["say"] > _TOLD and text.endswith(told[-1]):
-        text = text[text.find(told[0]) :]  # "let Bo know I am on my way"
+        text = text[text.find(told[0]) :]  # drop the opening of "let Bo know I am on my way"
     return asked.told([*line, text], _("only a message"), is_theirs=is_theirs)
 
 
 _TOLD: Final = 0.7
-"""How surely a sentence says whom to tell something, for the words before that to be left out."""
+"""Probability of the `say` intent above which a message's opening is stripped.
+
+The opening is the part that addresses passby, such as "let Bo know".
+"""
 
 
 def _supply(asked: _StepSaid) -> StepLine | None:
-    """Return the offer for somebody who has asked for what the reader has; or words for them."""
+    """Build the command that answers a neighbour's request by publishing an offer.
+
+    Falls back to a message if the clause does not parse as an offer. Returns None if the clause
+    does not name the author of the request.
+    """
     said = asked.said
     if asked.one.who not in said.people:
         return None
@@ -255,7 +297,7 @@ def _accept(asked: _StepSaid) -> StepLine | None:
     if (price := asked.other_price) is not None:
         return _counter(asked) if price else None
     if (said.prices or said.numbers) and not asked.is_their_price and not said.things:
-        return None  # that sum is for something else
+        return None  # the price in the clause belongs to another subject
     return asked.told(
         ["accept", one.id, *asked.with_time],
         _("yes for {price}", price=asked.money(one.minor)) if one.minor else _("yes"),
@@ -266,7 +308,7 @@ def _accept(asked: _StepSaid) -> StepLine | None:
 def _decline(asked: _StepSaid) -> StepLine | None:
     said = asked.said
     if asked.other_amount or (said.time and said.has(known.NOT_THEN)):
-        return None  # the day is refused, and not the request
+        return None  # the clause rejects a day or an amount, not the proposal
     if asked.other_price is not None and not asked.said.has(known.SORRY):
         return None
     return asked.told(["cancel", asked.one.id, *asked.with_reason], _("no"))
@@ -280,16 +322,19 @@ def _cancel(asked: _StepSaid) -> StepLine | None:
 
 
 def _wanted_day(asked: _StepSaid) -> str | None:
-    """Return the time that is wanted, as `later` takes it; None if it is only refused."""
+    """Return the time that the clause proposes, in a form that the `later` command accepts.
+
+    Returns None if the clause has no usable time, or only rejects a time.
+    """
     said, one = asked.said, asked.one
     times = [*said.labels.get("time", ()), *said.labels.get("old", ())]
     if not said.time or (said.is_denied and len(times) < _TWO and "," not in said.text):
         return None
     found = when(said.time, asked.now) or when(_AFTER_WORK.sub("", said.time), asked.now)
     if found is None or found.doubt:
-        return said.time if found else None  # the command knows the hour that was agreed
+        return said.time if found else None  # ambiguous: `later` resolves it from the agreed time
     if hour := _BARE_HOUR.fullmatch(said.time):
-        return hour[1]  # the command knows the hour that was agreed, and so the half of the day
+        return hour[1]  # `later` infers a.m. or p.m. from the agreed time
     if "lasts" in found.fields and not found.fields.keys() & set(_MOMENTS):
         if one.back_ms is None:
             return None
@@ -304,7 +349,10 @@ def _wanted_day(asked: _StepSaid) -> str | None:
 
 
 def _is_part_of_day(time: str, fields: Mapping[str, object]) -> bool:
-    """Tell whether words as "Sunday morning" name no hour, so that none may be sent for them."""
+    """Return whether a time such as "Sunday morning" names a part of a day but no hour.
+
+    The hours that the parser fills in for such a time must not be sent to the other party.
+    """
     begins, ends = (str(fields.get(key, "")).partition("T") for key in ("from", "until"))
     return bool(begins[2]) and begins[0] == ends[0] and not re.search(r"\d", time)
 
@@ -312,7 +360,10 @@ def _is_part_of_day(time: str, fields: Mapping[str, object]) -> bool:
 _BARE_HOUR: Final = re.compile(r"(?i)(?:at|um|om) (\d|1[0-2])")
 _MOMENTS: Final = ("at", "from", "until")
 _AFTER_WORK: Final = re.compile(r" (?:after|before|nach|vor) (?:de[rm] )?[^\W\d]+$")
-"""An hour that only the other person can tell, who reads all the words."""
+"""Matches a trailing phrase such as "after work", which cannot be converted to a time.
+
+The other party still sees the phrase in the forwarded text.
+"""
 _TWO: Final = 2
 
 
@@ -341,19 +392,20 @@ def _later(asked: _StepSaid) -> StepLine | None:
     wanted = _wanted_day(asked)
     if wanted is None or _is_their_day(asked, wanted) or asked.other_amount:
         return None
-    day = re.sub(r"(?<=\d)T(?=\d)", " ", wanted)  # it may be words, as "Tuesday at 6"
+    # `day` may be unparsed text, such as "Tuesday at 6"
+    day = re.sub(r"(?<=\d)T(?=\d)", " ", wanted)
     is_theirs = any(_names_their_day(asked, one) for one in asked.said.labels.get("old", ()))
     is_bare = not asked.said.labels.get("why") and "," not in asked.said.text
     found = when(asked.said.time, asked.now)
     is_bare = is_bare and not (found and _is_part_of_day(asked.said.time, found.fields))
     about = _("ask for another day: {day}", day=day)
-    # The step asks for the day in words of its own.
+    # The `later` command words its own request, so a bare question need not be forwarded.
     told = [] if is_bare and asked.said.is_question else asked.with_time
     return asked.told(["later", asked.one.id, day, *told], about, is_theirs=is_theirs)
 
 
 def _take(asked: _StepSaid) -> StepLine | None:
-    """Return the yes to a price that they have named."""
+    """Build the command that accepts the other party's bid or quote, or return None."""
     one, said = asked.one, asked.said
     if asked.other_price is not None or asked.other_amount or said.is_question or said.is_denied:
         return None
@@ -376,7 +428,8 @@ def _price_line(asked: _StepSaid, minor: int | None) -> list[str]:
 def _counter(asked: _StepSaid) -> StepLine | None:
     one, minor = asked.one, asked.other_price
     if minor is None and "take" not in one.steps and asked.is_their_price:
-        minor = None if asked.said.is_denied else one.minor  # a yes after all
+        # accepts a bid that was refused earlier
+        minor = None if asked.said.is_denied else one.minor
     if not minor or asked.said.labels.get("per"):
         return None
     if (
@@ -384,9 +437,9 @@ def _counter(asked: _StepSaid) -> StepLine | None:
         and minor != one.minor
         and (minor < (one.minor or 0)) is (one.kind == "bid")
     ):
-        return None  # nobody haggles against themselves: the price is for something else
+        return None  # worse for the user than the current price, so it is for another subject
     line = [*_price_line(asked, minor), *asked.with_time]
-    said = asked.said  # "never mind the 9 euro" names a price, and offers none
+    said = asked.said  # "never mind the 9 euro" names a price without offering it
     is_off = sum(said.deeds[deed] for deed in ("decline", "cancel", "close")) > _OFF
     is_sure = not is_off or said.has(known.NO | known.TOO_LITTLE | known.SORRY)
     return asked.told(line, asked.money(minor), is_theirs=asked.is_their_price, is_sure=is_sure)
@@ -400,14 +453,18 @@ def _refuse(asked: _StepSaid) -> StepLine | None:
     if asked.other_price is not None or said.time:
         return None
     if one.kind == "quote":
-        return _say(asked)  # a price that nobody takes lapses
+        return _say(asked)  # a quote needs no refusal, because it expires unless accepted
     line = ["cancel", one.id, *asked.with_reason]
     told = _("no to {price}", price=asked.money(one.minor))
     return asked.told(line, told, is_theirs=asked.is_their_price)
 
 
 def _handed(step: str, about: Callable[[], str]) -> Callable[[_StepSaid], StepLine | None]:
-    """Return what makes the line of goods that changed hands; another amount is asked about."""
+    """Return a command builder for the `handover`, `receive` or `return` action.
+
+    For `handover` and `receive`, an amount that differs from the trade's is passed as `--amount`
+    and needs the user's confirmation.
+    """
 
     def make(asked: _StepSaid) -> StepLine | None:
         if asked.said.is_question or (asked.said.is_denied and not asked.other_amount):
@@ -423,7 +480,10 @@ def _handed(step: str, about: Callable[[], str]) -> Callable[[_StepSaid], StepLi
 
 
 def _is_ahead(asked: _StepSaid) -> bool:
-    """Tell whether words name a day still to come; a weekday or a date may be past."""
+    """Return whether the first part of the clause names a day after today.
+
+    Weekdays, month names and bare hours do not count, because they may refer to the past.
+    """
     time = asked.said.time
     if time not in re.split(r"[,;] | (?:and|und) ", asked.said.text)[0]:
         return False  # "gave Bo the lamp, he pays next week"
@@ -435,7 +495,7 @@ def _is_ahead(asked: _StepSaid) -> bool:
 
 
 _HOUR_ONLY: Final = re.compile(r"(?i)(?:\w+ )?(?:the )?[\d:.]+ ?(?:[ap]m|uhr|uur|st|nd|rd|th)?")
-"""An hour or a day of the month by itself, which is read as the next one."""
+"""Matches a bare hour or day of the month, which the time parser puts in the future."""
 
 
 def _got_paid(asked: _StepSaid) -> StepLine | None:
@@ -466,7 +526,7 @@ def _paid(asked: _StepSaid) -> StepLine | None:
     told = _("I have paid {price}.", price=asked.money(asked.other_price or one.minor))
     says_more = said.labels.get("why") or said.has(known.TO_COME)
     text = told if said.people and not says_more else said.text
-    if asked.other_price is not None:  # the step says that all is paid
+    if asked.other_price is not None:  # `receive --money` would record payment in full
         return asked.told(["say", one.id, text], _("only a message"))
     line = ["receive", "--money", one.id, f"--text={text}"]
     return asked.told(line, _("you have paid"), is_theirs=asked.is_their_price)
@@ -500,7 +560,7 @@ def _rate(asked: _StepSaid) -> StepLine | None:
         return None
     stars = found.fields["stars"]
     told = (*said.labels.get("text", ()), *said.labels.get("why", ()))
-    if not told:  # what stands between commas by itself: "thanks Bo, lovely, 5 stars"
+    if not told:  # use the unlabelled parts between commas: "thanks Bo, lovely, 5 stars"
         named = [one for label, some in said.labels.items() if label for one in some]
         apart = (one.strip(" .!") for one in said.text.split(",")) if "," in said.text else ()
         told = tuple(one for one in apart if one and not any(name in one for name in named))

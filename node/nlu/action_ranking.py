@@ -1,8 +1,9 @@
-"""Which step a clause means, among those that can be taken now.
+"""Ranks the candidate actions for a clause, among the actions that are possible now.
 
-Each step is as likely as the deeds that say it, times how well the words name its thing and its
-person. So "no, 70" is a price for who has named one, and "Sunday is fine" a yes to who has asked
-for that day.
+An action's score is the weighted probability of the intents that express it, multiplied by how well
+the clause matches the subject's item and person. Context decides the rest: "no, 70" is a
+counter-offer to a person who has named a price, and "Sunday is fine" agrees with a person who has
+asked for that day. The intent weights are in `action_ranking.txt`.
 """
 
 from __future__ import annotations
@@ -33,24 +34,28 @@ _SAID_BY: Final = {
 _ALONE: Final = words(_TABLES["alone"])
 _DEFINITE: Final = words(_TABLES["definite"])
 _AWAITED: Final = words("accept decline agree take refuse counter")
-"""Steps for which the other side waits."""
+"""Actions that answer a proposal, price or date for which the other party is waiting."""
 
 UNNAMED: Final = 0.55
-"""How well words fit a thing, or a person, that they do not name while they name no other."""
+"""Match score for an item or person when the clause names neither it nor any other."""
 NEARLY: Final = 0.6
-"""How surely two names must mean one thing: a bike, a child's bicycle."""
+"""Minimum similarity for two names to mean the same item: "bike", "child's bicycle"."""
 _MORE: Final = 2.0
-"""What each of these is worth: somebody waits; sum or day are theirs; it was spoken of just now."""
+"""Factor by which one contextual cue raises a candidate action's score.
+
+Cues are that the other party is waiting for the action, that the clause repeats the subject's price
+or day, and that the previous clause was about the same subject.
+"""
 
 
 class Situation(NamedTuple):
-    """What a sentence is read against.
+    """The context against which a sentence is interpreted.
 
     Attributes:
-        subjects: all that it can be about.
-        same: tells how surely two names mean one thing, 0 to 1.
-        now: from when "tomorrow" counts.
-        home: what the home knows.
+        subjects: the trades, bids, quotes, conversations and listings that it may refer to.
+        same: returns the confidence, from 0 to 1, that two names mean the same item.
+        now: the reference time for expressions such as "tomorrow".
+        home: the node's currency, locale conventions and known names.
     """
 
     subjects: Sequence[Subject]
@@ -60,14 +65,14 @@ class Situation(NamedTuple):
 
 
 class StepChoice(NamedTuple):
-    """One thing that a clause may mean.
+    """A candidate action: one possible interpretation of a clause.
 
     Attributes:
-        step: what is done; a deed of the reader where there is no subject.
-        subject: what it is about; None if the words mean the same whatever is open.
-        likely: compared with others.
-        said: how likely the words say this step, whatever it is about.
-        told: its command line.
+        step: the name of the action, or the parser's intent if there is no subject.
+        subject: the target of the action, or None if the interpretation needs no context.
+        likely: the overall score, meaningful only relative to other candidates.
+        said: the intent score alone, before matching the item and the person.
+        told: the command line and its label.
     """
 
     step: str
@@ -78,12 +83,15 @@ class StepChoice(NamedTuple):
 
 
 def choices(said: Clause, around: Situation, before: Subject | None = None) -> list[StepChoice]:
-    """Return what a clause may mean, the likeliest first.
+    """Return the candidate actions for a clause, highest score first.
+
+    The list always includes an interpretation without a subject. Of several candidates with the
+    same command line, only the best is kept.
 
     Args:
         said: the clause.
-        around: what is open.
-        before: what the clause before it was about.
+        around: the subjects and other context.
+        before: the subject of the previous clause, if any.
     """
     if before and before.who and not said.people:
         said = said._replace(people=frozenset([before.who] if said.has(known.HIM) else []))
@@ -97,7 +105,8 @@ def choices(said: Clause, around: Situation, before: Subject | None = None) -> l
     messages: list[StepChoice] = []
     for one in _worth_a_look(said, around.subjects, names):
         person = _person_fits(said, one, before)
-        # Who wants a thing is who has asked for it; only then who looks for the like.
+        # If a person is waiting for an answer about this item, "who wants it" means that person, so
+        # skip the `matches` search for similar requests.
         for step in (
             sorted(one.steps - {"matches"} if one.name in asked_for else one.steps)
             if person
@@ -110,19 +119,19 @@ def choices(said: Clause, around: Situation, before: Subject | None = None) -> l
             told = line_for(step, one, said, around.now, around.home) if chance > _FAINT else None
             if told is None:
                 continue
-            if step == "buy" and not names[one.name]:  # it may be theirs by another name
+            if step == "buy" and not names[one.name]:  # the seller may list it under another name
                 told = told._replace(is_sure=False)
             waits = step in _AWAITED or (step == "later" and one.day_ms is not None) / 2
             more = (one.is_unanswered + (one is last)) / 2 if told.is_words else waits
             is_early = step in ("got_paid", "paid") and "cancel" in one.steps
             if is_early and not (before or names[one.name] or told.is_theirs):
-                more -= 1  # money is rather for what was handed over
+                more -= 1  # a payment more likely concerns goods that were already handed over
             likely = chance * fit * person * _MORE ** (told.is_theirs + more)
             (messages if told.is_words else found).append(
                 StepChoice(step, one, likely, chance, told)
             )
-    # Words for one person are one choice: they go to the thing of whose name they have a word, else
-    # where the two have spoken last.
+    # Keep one message candidate per person. If no name matched, prefer a subject whose name shares
+    # a word with the clause. Then prefer the higher score, then the latest activity.
     touched = set() if best else set(filter(said.names, there))
     messages.sort(
         key=lambda one: (
@@ -137,17 +146,20 @@ def choices(said: Clause, around: Situation, before: Subject | None = None) -> l
 
 
 _FAINT: Final = 0.02
-"""A step that is less likely than this is not looked at."""
+"""Intent score at or below which an action is not considered."""
 
 
 LOTS_MAX: Final = 8
-"""Offers or requests of one kind that a clause is tried with: each try reads it anew."""
+"""Maximum number of listings of each kind to try per clause. Each try reruns the parser."""
 
 
 def _worth_a_look(
     said: Clause, subjects: Sequence[Subject], names: dict[str, float]
 ) -> Iterator[Subject]:
-    """Yield all that is between people, and of the lots those that are named best."""
+    """Yield all subjects other than listings, then up to `LOTS_MAX` listings of each kind.
+
+    Listings by a person named in the clause come first, followed by the best name matches.
+    """
     yield from (one for one in subjects if one.kind not in STEPS_OF_LOTS)
     for kind in STEPS_OF_LOTS:
         lots = [one for one in subjects if one.kind == kind]
@@ -164,18 +176,21 @@ def _is_same(one: StepChoice, other: StepChoice) -> bool:
 
 
 def _alone(said: Clause, around: Situation, *, is_there: bool) -> list[StepChoice]:
-    """Return the choice that the words are about nothing that is there.
+    """Return the candidates that interpret the clause without reference to any subject.
 
-    Where they may as well offer a thing as ask for it, there is one for each.
+    There is normally one. If the clause is about as likely to offer an item as to request it, there
+    is one for each, and both need confirmation. `is_there` means that the clause names an existing
+    subject with a definite article.
     """
     deeds = {deed: chance for deed, chance in said.deeds.items() if deed.split(":")[0] in _ALONE}
     deed, likeliest = max(deeds, key=deeds.__getitem__), max(said.deeds, key=said.deeds.__getitem__)
     chance = sum(one for one in deeds.values() if one > _FAINT)
     likely = chance * (UNNAMED if said.people else 1) * UNNAMED
     if is_there and deed in ("request", "borrow", "status"):
-        likely *= UNNAMED / _MORE  # "the ladder" is the one that is on offer
+        likely *= UNNAMED / _MORE  # "the ladder" probably means the one already on offer
     if likeliest not in _WORDS and said.deeds[likeliest] * _REFUSED > likely:
-        # A step that is clearly said and cannot be taken: its command says why not.
+        # The intent is clear but may not be possible now. Keep it, so that its command can explain
+        # why.
         deed, chance = likeliest, said.deeds[likeliest]
         likely = chance * _REFUSED
     sides = [sum(said.deeds[one] for one in side) for side in (_HAVING, _WANTING | _TAKING)]
@@ -196,14 +211,18 @@ _WORDS: Final = words("say answer none unclear")
 
 
 def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
-    """Return how likely the words say a step."""
+    """Return how strongly the clause expresses an action on a subject.
+
+    The score is the weighted sum of the intent probabilities, adjusted for context, and can exceed
+    1. `is_named` is whether the clause names the subject's item.
+    """
     shares = _SAID_BY.get(f"{step} {one.kind}") or _SAID_BY[step]
     is_other = (
         said.prices
         or said.numbers
         or (said.things and not is_named and said.deeds["buy"] > UNNAMED)
     )
-    # "No, it has none" answers a question that came after a price, and not that price.
+    # "No, it has none" answers a question that was sent after a bid or quote, not the price.
     is_told = one.is_unanswered and one.kind != "trade" and said.deeds["answer"] > UNNAMED
     is_told = is_told and not (said.prices or said.numbers or said.has(known.TOO_LITTLE))
     if is_told and step in _AWAITED:
@@ -212,13 +231,13 @@ def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
     if step == "got_paid" and said.bare[0] in known.HIM | (set() if said.people else {"paid"}):
         shares = shares | {"paid": 1}  # "he paid cash", "paid the sled"
     if step == "say" and one.is_unanswered and not (is_waiting or is_other):
-        shares = shares | _SAID_BY["reply"]  # a yes or no to their question
+        shares = shares | _SAID_BY["reply"]  # a yes or no may answer their last message
         if is_named and "later" in one.steps:
-            shares["later"] = 0  # another day for this very thing is a step
+            shares["later"] = 0  # a new day for the named item is a `later` action
     if step == "receive" and said.amounts and said.has(known.ONLY):
-        shares = shares | {"dispute": 1}  # that less has come is a step of its own
+        shares = shares | {"dispute": 1}  # a short delivery is a `receive` with an amount
     if step == "bid" and one.who in said.people:
-        shares = shares | {"accept": 1}  # a price that they have named in words alone
+        shares = shares | {"accept": 1}  # accepts a price that they named only in a message
     if step == "buy" and (said.people or _is_definite(said)):
         shares = shares | _SAID_BY["theirs"]
     if step == "edit" and _is_definite(said):
@@ -227,15 +246,18 @@ def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
     if step == "code" and said.has(known.AT_DOOR):
         return 1 - said.deeds["nobody_came"] - said.deeds["say"]
     if step == "code" and not is_named:
-        chance /= _MORE**2  # "got it" is rather said of what was handed over
+        chance /= _MORE**2  # "got it" more likely means that goods were received
     if step == "later" and said.bare[0] in known.YES and not is_named:
-        chance /= _MORE**2  # a yes is for who waits for one, and its time goes along
+        chance /= _MORE**2  # a leading yes is more likely an acceptance that names a time
     is_spoken_to = said.people or said.bare[0] in known.YES | known.NO | known.SORRY | known.THANKS
     return max(chance, _SPOKEN) if step in ("say", "ask") and (is_spoken_to or is_named) else chance
 
 
 _SPOKEN: Final = 0.1
-"""Whatever is said to somebody, or of a thing of theirs, may be words for them and no more."""
+"""Minimum intent score for sending a clause as a plain message.
+
+Applies if the clause names a person or the subject's item, or opens like a reply ("yes", "sorry").
+"""
 
 
 def _is_definite(said: Clause) -> bool:
@@ -244,30 +266,29 @@ def _is_definite(said: Clause) -> bool:
 
 
 def _thing_fits(said: Clause, one: Subject, step: str, named: float, best: float) -> float:
-    """Return how well the words name the thing of a subject, 0 to 1.
+    """Return how well the clause matches a subject's item, from 0 to 1.
 
-    Args:
-        said: the clause.
-        one: the subject.
-        step: what would be done with it.
-        named: how surely its name stands in the clause.
-        best: how surely that of any subject does.
+    `name_score` is the confidence that the clause names this item, and `best_score` is the highest
+    such confidence among all subjects.
     """
     if named:
         is_other = said.is_new_thing and one.kind not in ("offer", "request")
         return (named / best) ** 2 * (UNNAMED / _MORE if is_other else 1)
     if best >= NEARLY:
         return 0
-    if one.kind in STEPS_OF_LOTS:  # there are too many for one to be meant without its name
+    if one.kind in STEPS_OF_LOTS:  # too many listings exist to pick one without its name
         is_theirs = step == "buy" and one.who in said.people and said.deeds["buy"] > UNNAMED
         return UNNAMED * (is_theirs or (step == "supply" and not said.things))
-    if said.things:  # words may name a part of it: "the frame is 54 cm"
+    if said.things:  # a message may name a part of the item: "the frame is 54 cm"
         return UNNAMED * (step == "say" and not said.is_new_thing)
     return UNNAMED
 
 
 def _names(said: Clause, stems: set[str], name: str, around: Situation) -> float:
-    """Return how surely a clause, which has these `stems`, names a thing, 0 to 1."""
+    """Return the confidence, from 0 to 1, that a clause mentions the item called `name`.
+
+    `stems` contains the stems of all words in the clause.
+    """
     called = name_stems(name)
     best = 0.0
     for thing in said.things[:THINGS_MAX] if called else ():
@@ -279,18 +300,25 @@ def _names(said: Clause, stems: set[str], name: str, around: Situation) -> float
         ) >= NEARLY:
             best = max(best, 0.9 * same)
     if not best and called and stem(name.rsplit(maxsplit=1)[-1]) in stems:
-        # It stands in a reason, or in a message.
+        # The name was not tagged as an item, but appears elsewhere, as in a reason or a message.
         is_whole = called <= stems
         return NEARLY / _MORE if said.things else 0.9 if is_whole else 0.7
     return best
 
 
 THINGS_MAX: Final = 4
-"""Things of one clause that are held against each name: a step is about one of them."""
+"""Maximum number of a clause's item names to compare with each subject's name.
+
+An action concerns only one item.
+"""
 
 
 def _person_fits(said: Clause, one: Subject, before: Subject | None) -> float:
-    """Return how well the words name the other person of a subject."""
+    """Return a score multiplier for how well the clause matches a subject's other party.
+
+    The result is 0 if the subject has another party and the clause names only other people. If the
+    clause names no item, the result is boosted when the previous clause was about the same person.
+    """
     if said.people:
         fit = float(one.who in said.people) if one.who else UNNAMED / _MORE
     else:

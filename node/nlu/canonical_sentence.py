@@ -1,7 +1,8 @@
-"""An offer or a request in one clear sentence, from what a reading says of it.
+"""Rewrites a parsed offer or request as one unambiguous English sentence.
 
-`formats` makes a lot of it, with all that a lot needs besides: how much there is of what is shared
-out, and when a thing that is lent comes back. What stands in quotes is a name, whatever its words.
+`passby.node.parsing.offer_sentence` turns that sentence into a listing and infers the remaining
+fields, such as the total quantity behind a per-person limit and the length of a loan. The item's
+name is put in quotes, so that none of its words is parsed as a price, amount or time.
 """
 
 from __future__ import annotations
@@ -29,11 +30,14 @@ _DAY: Final = len("2026-12-25")
 CARRIED: Final = words("""
     thing place amount unit price currency per per_unit at_most at from until lasts every deposit
 """)
-"""The fields that `offer_text` has words for; a price that falls has none."""
+"""The parsed fields that an offer built from `offer_text` can preserve.
+
+The caller must add `deposit` to the description itself. A falling price cannot be expressed.
+"""
 
 
 def offer_text(found: ReadSentence) -> str:
-    """Return what is offered or asked for, in words that have one meaning."""
+    """Return an unambiguous English description of a parsed offer or request."""
     values = found.values
     lent = " to borrow" if found.do == "borrow" else ""
     parts = [_what(values) + lent, _price(values), _share(values), *_times(values)]
@@ -41,17 +45,21 @@ def offer_text(found: ReadSentence) -> str:
 
 
 def counted(thing: str) -> tuple[str, str]:
-    """Return the jars in which a thing is counted, and its name without them."""
+    """Split an item name such as "jars of jam" into its container word and the rest.
+
+    The container is "" if the name does not start with one, or starts with a vague quantity such as
+    "loads of".
+    """
     first, *rest = thing.split()
     jars = first.casefold()
     has_of = len(rest) > 1 and rest[0].casefold() in _OF
     if jars not in CONTAINERS or not rest or (jars in ENGLISH_CONTAINERS and not has_of):
-        return "", thing  # a bar stool
+        return "", thing  # "bar stool"
     name = rest[1:] if has_of else rest
     while len(name) > 1 and name[0].casefold() in _ARTICLES:
         name = name[1:]
     if name[0].casefold() in _WITH:
-        return "", thing  # pots with rosemary
+        return "", thing  # "pots with rosemary"
     return ("" if jars in _MANY else first), " ".join(name)
 
 
@@ -101,7 +109,7 @@ def _share(values: dict[str, Any]) -> str:
 def _times(values: dict[str, Any]) -> list[str]:
     found = []
     at, start, end = (values.get(key) for key in ("at", "from", "until"))
-    if values.get("every") == 7 and (first := at or start):  # a week
+    if values.get("every") == 7 and (first := at or start):  # weekly
         hours = "-".join(hour for hour in (_hour(first), _hour(end or "")) if hour)
         found.append(f"every {_WEEKDAYS[_day(first).weekday()]} {hours}".strip())
     elif every := values.get("every"):

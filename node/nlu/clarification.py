@@ -1,4 +1,7 @@
-"""What a careful neighbour would ask back, though every word of a sentence is understood."""
+"""Checks that ask for clarification when a parsed sentence is incomplete or ambiguous.
+
+These checks catch problems that remain even if every word has been labelled and parsed.
+"""
 
 from __future__ import annotations
 
@@ -27,17 +30,17 @@ _NEEDED: Final[dict[str, str]] = {
     "edit": "price|price_by|percent|amount|amount_by|until|at|from|name|lasts|deposit|at_most"
     "|every thing",
 }  # fmt: skip
-"""What must be said for a deed; of what `|` parts, one."""
+"""Required fields for each intent, separated by spaces. `a|b` requires either field."""
 _AHEAD: Final = words("""
     sell give lend swap seats request borrow ride remind later quote repeat
 """)
-"""Deeds that speak of what is still to come."""
+"""Intents that refer to the future, so that a time of day in the past is an error."""
 _EITHER: Final = re.compile(
     r"(?i)[0-9][^ ]*,? (?:or|maybe|oder|of|vielleicht|misschien|ou|o) "
     rf"(?!{SURE_ID})[^ ]*[0-9]"
     r"|\b(?:bi|semi)-?(?:weekly|monthly|annual\w*)"
 )
-"""Two numbers of which only one can be meant, and words that mean two things."""
+"""Matches two alternative numbers ("5 or 6") and ambiguous words such as "biweekly"."""
 _VAGUE: Final = re.compile(
     r"(?i)\b(?:some|several|a few|einige|ein paar|enkele|een paar) (?:of|von|van)\b"
 )
@@ -54,12 +57,15 @@ _NUMBER_LAST: Final = re.compile(r"(?<!\w)[0-9]+$")
 _SALE: Final = words("sale verkaufen koop vendre vender")
 _TO: Final = words("to auf naar")
 _WHOLE: Final = 1000
-"""Grams or millilitres of what a price is for; one for less is for all of it."""
+"""Grams per kilogram, or millilitres per litre.
+
+A price for a smaller quantity is assumed to cover the whole quantity.
+"""
 _PRICE: Final = re.compile(r"(?i)price|pri[js]|preis|prix|precio")
 
 
 class UnclearError(Exception):
-    """Something must be said more clearly: `question` says what."""
+    """The sentence needs clarification. `question` holds the question to ask the user."""
 
     def __init__(self, question: str, about: str = "", *, is_left: bool = False) -> None:
         super().__init__(question)
@@ -67,30 +73,30 @@ class UnclearError(Exception):
 
 
 def left_over(about: str) -> UnclearError:
-    """Return the question about words that belong to nothing."""
+    """Return an error that asks what the words in `about` mean, as they fit no slot."""
     question = _('What does "{words}" mean here? Say it in other words.', words=about)
     return UnclearError(question, about, is_left=True)
 
 
 def has_two_meanings(text: str) -> bool:
-    """Tell whether words hold two numbers of which one is meant, or "biweekly"."""
+    """Return whether text has alternative numbers ("5 or 6") or a word like "biweekly"."""
     return _EITHER.search(text) is not None
 
 
 def ask_if_unclear(
     do: str, text: str, values: dict[str, Any], said: dict[str, str], now: Now
 ) -> None:
-    """Ask where something is missing, or may mean two things.
+    """Check a parsed sentence for missing fields, ambiguous values and past times.
 
     Args:
-        do: the deed.
+        do: the intent.
         text: the sentence.
-        values: the fields that were read.
-        said: for each of them the words that it was read from.
-        now: the present.
+        values: the parsed fields.
+        said: the source text of each field.
+        now: the current time.
 
     Raises:
-        UnclearError: so it is.
+        UnclearError: the user has to clarify the sentence.
     """
     times = {said[key] for key in ("at", "from", "until", "lasts", "every") if key in said}
     apart = text
@@ -103,10 +109,10 @@ def ask_if_unclear(
         if not any(field in values for field in needed.split("|")):
             raise UnclearError(_("Say more about it."), is_left=True)
     if do == "request" and _FOR_WHOM.search(text):
-        raise left_over(text)  # who asks that may have one to give
+        raise left_over(text)  # "anyone need a ..." may be an offer, not a request
     is_first = "," not in text and text.startswith(said.get("at", "\n"))
     if do == "later" and is_first and _NOT.search(text):
-        raise left_over(said["at"])  # "friday doesn't work" names the day that was agreed
+        raise left_over(said["at"])  # "friday doesn't work" names the old day, not a new one
     if do == "paid" and "who" not in values and not _SPEAKER.search(text):
         raise UnclearError(_("Who has paid?"), is_left=True)
     price = said.get("price", "")
@@ -122,10 +128,10 @@ def ask_if_unclear(
         raise UnclearError(_('Is "{price}" for each, or for all?', price=price), price)
     per = values.get("per", 0)
     is_counted = isinstance(per, int) and not values.keys() & {"unit", "per_unit"}
-    is_short = is_counted and values.get("amount", per) < per  # "3 euro, 2 for 5": two prices
+    is_short = is_counted and values.get("amount", per) < per  # "3 euro, 2 for 5" has two prices
     is_weighed = values.get("unit") in ("g", "ml") and values.get("amount", 0) > _WHOLE
     if do == "sell" and (is_short or (is_weighed and per == 1 and "per_unit" not in values)):
-        raise left_over(said["per"])  # "2 kg apples, 3 euro each": a kilo, or an apple
+        raise left_over(said["per"])  # "2 kg apples, 3 euro each": per kilo or per apple?
     field = next((key for key in ("until", "at", "from") if key in values), "")
     present = from_ms(now.ms, now.tz).isoformat()
     if do in _AHEAD and "T" in str(values.get(field)) and values[field] <= present:
@@ -133,10 +139,13 @@ def ask_if_unclear(
 
 
 def ask_of_ride(do: str, text: str, tagged: list[Tagged]) -> None:
-    """Ask where more people are spoken of than are counted, or the only place is the start.
+    """Check that a ride request has a destination and a clear number of passengers.
+
+    Does nothing unless the intent `do` is `ride`.
 
     Raises:
-        UnclearError: so it is.
+        UnclearError: the sentence mentions several people without counting them, or its only place
+            is the starting point.
     """
     if do != "ride":
         return
@@ -159,7 +168,7 @@ _IS: Final = frozenset({"is", "ist", "est"})
 
 
 def _may_count(do: str, text: str, said: dict[str, str]) -> bool:
-    """Tell whether a price without a currency may say how many there are: "eggs 30"."""
+    """Return whether a price without a currency could be a quantity, as in "eggs 30"."""
     price = said.get("price", "")
     before = words_of(text[: text.index(price)]) if price.strip().isdecimal() else []
     if not before or "per" in said:
@@ -168,7 +177,7 @@ def _may_count(do: str, text: str, said: dict[str, str]) -> bool:
     is_beside = before[-1].low in _SALE or before[-1].text in [word.text for word in name[-1:]]
     is_many = bool(name) and re.search("[^s]s$", name[-1].low) is not None
     if do == "edit" and (before[-1].low in _IS or _PRICE.search(text)):
-        return False  # one "is" at a price, several "are" so many
+        return False  # "is" or the word "price" marks a price, whereas "are" may not
     if do == "edit" and before[-1].low in _TO:
-        return is_many or before[-1].low != "to"  # "change the cello to 700" names no number
+        return is_many or before[-1].low != "to"  # "change the cello to 700" is a price
     return is_many or (is_beside and do == "sell")

@@ -1,7 +1,8 @@
-"""What one part of a sentence says, before it is known what that is about.
+"""Extracts intent probabilities and slot values from one clause, without any subject.
 
-`reader` asks wherever a word may mean two things. Here all that may be meant is kept, with how
-likely it is: what is open with neighbours decides among it.
+`parser` asks a question whenever a sentence is ambiguous. This module instead keeps every possible
+intent with its probability, so that `action_ranking` can decide among them using the user's trades,
+conversations and listings.
 """
 
 from __future__ import annotations
@@ -29,28 +30,33 @@ if TYPE_CHECKING:
     from passby.node.nlu.tagger import Tagged
 
 _BY_WORD: Final = 0.5
-"""What a plain yes, no or thanks adds to its deed: alone they say too little for the network."""
+"""Bonus added to the `accept`, `decline` or `say` intent for a plain yes, no or thanks.
+
+Such short replies give the tagger too little to go on.
+"""
 _MANNERS: Final = frozenset({"in", "a", "lot"})
 _NO_HOUR: Final = re.compile(r"(?:\w+ )?(?:2[5-9]|[3-9]\d|\d{3})|\d+")
-"""What looks like a time, and is a price: "at 70", "22 is fine"."""
+"""Matches text that may be tagged as a time but is a price: "at 70", "22 is fine"."""
 
 
 class Clause(NamedTuple):
-    """What words say.
+    """The intents and slot values of one clause, before it is matched to a subject.
 
     Attributes:
-        text: all of them.
-        bare: each without case, accents and signs.
-        deeds: how likely each is, 0 to about 1.
-        labels: the words that stand for a thing, a time and so on, in their order.
-        people: names of neighbours in it; a stranger's, too, where it names nobody else.
-        things: what seem to be names of things.
-        is_new_thing: "a drill", which nobody has spoken of.
-        prices: in minor units, what is surely money.
-        numbers: in minor units, other bare numbers, which may be money where a price is open.
-        currencies: those that it names; a bare number names none.
-        amounts: each as the fields of a reading.
-        time: the words of the time that is wanted; empty if there is none.
+        text: the clause as typed.
+        bare: its words, without case, accents or surrounding punctuation.
+        deeds: the probability of each intent. A bonus for a plain reply can push one above 1.
+        labels: the text spans for each slot label, in sentence order.
+        people: the known neighbours that the clause names. If there are none, the spans tagged as a
+            person, except pronouns and generic words.
+        things: the probable item names.
+        is_new_thing: an item has an indefinite article ("a drill"), so it was not mentioned before.
+        prices: the values that are certainly money, in minor units.
+        numbers: other bare numbers, converted to minor units. They may be prices during a
+            negotiation.
+        currencies: the codes of the currencies that the clause names explicitly.
+        amounts: each quantity as a pair of value and unit name.
+        time: the text of the last time expression, or "" if there is none.
     """
 
     text: str
@@ -67,53 +73,56 @@ class Clause(NamedTuple):
     time: str
 
     def has(self, phrases: Iterable[str]) -> bool:
-        """Tell whether one of these stands in it."""
+        """Return whether the clause contains any of these normalised words or phrases."""
         text = f" {' '.join(self.bare)} "
         return any(f" {one} " in text for one in phrases)
 
     def names(self, thing: str) -> bool:
-        """Tell whether a word of a name stands in it: "the benches" name a beer bench set."""
+        """Return whether the clause shares a word stem with the item name `thing`.
+
+        For example, "the benches" matches "beer bench set".
+        """
         return not name_stems(thing).isdisjoint(map(stem, self.bare))
 
     @property
     def besides(self) -> list[str]:
-        """What is taken for a reason, but for thanks and how something was paid."""
+        """The spans tagged as a reason, except those with only thanks, filler or payment words."""
         idle = known.THANKS | known.BESIDE | known.MONEY | _MANNERS
         told = self.labels.get("why", ())
         return [one for one in told if not idle.issuperset(map(plain, one.split()))]
 
     @property
     def is_denied(self) -> bool:
-        """Whether it says no to something, wherever that stands."""
+        """Whether the clause contains a negation or refusal, and no phrase like "no problem"."""
         return self.has(known.DENYING | known.NO | known.NOT_THEN) and not self.has(
             known.NO_PROBLEM
         )
 
     @property
     def is_question(self) -> bool:
-        """Whether it asks something."""
+        """Whether the clause ends with "?" or starts with a question word."""
         return self.text.endswith("?") or self.bare[0] in known.ASKING
 
 
 WORDS_REMEMBERED: Final = 4096
-"""Names, and words of them: each part of a sentence is held against all that is on offer."""
+"""Size of the stem caches. Every clause is compared with the names of all listings."""
 
 
 @lru_cache(WORDS_REMEMBERED)
 def name_stems(name: str) -> frozenset[str]:
-    """Return the stems of the words of a name that say something."""
+    """Return the stems of the words in an item name, except articles and joining words."""
     small = slot_values.ARTICLES | known.JOINING
     return frozenset(stem(word) for word in name.split() if plain(word) not in small)
 
 
 @lru_cache(WORDS_REMEMBERED)
 def stem(word: str) -> str:
-    """Return a word without case, accents and the ending of a plural."""
+    """Return a crude stem: the word without case, accents, and possessive or plural ending."""
     return plain(word).removesuffix("'s").rstrip("s").removesuffix("e")
 
 
 def clause_of(text: str, home: KnownHere) -> Clause | None:
-    """Return what words say; None if there are none."""
+    """Tag `text` and extract its intents and slot values. Returns None if it has no words."""
     bare = [word for word in map(plain, text.split()) if word]
     if not bare or not TOKEN.search(text):
         return None
@@ -125,7 +134,7 @@ def clause_of(text: str, home: KnownHere) -> Clause | None:
     people = _people(text, labels.get("who", ()), home)
     named = [one for one in tagged if one.label in ("thing", "about", "place")]
     things = [name for one in named if (name := _thing(text[one.start : one.end], people))]
-    # "The two" and "the two jars" stand for something that was named before.
+    # "The two" and "the two jars" refer back to an earlier item and are not item names.
     counting = {*NUMBERS, *(CONTAINERS if "amount" in labels else ())}
     things = [one for one in things if one.casefold() not in counting]
     said = text.split()
@@ -167,19 +176,22 @@ def _people(text: str, labelled: Iterable[str], home: KnownHere) -> frozenset[st
     said = {
         re.sub("'s$", "", word.bare) for word in words_of(text) if not _is_other_word(word.text)
     }
-    said |= {word.removesuffix("s") for word in said}  # Gretas honey
+    said |= {word.removesuffix("s") for word in said}  # German possessive, as in "Gretas honey"
     found = {name for name in home.people if said.intersection(map(plain, name.split()))}
     strangers = (one for one in labelled if plain(one.split()[-1]) not in known.ANYBODY | known.HIM)
     return frozenset(found or strangers)
 
 
 def _is_other_word(word: str) -> bool:
-    """Tell whether it is no name as it is written: "Will" may be one, and "will" is none."""
+    """Return whether a word is a common lower-case word, and so not a person's name.
+
+    "Will" may be a name, but "will" is not.
+    """
     return word.islower() and word in known.TALKING | known.MAY | known.HAVING | known.BESIDE
 
 
 def _thing(words: str, people: Iterable[str]) -> str:
-    """Return the name of a thing without whose it is."""
+    """Return an item name without its leading article and without the names of `people`."""
     owners = {
         plain(word) + end for one in people for word in one.split() for end in ("", "s", "'s")
     }
@@ -189,7 +201,11 @@ def _thing(words: str, people: Iterable[str]) -> str:
 def _money(
     text: str, tagged: list[Tagged], times: Iterable[str], home: KnownHere
 ) -> tuple[list[int], list[int], set[str]]:
-    """Return what is money for sure, the bare numbers beside it, and the currencies named."""
+    """Return the clause's explicit prices, its other bare numbers and its currencies.
+
+    Prices and numbers are in minor units. Numbers that belong to a time, an amount, a rating or a
+    former value are skipped.
+    """
     writing, prices, rest = writing_of(text, home), [], text
     currencies: set[str] = set()
     for one in tagged:
@@ -224,13 +240,18 @@ _TO_ME: Final = frozenset({"me", "us", "mir", "uns"})
 _BEING: Final = frozenset(
     {"is", "are", "was", "were", "ist", "sind", "war", "waren", "lauten", "zijn", "sont", "son"}
 )
-"""Only behind "code" or "words" do they tell of one: "it is *worth more than that*"."""
+"""Forms of "to be", which introduce a handover code only after a word such as "code".
+
+Otherwise "it is *worth more than that*" would be taken for a code.
+"""
 
 
 def without_code(text: str) -> tuple[str, list[str]]:
-    """Return a sentence without the four words of a hand-over, and these; none if it has none.
+    """Split a four-word handover code off a sentence, and return the rest and the code.
 
-    Any four common words may be a code: they count behind "she says", or at the very end.
+    If there is no code, returns the unchanged text and an empty list. Any four common words may
+    form a valid code, so they count only after an introduction such as "she says", or at the end of
+    the sentence after a comma or colon.
     """
     said = text.split()
     bare = [plain(word) for word in said]
@@ -247,8 +268,8 @@ def without_code(text: str) -> tuple[str, list[str]]:
             continue
         before = said[:at]
         if not is_told and is_for_all(" ".join(before)):
-            break  # "I need a tent: large blue family good"
-        if is_told:  # "…, her words are", "… and he said"
+            break  # a listing's description: "I need a tent: large blue family good"
+        if is_told:  # also drop the introduction: "…, her words are", "… and he said"
             parts = re.split(r"(?i)[,;.] | (?:and|und|en|et) ", " ".join(before))
             before = before[: -len(parts[-1].split())] if parts[1:] else before[:-1]
         rest = " ".join([*before, *said[end:]])

@@ -1,4 +1,8 @@
-"""Whether a sentence means its steps, or what it would mean where nothing is open."""
+"""Chooses between the contextual and the context-free interpretation of a sentence.
+
+The contextual one comes from `multi_action.steps_in`, which considers the user's trades,
+conversations and listings. The context-free one comes from `dispatch.meant`.
+"""
 
 from __future__ import annotations
 
@@ -20,12 +24,12 @@ if TYPE_CHECKING:
 
 
 def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) -> list[Part]:
-    """Return the parts, unless the sentence means what it would where nothing is open.
+    """Return `parts` if the contextual interpretation wins, or [] if the context-free one does.
 
     Args:
-        found: what it means by itself.
-        parts: what `steps_in` has returned.
-        commands: every first word that is a command.
+        found: the context-free interpretation, from `dispatch.meant`.
+        parts: the contextual interpretation, from `steps_in`.
+        commands: the names of all CLI commands.
     """
     if _would_drop_code(found, parts):
         return []
@@ -34,10 +38,11 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
     (part,), command = parts, found.line[0] if found.line else ""
     best, first = part.found[0], plain(part.words.split()[0])
     if EXCEPT.search(part.words) and best.step in ("accept", "decline"):
-        return parts  # a command would take the name for who is meant
+        return parts  # a context-free command would act on the person who is excluded
     if is_told_to(part.words):
         is_step = not part.is_sure and best.step in ANSWERING
-        # `ask` finds no trade, and `say` nobody with whom nothing was spoken, but for a bid.
+        # Without context, `ask` cannot find a trade, and `say` cannot find a person with whom there
+        # is no conversation yet, unless the message is a bid.
         kind = best.subject.kind if best.subject else ""
         is_first = kind in STEPS_OF_LOTS and not re.search(r"\d", part.words)
         is_unfound = kind == "trade" if first in ASKING else is_first
@@ -54,7 +59,7 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
     is_lot = best.subject is not None and best.subject.kind in STEPS_OF_LOTS
     is_noted = is_lot and "--text" in best.told.line[2:3]
     if part.is_sure and (is_noted or best.step in ("matches", "state")):
-        return parts  # a phrase cannot know what there is of that name
+        return parts  # a phrase pattern cannot know which subjects have that name
     if (first in commands and first not in _NO_ORDER) or command not in OF_THE_READER | {""}:
         return []
     if found.is_sure and command and best.told.is_words and command in _LOOKING:
@@ -65,7 +70,7 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
         and found.is_sure
         and found.step[:1] == tuple(best.told.line[:1]) != ()
     ):
-        return []  # a phrase says more than the reader
+        return []  # the phrase pattern is more specific than the parser
     is_weak = best.said < SAID_SURE and best.told.is_sure and not best.told.is_words
     is_open = is_lot or best.subject is None or (is_weak and best.step != "cancel")
     is_same = is_open and best.told.line[:1] == [command] and found.is_sure
@@ -74,7 +79,7 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
         and not part.said.things[1:]
         and all(one.step == best.step or one.told.is_words for one in part.found)
     ):
-        return []  # its command asks which one, by all that tells them apart
+        return []  # the command itself asks which one is meant, and shows more details
     has_line = any(one.told.line for one in (part.found[:1] if part.is_sure else part.found))
     return parts if has_line else []
 
@@ -93,5 +98,5 @@ def _would_drop_code(action: ResolvedAction, parts: list[Part]) -> bool:
 
 
 _NO_ORDER: Final = words("give say")
-"""Commands with which sentences begin that mean another: "give Bo five stars"."""
+"""Command names that often start a sentence with another intent: "give Bo five stars"."""
 _LOOKING: Final = words("book totals owed")
