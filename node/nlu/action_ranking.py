@@ -27,11 +27,11 @@ if TYPE_CHECKING:
     from passby.node.parsing.datetime_grammar import Now
 
 _TABLES: Final = tables(__file__)
-_SAID_BY: Final = {
+_INTENT_WEIGHTS: Final = {
     step: {deed: float(share) for deed, share in (one.split("=") for one in deeds.split())}
     for step, deeds in lines_of(_TABLES["said_by"]).items()
 }
-_ALONE: Final = words(_TABLES["alone"])
+_STANDALONE_INTENTS: Final = words(_TABLES["alone"])
 _DEFINITE: Final = words(_TABLES["definite"])
 _AWAITED: Final = words("accept decline agree take refuse counter")
 """Actions that answer a proposal, price or date for which the other party is waiting."""
@@ -96,56 +96,82 @@ def choices(said: Clause, around: Situation, before: Subject | None = None) -> l
     if before and before.who and not said.people:
         said = said._replace(people=frozenset([before.who] if said.has(known.HIM) else []))
     stems = set(map(stem, said.bare))
-    there = {one.name for one in around.subjects}
-    names = {name: _names(said, stems, name, around) for name in there}
-    last = max((one for one in around.subjects if one.is_unanswered), key=_at, default=None)
-    best = max(names.values(), default=0)
-    found = _alone(said, around, is_there=best >= NEARLY and _is_definite(said))
-    asked_for = {one.name for one in around.subjects if one.steps & _AWAITED}
+    subject_names = {subject.name for subject in around.subjects}
+    name_scores = {name: _names(said, stems, name, around) for name in subject_names}
+    latest_unanswered = max(
+        (subject for subject in around.subjects if subject.is_unanswered),
+        key=_last_activity_ms,
+        default=None,
+    )
+    best_score = max(name_scores.values(), default=0)
+    candidates = _standalone_candidates(
+        said, around, is_there=best_score >= NEARLY and _is_definite(said)
+    )
+    awaited_names = {subject.name for subject in around.subjects if subject.steps & _AWAITED}
     messages: list[StepChoice] = []
-    for one in _worth_a_look(said, around.subjects, names):
-        person = _person_fits(said, one, before)
+    for subject in _shortlist(said, around.subjects, name_scores):
+        person_fit = _person_fit(said, subject, before)
         # If a person is waiting for an answer about this item, "who wants it" means that person, so
         # skip the `matches` search for similar requests.
         for step in (
-            sorted(one.steps - {"matches"} if one.name in asked_for else one.steps)
-            if person
+            sorted(subject.steps - {"matches"} if subject.name in awaited_names else subject.steps)
+            if person_fit
             else ()
         ):
-            fit = _thing_fits(said, one, step, names[one.name], best)
-            if one == before and not best and (step in ("say", "ask") or not said.things):
+            fit = _item_fit(said, subject, step, name_scores[subject.name], best_score)
+            if subject == before and not best_score and (step in ("say", "ask") or not said.things):
                 fit = 1 if step == "say" else _MORE  # "and paid", "and ask if it has nuts"
-            chance = _chance(said, step, one, is_named=bool(names[one.name])) if fit else 0
-            told = line_for(step, one, said, around.now, around.home) if chance > _FAINT else None
-            if told is None:
+            intent_score = (
+                _intent_score(said, step, subject, is_named=bool(name_scores[subject.name]))
+                if fit
+                else 0
+            )
+            command = (
+                line_for(step, subject, said, around.now, around.home)
+                if intent_score > _NEGLIGIBLE
+                else None
+            )
+            if command is None:
                 continue
-            if step == "buy" and not names[one.name]:  # the seller may list it under another name
-                told = told._replace(is_sure=False)
-            waits = step in _AWAITED or (step == "later" and one.day_ms is not None) / 2
-            more = (one.is_unanswered + (one is last)) / 2 if told.is_words else waits
-            is_early = step in ("got_paid", "paid") and "cancel" in one.steps
-            if is_early and not (before or names[one.name] or told.is_theirs):
-                more -= 1  # a payment more likely concerns goods that were already handed over
-            likely = chance * fit * person * _MORE ** (told.is_theirs + more)
-            (messages if told.is_words else found).append(
-                StepChoice(step, one, likely, chance, told)
+            if (
+                step == "buy" and not name_scores[subject.name]
+            ):  # the seller may list it under another name
+                command = command._replace(is_sure=False)
+            awaited_bonus = step in _AWAITED or (step == "later" and subject.day_ms is not None) / 2
+            bonus = (
+                (subject.is_unanswered + (subject is latest_unanswered)) / 2
+                if command.is_words
+                else awaited_bonus
+            )
+            is_early = step in ("got_paid", "paid") and "cancel" in subject.steps
+            if is_early and not (before or name_scores[subject.name] or command.is_theirs):
+                bonus -= 1  # a payment more likely concerns goods that were already handed over
+            score = intent_score * fit * person_fit * _MORE ** (command.is_theirs + bonus)
+            (messages if command.is_words else candidates).append(
+                StepChoice(step, subject, score, intent_score, command)
             )
     # Keep one message candidate per person. If no name matched, prefer a subject whose name shares
     # a word with the clause. Then prefer the higher score, then the latest activity.
-    touched = set() if best else set(filter(said.names, there))
+    mentioned_names = set() if best_score else set(filter(said.names, subject_names))
     messages.sort(
-        key=lambda one: (
-            one.subject is not None and one.subject.name in touched,
-            one.likely,
-            _at(one.subject),
+        key=lambda candidate: (
+            candidate.subject is not None and candidate.subject.name in mentioned_names,
+            candidate.likely,
+            _last_activity_ms(candidate.subject),
         )
     )
-    found += {one.subject and one.subject.who: one for one in messages}.values()
-    found.sort(key=lambda one: -one.likely)
-    return [one for at, one in enumerate(found) if all(not _is_same(one, it) for it in found[:at])]
+    candidates += {
+        candidate.subject and candidate.subject.who: candidate for candidate in messages
+    }.values()
+    candidates.sort(key=lambda candidate: -candidate.likely)
+    return [
+        candidate
+        for index, candidate in enumerate(candidates)
+        if all(not _has_same_command(candidate, earlier) for earlier in candidates[:index])
+    ]
 
 
-_FAINT: Final = 0.02
+_NEGLIGIBLE: Final = 0.02
 """Intent score at or below which an action is not considered."""
 
 
@@ -153,134 +179,167 @@ LOTS_MAX: Final = 8
 """Maximum number of listings of each kind to try per clause. Each try reruns the parser."""
 
 
-def _worth_a_look(
-    said: Clause, subjects: Sequence[Subject], names: dict[str, float]
+def _shortlist(
+    clause: Clause, subjects: Sequence[Subject], name_scores: dict[str, float]
 ) -> Iterator[Subject]:
     """Yield all subjects other than listings, then up to `LOTS_MAX` listings of each kind.
 
     Listings by a person named in the clause come first, followed by the best name matches.
     """
-    yield from (one for one in subjects if one.kind not in STEPS_OF_LOTS)
+    yield from (subject for subject in subjects if subject.kind not in STEPS_OF_LOTS)
     for kind in STEPS_OF_LOTS:
-        lots = [one for one in subjects if one.kind == kind]
-        lots.sort(key=lambda one: (one.who not in said.people, -names[one.name]))
-        yield from lots[:LOTS_MAX]
+        listings = [subject for subject in subjects if subject.kind == kind]
+        listings.sort(
+            key=lambda subject: (subject.who not in clause.people, -name_scores[subject.name])
+        )
+        yield from listings[:LOTS_MAX]
 
 
-def _at(one: Subject | None) -> int:
-    return one.at_ms if one else 0
+def _last_activity_ms(subject: Subject | None) -> int:
+    return subject.at_ms if subject else 0
 
 
-def _is_same(one: StepChoice, other: StepChoice) -> bool:
-    return bool(one.told.line) and one.told.line == other.told.line
+def _has_same_command(first: StepChoice, second: StepChoice) -> bool:
+    return bool(first.told.line) and first.told.line == second.told.line
 
 
-def _alone(said: Clause, around: Situation, *, is_there: bool) -> list[StepChoice]:
+def _standalone_candidates(
+    clause: Clause, situation: Situation, *, is_there: bool
+) -> list[StepChoice]:
     """Return the candidates that interpret the clause without reference to any subject.
 
     There is normally one. If the clause is about as likely to offer an item as to request it, there
     is one for each, and both need confirmation. `is_there` means that the clause names an existing
     subject with a definite article.
     """
-    deeds = {deed: chance for deed, chance in said.deeds.items() if deed.split(":")[0] in _ALONE}
-    deed, likeliest = max(deeds, key=deeds.__getitem__), max(said.deeds, key=said.deeds.__getitem__)
-    chance = sum(one for one in deeds.values() if one > _FAINT)
-    likely = chance * (UNNAMED if said.people else 1) * UNNAMED
-    if is_there and deed in ("request", "borrow", "status"):
-        likely *= UNNAMED / _MORE  # "the ladder" probably means the one already on offer
-    if likeliest not in _WORDS and said.deeds[likeliest] * _REFUSED > likely:
+    standalone = {
+        intent: probability
+        for intent, probability in clause.deeds.items()
+        if intent.split(":")[0] in _STANDALONE_INTENTS
+    }
+    intent, likeliest = (
+        max(standalone, key=standalone.__getitem__),
+        max(clause.deeds, key=clause.deeds.__getitem__),
+    )
+    probability = sum(value for value in standalone.values() if value > _NEGLIGIBLE)
+    score = probability * (UNNAMED if clause.people else 1) * UNNAMED
+    if is_there and intent in ("request", "borrow", "status"):
+        score *= UNNAMED / _MORE  # "the ladder" probably means the one already on offer
+    if likeliest not in _WORDS and clause.deeds[likeliest] * _UNAVAILABLE_WEIGHT > score:
         # The intent is clear but may not be possible now. Keep it, so that its command can explain
         # why.
-        deed, chance = likeliest, said.deeds[likeliest]
-        likely = chance * _REFUSED
-    sides = [sum(said.deeds[one] for one in side) for side in (_HAVING, _WANTING | _TAKING)]
-    is_torn = deed in _HAVING | _WANTING and min(sides) * _MORE > max(sides)
-    other = max(sorted(_WANTING if deed in _HAVING else _HAVING), key=said.deeds.__getitem__)
+        intent, probability = likeliest, clause.deeds[likeliest]
+        score = probability * _UNAVAILABLE_WEIGHT
+    sides = [
+        sum(clause.deeds[name] for name in side)
+        for side in (_OFFER_INTENTS, _REQUEST_INTENTS | _PURCHASE_INTENTS)
+    ]
+    is_ambiguous = intent in _OFFER_INTENTS | _REQUEST_INTENTS and min(sides) * _MORE > max(sides)
+    opposite = max(
+        sorted(_REQUEST_INTENTS if intent in _OFFER_INTENTS else _OFFER_INTENTS),
+        key=clause.deeds.__getitem__,
+    )
     return [
-        StepChoice(one, None, likely, chance, told._replace(is_sure=not is_torn))
-        for one in ([deed, other] if is_torn else [deed])
-        for told in [line_alone(one, said, around.now, around.home)]
+        StepChoice(name, None, score, probability, command._replace(is_sure=not is_ambiguous))
+        for name in ([intent, opposite] if is_ambiguous else [intent])
+        for command in [line_alone(name, clause, situation.now, situation.home)]
     ]
 
 
-_REFUSED: Final = 0.12
-_HAVING: Final = words("sell give lend seats")
-_WANTING: Final = words("request borrow ride")
-_TAKING: Final = words("buy bid")
+_UNAVAILABLE_WEIGHT: Final = 0.12
+_OFFER_INTENTS: Final = words("sell give lend seats")
+_REQUEST_INTENTS: Final = words("request borrow ride")
+_PURCHASE_INTENTS: Final = words("buy bid")
 _WORDS: Final = words("say answer none unclear")
 
 
-def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
+def _intent_score(clause: Clause, action: str, subject: Subject, *, is_named: bool) -> float:
     """Return how strongly the clause expresses an action on a subject.
 
     The score is the weighted sum of the intent probabilities, adjusted for context, and can exceed
     1. `is_named` is whether the clause names the subject's item.
     """
-    shares = _SAID_BY.get(f"{step} {one.kind}") or _SAID_BY[step]
-    is_other = (
-        said.prices
-        or said.numbers
-        or (said.things and not is_named and said.deeds["buy"] > UNNAMED)
+    weights = _INTENT_WEIGHTS.get(f"{action} {subject.kind}") or _INTENT_WEIGHTS[action]
+    is_other_topic = (
+        clause.prices
+        or clause.numbers
+        or (clause.things and not is_named and clause.deeds["buy"] > UNNAMED)
     )
     # "No, it has none" answers a question that was sent after a bid or quote, not the price.
-    is_told = one.is_unanswered and one.kind != "trade" and said.deeds["answer"] > UNNAMED
-    is_told = is_told and not (said.prices or said.numbers or said.has(known.TOO_LITTLE))
-    if is_told and step in _AWAITED:
+    answers_message = (
+        subject.is_unanswered and subject.kind != "trade" and clause.deeds["answer"] > UNNAMED
+    )
+    answers_message = answers_message and not (
+        clause.prices or clause.numbers or clause.has(known.TOO_LITTLE)
+    )
+    if answers_message and action in _AWAITED:
         return 0
-    is_waiting = one.steps & _AWAITED and not is_told
-    if step == "got_paid" and said.bare[0] in known.HIM | (set() if said.people else {"paid"}):
-        shares = shares | {"paid": 1}  # "he paid cash", "paid the sled"
-    if step == "say" and one.is_unanswered and not (is_waiting or is_other):
-        shares = shares | _SAID_BY["reply"]  # a yes or no may answer their last message
-        if is_named and "later" in one.steps:
-            shares["later"] = 0  # a new day for the named item is a `later` action
-    if step == "receive" and said.amounts and said.has(known.ONLY):
-        shares = shares | {"dispute": 1}  # a short delivery is a `receive` with an amount
-    if step == "bid" and one.who in said.people:
-        shares = shares | {"accept": 1}  # accepts a price that they named only in a message
-    if step == "buy" and (said.people or _is_definite(said)):
-        shares = shares | _SAID_BY["theirs"]
-    if step == "edit" and _is_definite(said):
-        shares = shares | _SAID_BY["mine"]
-    chance = sum(said.deeds[deed] * share for deed, share in shares.items())
-    if step == "code" and said.has(known.AT_DOOR):
-        return 1 - said.deeds["nobody_came"] - said.deeds["say"]
-    if step == "code" and not is_named:
-        chance /= _MORE**2  # "got it" more likely means that goods were received
-    if step == "later" and said.bare[0] in known.YES and not is_named:
-        chance /= _MORE**2  # a leading yes is more likely an acceptance that names a time
-    is_spoken_to = said.people or said.bare[0] in known.YES | known.NO | known.SORRY | known.THANKS
-    return max(chance, _SPOKEN) if step in ("say", "ask") and (is_spoken_to or is_named) else chance
+    is_waiting = subject.steps & _AWAITED and not answers_message
+    if action == "got_paid" and clause.bare[0] in known.HIM | (
+        set() if clause.people else {"paid"}
+    ):
+        weights = weights | {"paid": 1}  # "he paid cash", "paid the sled"
+    if action == "say" and subject.is_unanswered and not (is_waiting or is_other_topic):
+        weights = weights | _INTENT_WEIGHTS["reply"]  # a yes or no may answer their last message
+        if is_named and "later" in subject.steps:
+            weights["later"] = 0  # a new day for the named item is a `later` action
+    if action == "receive" and clause.amounts and clause.has(known.ONLY):
+        weights = weights | {"dispute": 1}  # a short delivery is a `receive` with an amount
+    if action == "bid" and subject.who in clause.people:
+        weights = weights | {"accept": 1}  # accepts a price that they named only in a message
+    if action == "buy" and (clause.people or _is_definite(clause)):
+        weights = weights | _INTENT_WEIGHTS["theirs"]
+    if action == "edit" and _is_definite(clause):
+        weights = weights | _INTENT_WEIGHTS["mine"]
+    score = sum(clause.deeds[intent] * weight for intent, weight in weights.items())
+    if action == "code" and clause.has(known.AT_DOOR):
+        return 1 - clause.deeds["nobody_came"] - clause.deeds["say"]
+    if action == "code" and not is_named:
+        score /= _MORE**2  # "got it" more likely means that goods were received
+    if action == "later" and clause.bare[0] in known.YES and not is_named:
+        score /= _MORE**2  # a leading yes is more likely an acceptance that names a time
+    is_addressed = (
+        clause.people or clause.bare[0] in known.YES | known.NO | known.SORRY | known.THANKS
+    )
+    return (
+        max(score, _MESSAGE_SCORE_MIN)
+        if action in ("say", "ask") and (is_addressed or is_named)
+        else score
+    )
 
 
-_SPOKEN: Final = 0.1
+_MESSAGE_SCORE_MIN: Final = 0.1
 """Minimum intent score for sending a clause as a plain message.
 
 Applies if the clause names a person or the subject's item, or opens like a reply ("yes", "sorry").
 """
 
 
-def _is_definite(said: Clause) -> bool:
-    before = said.text[: said.text.find(said.things[0])].split() if said.things else []
-    return bool(_DEFINITE.intersection(map(plain, before[-1:])))
+def _is_definite(clause: Clause) -> bool:
+    preceding = clause.text[: clause.text.find(clause.things[0])].split() if clause.things else []
+    return bool(_DEFINITE.intersection(map(plain, preceding[-1:])))
 
 
-def _thing_fits(said: Clause, one: Subject, step: str, named: float, best: float) -> float:
+def _item_fit(
+    clause: Clause, subject: Subject, action: str, name_score: float, best_score: float
+) -> float:
     """Return how well the clause matches a subject's item, from 0 to 1.
 
     `name_score` is the confidence that the clause names this item, and `best_score` is the highest
     such confidence among all subjects.
     """
-    if named:
-        is_other = said.is_new_thing and one.kind not in ("offer", "request")
-        return (named / best) ** 2 * (UNNAMED / _MORE if is_other else 1)
-    if best >= NEARLY:
+    if name_score:
+        is_other = clause.is_new_thing and subject.kind not in ("offer", "request")
+        return (name_score / best_score) ** 2 * (UNNAMED / _MORE if is_other else 1)
+    if best_score >= NEARLY:
         return 0
-    if one.kind in STEPS_OF_LOTS:  # too many listings exist to pick one without its name
-        is_theirs = step == "buy" and one.who in said.people and said.deeds["buy"] > UNNAMED
-        return UNNAMED * (is_theirs or (step == "supply" and not said.things))
-    if said.things:  # a message may name a part of the item: "the frame is 54 cm"
-        return UNNAMED * (step == "say" and not said.is_new_thing)
+    if subject.kind in STEPS_OF_LOTS:  # too many listings exist to pick one without its name
+        is_theirs = (
+            action == "buy" and subject.who in clause.people and clause.deeds["buy"] > UNNAMED
+        )
+        return UNNAMED * (is_theirs or (action == "supply" and not clause.things))
+    if clause.things:  # a message may name a part of the item: "the frame is 54 cm"
+        return UNNAMED * (action == "say" and not clause.is_new_thing)
     return UNNAMED
 
 
@@ -289,19 +348,28 @@ def _names(said: Clause, stems: set[str], name: str, around: Situation) -> float
 
     `stems` contains the stems of all words in the clause.
     """
-    called = name_stems(name)
+    item_stems = name_stems(name)
     best = 0.0
-    for thing in said.things[:THINGS_MAX] if called else ():
-        typed = [stem(word) for word in thing.split()]
-        if typed[-1] in called or called.issubset(typed):
-            best = max(best, 1 if called == set(typed) else 0.9 if called >= set(typed) else 0.7)
+    for thing in said.things[:THINGS_MAX] if item_stems else ():
+        typed_stems = [stem(word) for word in thing.split()]
+        if typed_stems[-1] in item_stems or item_stems.issubset(typed_stems):
+            best = max(
+                best,
+                1
+                if item_stems == set(typed_stems)
+                else 0.9
+                if item_stems >= set(typed_stems)
+                else 0.7,
+            )
         elif (
-            same := max(around.same(thing, one) for one in (name, name.rsplit(maxsplit=1)[-1]))
+            similarity := max(
+                around.same(thing, variant) for variant in (name, name.rsplit(maxsplit=1)[-1])
+            )
         ) >= NEARLY:
-            best = max(best, 0.9 * same)
-    if not best and called and stem(name.rsplit(maxsplit=1)[-1]) in stems:
+            best = max(best, 0.9 * similarity)
+    if not best and item_stems and stem(name.rsplit(maxsplit=1)[-1]) in stems:
         # The name was not tagged as an item, but appears elsewhere, as in a reason or a message.
-        is_whole = called <= stems
+        is_whole = item_stems <= stems
         return NEARLY / _MORE if said.things else 0.9 if is_whole else 0.7
     return best
 
@@ -313,16 +381,16 @@ An action concerns only one item.
 """
 
 
-def _person_fits(said: Clause, one: Subject, before: Subject | None) -> float:
+def _person_fit(clause: Clause, subject: Subject, previous: Subject | None) -> float:
     """Return a score multiplier for how well the clause matches a subject's other party.
 
     The result is 0 if the subject has another party and the clause names only other people. If the
     clause names no item, the result is boosted when the previous clause was about the same person.
     """
-    if said.people:
-        fit = float(one.who in said.people) if one.who else UNNAMED / _MORE
+    if clause.people:
+        fit = float(subject.who in clause.people) if subject.who else UNNAMED / _MORE
     else:
-        fit = UNNAMED if one.who else 1
-    if before is None or said.things:
+        fit = UNNAMED if subject.who else 1
+    if previous is None or clause.things:
         return fit
-    return fit * _MORE ** (one.who == before.who)
+    return fit * _MORE ** (subject.who == previous.who)

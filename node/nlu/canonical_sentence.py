@@ -18,13 +18,13 @@ if TYPE_CHECKING:
     from passby.node.nlu.parse_result import ReadSentence
 
 _SIGNS: Final = {"g": "g", "ml": "ml", "m": "m", "hour": "hours", "day": "days"}
-_PER: Final = {(1000, "g"): "kg", (1000, "ml"): "l", (1, "hour"): "hour", (1, "day"): "day"}
+_PRICE_UNITS: Final = {(1000, "g"): "kg", (1000, "ml"): "l", (1, "hour"): "hour", (1, "day"): "day"}
 _WEEKDAYS: Final = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
 _OF: Final = words("of von van de")
 _ARTICLES: Final = words("the your my der die das de het le la les el los las")
 _WITH: Final = words("with mit met avec con for für voor pour para")
-_MANY: Final = words("loads lots heaps tons")
-_DAY: Final = len("2026-12-25")
+_VAGUE_QUANTITIES: Final = words("loads lots heaps tons")
+_ISO_DATE_LENGTH: Final = len("2026-12-25")
 
 
 CARRIED: Final = words("""
@@ -40,7 +40,12 @@ def offer_text(found: ReadSentence) -> str:
     """Return an unambiguous English description of a parsed offer or request."""
     values = found.values
     lent = " to borrow" if found.do == "borrow" else ""
-    parts = [_what(values) + lent, _price(values), _share(values), *_times(values)]
+    parts = [
+        _item_phrase(values) + lent,
+        _price(values),
+        _per_person_phrase(values),
+        *_time_phrases(values),
+    ]
     return ", ".join(part for part in parts if part)
 
 
@@ -51,34 +56,34 @@ def counted(thing: str) -> tuple[str, str]:
     "loads of".
     """
     first, *rest = thing.split()
-    jars = first.casefold()
+    container = first.casefold()
     has_of = len(rest) > 1 and rest[0].casefold() in _OF
-    if jars not in CONTAINERS or not rest or (jars in ENGLISH_CONTAINERS and not has_of):
+    if container not in CONTAINERS or not rest or (container in ENGLISH_CONTAINERS and not has_of):
         return "", thing  # "bar stool"
     name = rest[1:] if has_of else rest
     while len(name) > 1 and name[0].casefold() in _ARTICLES:
         name = name[1:]
     if name[0].casefold() in _WITH:
         return "", thing  # "pots with rosemary"
-    return ("" if jars in _MANY else first), " ".join(name)
+    return ("" if container in _VAGUE_QUANTITIES else first), " ".join(name)
 
 
-def _what(values: dict[str, Any]) -> str:
+def _item_phrase(values: dict[str, Any]) -> str:
     if place := values.get("place"):
         is_counted = "amount" in values and values.get("unit", "seat") == "seat"
         seats = f", {values['amount']} seats" if is_counted else ""
         return f"ride to {place}{seats}"
-    jars, name = counted(str(values["thing"]))
-    named = f'"{name}"'
-    if sign := _SIGNS.get(values.get("unit", "")):
-        return f"{values['amount']} {sign} of {named}" if "amount" in values else named
-    much = values.get("amount", 1)
-    is_english = jars.casefold() in ENGLISH_CONTAINERS
-    if jars and not is_english:
-        return f"{much} {jars} {named}"
-    if jars and (much == 1) is not jars.endswith("s"):
-        return f"{much} {jars} of {named}"
-    return named if much == 1 else f"{much} pieces of {named}"
+    container, name = counted(str(values["thing"]))
+    quoted = f'"{name}"'
+    if unit_name := _SIGNS.get(values.get("unit", "")):
+        return f"{values['amount']} {unit_name} of {quoted}" if "amount" in values else quoted
+    count = values.get("amount", 1)
+    is_english = container.casefold() in ENGLISH_CONTAINERS
+    if container and not is_english:
+        return f"{count} {container} {quoted}"
+    if container and (count == 1) is not container.endswith("s"):
+        return f"{count} {container} of {quoted}"
+    return quoted if count == 1 else f"{count} pieces of {quoted}"
 
 
 def _price(values: dict[str, Any]) -> str:
@@ -92,47 +97,47 @@ def _price(values: dict[str, Any]) -> str:
         return money
     if per == "all":
         return f"{money} for all"
-    if name := _PER.get((per, unit)):
+    if name := _PRICE_UNITS.get((per, unit)):
         return f"{money} per {name}"
     if unit in _SIGNS:
         return f"{money} per {per} {_SIGNS[unit]}"
     return f"{money} each" if per == 1 else f"{money} per {per} pieces"
 
 
-def _share(values: dict[str, Any]) -> str:
+def _per_person_phrase(values: dict[str, Any]) -> str:
     if "at_most" not in values:
         return ""
-    sign = _SIGNS.get(values.get("unit", ""), "")
-    return " ".join(f"{values['at_most']} {sign} a person".split())
+    unit_name = _SIGNS.get(values.get("unit", ""), "")
+    return " ".join(f"{values['at_most']} {unit_name} a person".split())
 
 
-def _times(values: dict[str, Any]) -> list[str]:
-    found = []
+def _time_phrases(values: dict[str, Any]) -> list[str]:
+    phrases = []
     at, start, end = (values.get(key) for key in ("at", "from", "until"))
     if values.get("every") == 7 and (first := at or start):  # weekly
-        hours = "-".join(hour for hour in (_hour(first), _hour(end or "")) if hour)
-        found.append(f"every {_WEEKDAYS[_day(first).weekday()]} {hours}".strip())
+        hours = "-".join(hour for hour in (_time_of_day(first), _time_of_day(end or "")) if hour)
+        phrases.append(f"every {_WEEKDAYS[_day(first).weekday()]} {hours}".strip())
     elif every := values.get("every"):
-        found.append("every day" if every == 1 else f"every {every} days")
+        phrases.append("every day" if every == 1 else f"every {every} days")
     elif at:
-        found.append(f"{_day(at)} {_hour(at)}".strip())
-    elif start and end and _day(start) == _day(end) and _hour(end):
-        found.append(f"{_day(start)} {_hour(start)}-{_hour(end)}")
+        phrases.append(f"{_day(at)} {_time_of_day(at)}".strip())
+    elif start and end and _day(start) == _day(end) and _time_of_day(end):
+        phrases.append(f"{_day(start)} {_time_of_day(start)}-{_time_of_day(end)}")
     elif start and end:
-        found.append(f"from {_clock(start)} to {_clock(end)}")
+        phrases.append(f"from {_clock(start)} to {_clock(end)}")
     elif start or end:
-        found.append(f"from {_clock(start)}" if start else f"until {_clock(end)}")
+        phrases.append(f"from {_clock(start)}" if start else f"until {_clock(end)}")
     if lasts := values.get("lasts"):
-        found.append(f"for {lasts // 24} days" if lasts % 24 == 0 else f"for {lasts} hours")
-    return found
+        phrases.append(f"for {lasts // 24} days" if lasts % 24 == 0 else f"for {lasts} hours")
+    return phrases
 
 
 def _day(moment: str) -> date:
     return datetime.fromisoformat(moment).date()
 
 
-def _hour(moment: str) -> str:
-    return moment[_DAY + 1 :]
+def _time_of_day(moment: str) -> str:
+    return moment[_ISO_DATE_LENGTH + 1 :]
 
 
 def _clock(moment: Any) -> str:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from passby.node.nlu.tagger import Tagged
     from passby.node.parsing.datetime_grammar import Now
 
-_NEEDED: Final[dict[str, str]] = {
+_REQUIRED_FIELDS: Final[dict[str, str]] = {
     "sell": "thing", "give": "thing", "lend": "thing", "swap": "thing for", "seats": "place",
     "request": "thing", "borrow": "thing", "bid": "price", "quote": "price", "say": "text who",
     "wish": "thing", "find": "thing", "later": "at|from|until", "rate": "stars", "block": "who",
@@ -31,11 +31,11 @@ _NEEDED: Final[dict[str, str]] = {
     "|every thing",
 }  # fmt: skip
 """Required fields for each intent, separated by spaces. `a|b` requires either field."""
-_AHEAD: Final = words("""
+_FUTURE_INTENTS: Final = words("""
     sell give lend swap seats request borrow ride remind later quote repeat
 """)
 """Intents that refer to the future, so that a time of day in the past is an error."""
-_EITHER: Final = re.compile(
+_AMBIGUOUS: Final = re.compile(
     r"(?i)[0-9][^ ]*,? (?:or|maybe|oder|of|vielleicht|misschien|ou|o) "
     rf"(?!{SURE_ID})[^ ]*[0-9]"
     r"|\b(?:bi|semi)-?(?:weekly|monthly|annual\w*)"
@@ -44,19 +44,19 @@ _EITHER: Final = re.compile(
 _VAGUE: Final = re.compile(
     r"(?i)\b(?:some|several|a few|einige|ein paar|enkele|een paar) (?:of|von|van)\b"
 )
-_NOT: Final = re.compile(
+_NEGATION: Final = re.compile(
     r"(?i)\b(?:not|can'?t|cannot|won'?t|doesn'?t|don'?t|nicht|niet|kein|geen)\b"
 )
-_FOR_WHOM: Final = re.compile(
+_ANYONE_NEEDS: Final = re.compile(
     r"(?i)\b(?:any(?:one|body)|who|some(?:one|body)) (?:else )?(?:need|want)s?\b"
     r"|\b(?:braucht (?:jemand|wer)|wer (?:braucht|will)|wie wil)\b"
 )
-_WHAT: Final = re.compile(r"(?i)(?:what|was|wat)\b(?!.*\b(?:it|that|es|das|dat)\b)")
+_OPEN_QUESTION: Final = re.compile(r"(?i)(?:what|was|wat)\b(?!.*\b(?:it|that|es|das|dat)\b)")
 _SPEAKER: Final = re.compile(r"(?i)\b(?:i|we|ich|habe?|wir|ik|heb|wij|je|j'ai|nous|he|hemos)\b")
-_NUMBER_LAST: Final = re.compile(r"(?<!\w)[0-9]+$")
+_TRAILING_NUMBER: Final = re.compile(r"(?<!\w)[0-9]+$")
 _SALE: Final = words("sale verkaufen koop vendre vender")
 _TO: Final = words("to auf naar")
-_WHOLE: Final = 1000
+_KILO: Final = 1000
 """Grams per kilogram, or millilitres per litre.
 
 A price for a smaller quantity is assumed to cover the whole quantity.
@@ -80,7 +80,7 @@ def left_over(about: str) -> UnclearError:
 
 def has_two_meanings(text: str) -> bool:
     """Return whether text has alternative numbers ("5 or 6") or a word like "biweekly"."""
-    return _EITHER.search(text) is not None
+    return _AMBIGUOUS.search(text) is not None
 
 
 def ask_if_unclear(
@@ -99,42 +99,49 @@ def ask_if_unclear(
         UnclearError: the user has to clarify the sentence.
     """
     times = {said[key] for key in ("at", "from", "until", "lasts", "every") if key in said}
-    apart = text
-    for one in times:
-        apart = apart.replace(one, " ")
-    if found := _EITHER.search(apart) or _VAGUE.search(apart):
-        raise left_over(found[0])
-    is_all = do == "find" and _WHAT.match(text)  # "what are the neighbours offering?"
-    for needed in () if is_all else _NEEDED.get(do, "").split():
+    without_times = text
+    for time_text in times:
+        without_times = without_times.replace(time_text, " ")
+    if match := _AMBIGUOUS.search(without_times) or _VAGUE.search(without_times):
+        raise left_over(match[0])
+    is_browsing = do == "find" and _OPEN_QUESTION.match(text)  # "what are the neighbours offering?"
+    for needed in () if is_browsing else _REQUIRED_FIELDS.get(do, "").split():
         if not any(field in values for field in needed.split("|")):
             raise UnclearError(_("Say more about it."), is_left=True)
-    if do == "request" and _FOR_WHOM.search(text):
+    if do == "request" and _ANYONE_NEEDS.search(text):
         raise left_over(text)  # "anyone need a ..." may be an offer, not a request
-    is_first = "," not in text and text.startswith(said.get("at", "\n"))
-    if do == "later" and is_first and _NOT.search(text):
+    starts_with_time = "," not in text and text.startswith(said.get("at", "\n"))
+    if do == "later" and starts_with_time and _NEGATION.search(text):
         raise left_over(said["at"])  # "friday doesn't work" names the old day, not a new one
     if do == "paid" and "who" not in values and not _SPEAKER.search(text):
         raise UnclearError(_("Who has paid?"), is_left=True)
     price = said.get("price", "")
-    if do in ("sell", "edit") and "amount" not in values and _may_count(do, text, said):
+    if do in ("sell", "edit") and "amount" not in values and _may_be_quantity(do, text, said):
         raise UnclearError(_('Is "{words}" the price, or how many?', words=price), price)
-    counted = _NUMBER_LAST.search(values["thing"]) if do == "sell" else None
-    if counted and "price" not in values:
-        question = _('Is "{words}" the price, or how many?', words=counted[0])
+    trailing_number = _TRAILING_NUMBER.search(values["thing"]) if do == "sell" else None
+    if trailing_number and "price" not in values:
+        question = _('Is "{words}" the price, or how many?', words=trailing_number[0])
         raise UnclearError(question, values["thing"])
-    is_open = bool(values.get("price")) and "per" not in values
-    is_part = values.get("unit") in ("g", "ml") and values.get("amount", _WHOLE) < _WHOLE
-    if do in ("sell", "seats") and is_open and values.get("amount", 1) != 1 and not is_part:
+    has_bare_price = bool(values.get("price")) and "per" not in values
+    is_small_quantity = values.get("unit") in ("g", "ml") and values.get("amount", _KILO) < _KILO
+    if (
+        do in ("sell", "seats")
+        and has_bare_price
+        and values.get("amount", 1) != 1
+        and not is_small_quantity
+    ):
         raise UnclearError(_('Is "{price}" for each, or for all?', price=price), price)
     per = values.get("per", 0)
     is_counted = isinstance(per, int) and not values.keys() & {"unit", "per_unit"}
-    is_short = is_counted and values.get("amount", per) < per  # "3 euro, 2 for 5" has two prices
-    is_weighed = values.get("unit") in ("g", "ml") and values.get("amount", 0) > _WHOLE
-    if do == "sell" and (is_short or (is_weighed and per == 1 and "per_unit" not in values)):
+    is_below_bundle = (
+        is_counted and values.get("amount", per) < per
+    )  # "3 euro, 2 for 5" has two prices
+    is_weighed = values.get("unit") in ("g", "ml") and values.get("amount", 0) > _KILO
+    if do == "sell" and (is_below_bundle or (is_weighed and per == 1 and "per_unit" not in values)):
         raise left_over(said["per"])  # "2 kg apples, 3 euro each": per kilo or per apple?
     field = next((key for key in ("until", "at", "from") if key in values), "")
     present = from_ms(now.ms, now.tz).isoformat()
-    if do in _AHEAD and "T" in str(values.get(field)) and values[field] <= present:
+    if do in _FUTURE_INTENTS and "T" in str(values.get(field)) and values[field] <= present:
         raise UnclearError(_('"{words}" is over already.', words=said[field]), said[field])
 
 
@@ -149,11 +156,11 @@ def ask_of_ride(do: str, text: str, tagged: list[Tagged]) -> None:
     """
     if do != "ride":
         return
-    counted = (people(text[one.start : one.end]) for one in tagged if one.label == "amount")
-    is_counted = any(one and one.fields["amount"] > 1 for one in counted)
+    counts = (people(text[span.start : span.end]) for span in tagged if span.label == "amount")
+    is_counted = any(count and count.fields["amount"] > 1 for count in counts)
     if not is_counted and (several := SEVERAL.search(text)):
         raise UnclearError(_('How many seats do you need? Add "for 2 people".'), several[0])
-    places = [one for one in tagged if one.label == "place"]
+    places = [span for span in tagged if span.label == "place"]
     if len(places) == 1 and _FROM.search(text[: places[0].start]):
         raise UnclearError(_("Where do you want to go?"))
 
@@ -167,17 +174,19 @@ _FROM: Final = re.compile(r"(?i)\b(?:from|vo[nm]|vanaf)(?: the| der| de| het)? $
 _IS: Final = frozenset({"is", "ist", "est"})
 
 
-def _may_count(do: str, text: str, said: dict[str, str]) -> bool:
+def _may_be_quantity(intent: str, text: str, sources: dict[str, str]) -> bool:
     """Return whether a price without a currency could be a quantity, as in "eggs 30"."""
-    price = said.get("price", "")
-    before = words_of(text[: text.index(price)]) if price.strip().isdecimal() else []
-    if not before or "per" in said:
+    price = sources.get("price", "")
+    preceding = words_of(text[: text.index(price)]) if price.strip().isdecimal() else []
+    if not preceding or "per" in sources:
         return False
-    name = words_of(said.get("thing", ""))
-    is_beside = before[-1].low in _SALE or before[-1].text in [word.text for word in name[-1:]]
-    is_many = bool(name) and re.search("[^s]s$", name[-1].low) is not None
-    if do == "edit" and (before[-1].low in _IS or _PRICE.search(text)):
+    name = words_of(sources.get("thing", ""))
+    follows_name = preceding[-1].low in _SALE or preceding[-1].text in [
+        word.text for word in name[-1:]
+    ]
+    is_plural = bool(name) and re.search("[^s]s$", name[-1].low) is not None
+    if intent == "edit" and (preceding[-1].low in _IS or _PRICE.search(text)):
         return False  # "is" or the word "price" marks a price, whereas "are" may not
-    if do == "edit" and before[-1].low in _TO:
-        return is_many or before[-1].low != "to"  # "change the cello to 700" is a price
-    return is_many or (is_beside and do == "sell")
+    if intent == "edit" and preceding[-1].low in _TO:
+        return is_plural or preceding[-1].low != "to"  # "change the cello to 700" is a price
+    return is_plural or (follows_name and intent == "sell")

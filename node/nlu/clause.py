@@ -29,13 +29,13 @@ if TYPE_CHECKING:
     from passby.node.nlu.parser import KnownHere
     from passby.node.nlu.tagger import Tagged
 
-_BY_WORD: Final = 0.5
+_REPLY_BONUS: Final = 0.5
 """Bonus added to the `accept`, `decline` or `say` intent for a plain yes, no or thanks.
 
 Such short replies give the tagger too little to go on.
 """
-_MANNERS: Final = frozenset({"in", "a", "lot"})
-_NO_HOUR: Final = re.compile(r"(?:\w+ )?(?:2[5-9]|[3-9]\d|\d{3})|\d+")
+_FILLER: Final = frozenset({"in", "a", "lot"})
+_NOT_A_TIME: Final = re.compile(r"(?:\w+ )?(?:2[5-9]|[3-9]\d|\d{3})|\d+")
 """Matches text that may be tagged as a time but is a price: "at 70", "22 is fine"."""
 
 
@@ -75,7 +75,7 @@ class Clause(NamedTuple):
     def has(self, phrases: Iterable[str]) -> bool:
         """Return whether the clause contains any of these normalised words or phrases."""
         text = f" {' '.join(self.bare)} "
-        return any(f" {one} " in text for one in phrases)
+        return any(f" {phrase} " in text for phrase in phrases)
 
     def names(self, thing: str) -> bool:
         """Return whether the clause shares a word stem with the item name `thing`.
@@ -87,9 +87,9 @@ class Clause(NamedTuple):
     @property
     def besides(self) -> list[str]:
         """The spans tagged as a reason, except those with only thanks, filler or payment words."""
-        idle = known.THANKS | known.BESIDE | known.MONEY | _MANNERS
-        told = self.labels.get("why", ())
-        return [one for one in told if not idle.issuperset(map(plain, one.split()))]
+        filler = known.THANKS | known.BESIDE | known.MONEY | _FILLER
+        reasons = self.labels.get("why", ())
+        return [reason for reason in reasons if not filler.issuperset(map(plain, reason.split()))]
 
     @property
     def is_denied(self) -> bool:
@@ -111,8 +111,8 @@ WORDS_REMEMBERED: Final = 4096
 @lru_cache(WORDS_REMEMBERED)
 def name_stems(name: str) -> frozenset[str]:
     """Return the stems of the words in an item name, except articles and joining words."""
-    small = slot_values.ARTICLES | known.JOINING
-    return frozenset(stem(word) for word in name.split() if plain(word) not in small)
+    stop_words = slot_values.ARTICLES | known.JOINING
+    return frozenset(stem(word) for word in name.split() if plain(word) not in stop_words)
 
 
 @lru_cache(WORDS_REMEMBERED)
@@ -126,63 +126,67 @@ def clause_of(text: str, home: KnownHere) -> Clause | None:
     bare = [word for word in map(plain, text.split()) if word]
     if not bare or not TOKEN.search(text):
         return None
-    deeds, tagged = network().labelled(text)
+    intents, tagged = network().labelled(text)
     tagged = relabelled(tagged, text, is_edit=False, is_published=is_for_all(text))
     labels: dict[str, list[str]] = {}
     for one in tagged:
         labels.setdefault(one.label, []).append(text[one.start : one.end])
     people = _people(text, labels.get("who", ()), home)
-    named = [one for one in tagged if one.label in ("thing", "about", "place")]
-    things = [name for one in named if (name := _thing(text[one.start : one.end], people))]
+    item_spans = [one for one in tagged if one.label in ("thing", "about", "place")]
+    things = [name for one in item_spans if (name := _thing(text[one.start : one.end], people))]
     # "The two" and "the two jars" refer back to an earlier item and are not item names.
-    counting = {*NUMBERS, *(CONTAINERS if "amount" in labels else ())}
-    things = [one for one in things if one.casefold() not in counting]
-    said = text.split()
-    times = labels.get("time") or [" ".join(said[start:end]) for start, end in times_in(said)]
-    times = [one for one in times if not _NO_HOUR.fullmatch(one)]
-    found = Clause(
+    count_words = {*NUMBERS, *(CONTAINERS if "amount" in labels else ())}
+    things = [one for one in things if one.casefold() not in count_words]
+    tokens = text.split()
+    times = labels.get("time") or [" ".join(tokens[start:end]) for start, end in times_in(tokens)]
+    times = [one for one in times if not _NOT_A_TIME.fullmatch(one)]
+    clause = Clause(
         text,
         bare,
-        deeds,
+        intents,
         labels,
         people,
         things,
-        any(known.A.intersection(text[: one.start].casefold().split()[-1:]) for one in named),
+        any(known.A.intersection(text[: one.start].casefold().split()[-1:]) for one in item_spans),
         *_money(text, tagged, times, home),
         list(_amounts(labels.get("amount", ()))),
         times[-1].strip(" ,.;:!?") if times else "",
     )
-    return _with_plain_answer(found)
+    return _with_reply_bonus(clause)
 
 
-def _with_plain_answer(said: Clause) -> Clause:
-    names = {plain(word) for name in said.people for word in name.split()}
-    first = next((word for word in said.bare if word not in known.BESIDE | names), "")
-    deeds = dict(said.deeds)
-    if said.has(known.NO_PROBLEM) or (
-        not said.is_denied
-        and not said.is_question
-        and (first in known.YES or said.has(known.GRANTING))
+def _with_reply_bonus(clause: Clause) -> Clause:
+    names = {plain(word) for name in clause.people for word in name.split()}
+    first = next((word for word in clause.bare if word not in known.BESIDE | names), "")
+    intents = dict(clause.deeds)
+    if clause.has(known.NO_PROBLEM) or (
+        not clause.is_denied
+        and not clause.is_question
+        and (first in known.YES or clause.has(known.GRANTING))
     ):
-        deeds["accept"] += _BY_WORD
-    elif first in known.NO or said.has(known.TOO_LITTLE):
-        deeds["decline"] += _BY_WORD
+        intents["accept"] += _REPLY_BONUS
+    elif first in known.NO or clause.has(known.TOO_LITTLE):
+        intents["decline"] += _REPLY_BONUS
     elif first in known.THANKS:
-        deeds["say"] += _BY_WORD
-    return said._replace(deeds=deeds)
+        intents["say"] += _REPLY_BONUS
+    return clause._replace(deeds=intents)
 
 
 def _people(text: str, labelled: Iterable[str], home: KnownHere) -> frozenset[str]:
-    said = {
-        re.sub("'s$", "", word.bare) for word in words_of(text) if not _is_other_word(word.text)
+    tokens = {
+        re.sub("'s$", "", word.bare) for word in words_of(text) if not _is_common_word(word.text)
     }
-    said |= {word.removesuffix("s") for word in said}  # German possessive, as in "Gretas honey"
-    found = {name for name in home.people if said.intersection(map(plain, name.split()))}
-    strangers = (one for one in labelled if plain(one.split()[-1]) not in known.ANYBODY | known.HIM)
-    return frozenset(found or strangers)
+    tokens |= {word.removesuffix("s") for word in tokens}  # German possessive, as in "Gretas honey"
+    neighbours = {name for name in home.people if tokens.intersection(map(plain, name.split()))}
+    strangers = (
+        span_text
+        for span_text in labelled
+        if plain(span_text.split()[-1]) not in known.ANYBODY | known.HIM
+    )
+    return frozenset(neighbours or strangers)
 
 
-def _is_other_word(word: str) -> bool:
+def _is_common_word(word: str) -> bool:
     """Return whether a word is a common lower-case word, and so not a person's name.
 
     "Will" may be a name, but "will" is not.
@@ -193,7 +197,7 @@ def _is_other_word(word: str) -> bool:
 def _thing(words: str, people: Iterable[str]) -> str:
     """Return an item name without its leading article and without the names of `people`."""
     owners = {
-        plain(word) + end for one in people for word in one.split() for end in ("", "s", "'s")
+        plain(word) + end for person in people for word in person.split() for end in ("", "s", "'s")
     }
     return " ".join(word for word in slot_values.name(words).split() if plain(word) not in owners)
 
@@ -208,36 +212,36 @@ def _money(
     """
     writing, prices, rest = writing_of(text, home), [], text
     currencies: set[str] = set()
-    for one in tagged:
-        words = text[one.start : one.end]
-        if one.label == "price" and (found := slot_values.price(words, writing)):
-            prices.append(found.fields["price"])
-            if "currency" in found.fields and re.search(r"[^\d., ]", words):
-                currencies.add(found.fields["currency"])
-        if one.label in ("price", "old", "stars", "amount"):
+    for span in tagged:
+        words = text[span.start : span.end]
+        if span.label == "price" and (parsed := slot_values.price(words, writing)):
+            prices.append(parsed.fields["price"])
+            if "currency" in parsed.fields and re.search(r"[^\d., ]", words):
+                currencies.add(parsed.fields["currency"])
+        if span.label in ("price", "old", "stars", "amount"):
             rest = rest.replace(words, ",", 1)
     for time in times:
         rest = rest.replace(time, ",", 1)
     numbers: list[int] = []
-    for number, behind in re.findall(r"(?<![\w:])(\d+(?:[.,]\d\d)?)(?![\w:])(?= ?(\w*))", rest):
-        is_measured = behind.casefold() in known.LENGTHS | known.SPANS | known.STARS | CONTAINERS
-        if behind.casefold() in CURRENCIES:
-            if found := slot_values.price(f"{number} {behind}", writing):
-                prices.append(found.fields["price"])
-                currencies.add(found.fields.get("currency", home.currency))
-        elif not is_measured and (found := slot_values.price(number, writing)):
-            numbers.append(found.fields["price"])
+    for number, next_word in re.findall(r"(?<![\w:])(\d+(?:[.,]\d\d)?)(?![\w:])(?= ?(\w*))", rest):
+        is_measured = next_word.casefold() in known.LENGTHS | known.SPANS | known.STARS | CONTAINERS
+        if next_word.casefold() in CURRENCIES:
+            if parsed := slot_values.price(f"{number} {next_word}", writing):
+                prices.append(parsed.fields["price"])
+                currencies.add(parsed.fields.get("currency", home.currency))
+        elif not is_measured and (parsed := slot_values.price(number, writing)):
+            numbers.append(parsed.fields["price"])
     return prices, numbers, currencies
 
 
 def _amounts(labelled: Iterable[str]) -> Iterator[tuple[int, str]]:
     for words in labelled:
-        if found := slot_values.amount(words):
-            yield found.fields["amount"], found.fields.get("unit", "piece")
+        if parsed := slot_values.amount(words):
+            yield parsed.fields["amount"], parsed.fields.get("unit", "piece")
 
 
 _TO_ME: Final = frozenset({"me", "us", "mir", "uns"})
-_BEING: Final = frozenset(
+_COPULAS: Final = frozenset(
     {"is", "are", "was", "were", "ist", "sind", "war", "waren", "lauten", "zijn", "sont", "son"}
 )
 """Forms of "to be", which introduce a handover code only after a word such as "code".
@@ -253,25 +257,25 @@ def without_code(text: str) -> tuple[str, list[str]]:
     form a valid code, so they count only after an introduction such as "she says", or at the end of
     the sentence after a comma or colon.
     """
-    said = text.split()
-    bare = [plain(word) for word in said]
-    for at in range(len(said) - CODE_WORDS, 0, -1):
-        end = at + CODE_WORDS
-        is_said = set(bare[max(at - 2, 0) : at]) & (known.TELLING - _BEING)
-        is_told = (
-            bare[at - 1] in known.TELLING | _TO_ME | _BEING
-            and is_said
-            and (end == len(said) or said[end - 1][-1] in ",.;")
+    tokens = text.split()
+    bare = [plain(word) for word in tokens]
+    for start in range(len(tokens) - CODE_WORDS, 0, -1):
+        end = start + CODE_WORDS
+        has_cue = set(bare[max(start - 2, 0) : start]) & (known.TELLING - _COPULAS)
+        is_introduced = (
+            bare[start - 1] in known.TELLING | _TO_ME | _COPULAS
+            and has_cue
+            and (end == len(tokens) or tokens[end - 1][-1] in ",.;")
         )
-        is_last = end == len(said) and said[at - 1][-1] in ",:"
-        if not (is_told or is_last) or not is_code(bare[at:end]):
+        is_last = end == len(tokens) and tokens[start - 1][-1] in ",:"
+        if not (is_introduced or is_last) or not is_code(bare[start:end]):
             continue
-        before = said[:at]
-        if not is_told and is_for_all(" ".join(before)):
+        preceding = tokens[:start]
+        if not is_introduced and is_for_all(" ".join(preceding)):
             break  # a listing's description: "I need a tent: large blue family good"
-        if is_told:  # also drop the introduction: "…, her words are", "… and he said"
-            parts = re.split(r"(?i)[,;.] | (?:and|und|en|et) ", " ".join(before))
-            before = before[: -len(parts[-1].split())] if parts[1:] else before[:-1]
-        rest = " ".join([*before, *said[end:]])
-        return re.sub(r"(?i)(?:[ ,;:.]+(?:and|und|en|et)?)$", "", rest), bare[at:end]
+        if is_introduced:  # also drop the introduction: "…, her words are", "… and he said"
+            parts = re.split(r"(?i)[,;.] | (?:and|und|en|et) ", " ".join(preceding))
+            preceding = preceding[: -len(parts[-1].split())] if parts[1:] else preceding[:-1]
+        rest = " ".join([*preceding, *tokens[end:]])
+        return re.sub(r"(?i)(?:[ ,;:.]+(?:and|und|en|et)?)$", "", rest), bare[start:end]
     return text, []

@@ -40,29 +40,33 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
     if EXCEPT.search(part.words) and best.step in ("accept", "decline"):
         return parts  # a context-free command would act on the person who is excluded
     if is_told_to(part.words):
-        is_step = not part.is_sure and best.step in ANSWERING
+        may_be_answer = not part.is_sure and best.step in ANSWERING
         # Without context, `ask` cannot find a trade, and `say` cannot find a person with whom there
         # is no conversation yet, unless the message is a bid.
         kind = best.subject.kind if best.subject else ""
-        is_first = kind in STEPS_OF_LOTS and not re.search(r"\d", part.words)
-        is_unfound = kind == "trade" if first in ASKING else is_first
+        is_first_contact = kind in STEPS_OF_LOTS and not re.search(r"\d", part.words)
+        needs_context = kind == "trade" if first in ASKING else is_first_contact
         is_named = (
             part.is_sure
             and best.told.is_words
             and best.subject
             and ": " not in part.words
-            and (part.said.names(best.subject.name) or first in ASKING - {*commands} or is_unfound)
+            and (
+                part.said.names(best.subject.name) or first in ASKING - {*commands} or needs_context
+            )
         )
-        return parts if part.said.people and (is_step or is_named) else []
+        return parts if part.said.people and (may_be_answer or is_named) else []
     if "--code" in best.told.line:
         return [] if first in commands else parts
     is_lot = best.subject is not None and best.subject.kind in STEPS_OF_LOTS
-    is_noted = is_lot and "--text" in best.told.line[2:3]
-    if part.is_sure and (is_noted or best.step in ("matches", "state")):
+    has_text = is_lot and "--text" in best.told.line[2:3]
+    if part.is_sure and (has_text or best.step in ("matches", "state")):
         return parts  # a phrase pattern cannot know which subjects have that name
-    if (first in commands and first not in _NO_ORDER) or command not in OF_THE_READER | {""}:
+    if (first in commands and first not in _AMBIGUOUS_COMMANDS) or command not in OF_THE_READER | {
+        ""
+    }:
         return []
-    if found.is_sure and command and best.told.is_words and command in _LOOKING:
+    if found.is_sure and command and best.told.is_words and command in _READ_ONLY:
         return []
     if (
         is_lot
@@ -72,15 +76,17 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
     ):
         return []  # the phrase pattern is more specific than the parser
     is_weak = best.said < SAID_SURE and best.told.is_sure and not best.told.is_words
-    is_open = is_lot or best.subject is None or (is_weak and best.step != "cancel")
-    is_same = is_open and best.told.line[:1] == [command] and found.is_sure
+    can_defer = is_lot or best.subject is None or (is_weak and best.step != "cancel")
+    is_same_command = can_defer and best.told.line[:1] == [command] and found.is_sure
     if (
-        is_same
+        is_same_command
         and not part.said.things[1:]
-        and all(one.step == best.step or one.told.is_words for one in part.found)
+        and all(candidate.step == best.step or candidate.told.is_words for candidate in part.found)
     ):
         return []  # the command itself asks which one is meant, and shows more details
-    has_line = any(one.told.line for one in (part.found[:1] if part.is_sure else part.found))
+    has_line = any(
+        candidate.told.line for candidate in (part.found[:1] if part.is_sure else part.found)
+    )
     return parts if has_line else []
 
 
@@ -97,6 +103,6 @@ def _would_drop_code(action: ResolvedAction, parts: list[Part]) -> bool:
     )
 
 
-_NO_ORDER: Final = words("give say")
+_AMBIGUOUS_COMMANDS: Final = words("give say")
 """Command names that often start a sentence with another intent: "give Bo five stars"."""
-_LOOKING: Final = words("book totals owed")
+_READ_ONLY: Final = words("book totals owed")
