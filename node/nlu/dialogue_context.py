@@ -1,4 +1,7 @@
-"""What a sentence can be about: trades, prices, messages and offers, and the steps each allows."""
+"""The subjects that a sentence can refer to, and the actions that each one allows.
+
+A subject is a trade, a bid, a quote, a conversation or a listing.
+"""
 
 from __future__ import annotations
 
@@ -15,26 +18,28 @@ _WORDS: Final = frozenset({"say"})
 
 
 class Subject(NamedTuple):
-    """One thing that a sentence can be about.
+    """A trade, bid, quote, conversation or listing that a sentence can refer to.
 
     Attributes:
-        kind: `trade`; `bid`, a price that they offer; `quote`, one that they ask; `thread`, words
-            alone; `own`, `offer` and `request`: a lot of the reader's, or of a neighbour.
-        id: what commands take.
-        name: of the thing.
-        who: the other person's name; empty for an own lot.
-        steps: what the reader can do with it now.
-        key: the other person's key.
-        lot: the offer that a trade or a price is about.
-        minor: what is to be paid, or is named; None where that is not known.
-        currency: of that.
-        amount: how much it is about, in `unit`; of a trade, what was handed over once it is.
-        unit: as the API has it.
-        day_ms: another day that they ask for, and that waits for a yes.
-        back_ms: when a loan is to be back.
-        thread: where words about it go; empty if nothing was said yet.
-        at_ms: when it was last spoken of.
-        is_unanswered: the last words there are theirs, and no step answers them.
+        kind: `trade`, `bid` (a price that a buyer offers), `quote` (a price that a seller asks),
+            `thread` (a conversation only), `own` (the user's listing), or `offer` or `request` (a
+            neighbour's listing).
+        id: the id to pass to commands.
+        name: the item's name.
+        who: the other party's name. Empty for the user's own listing.
+        steps: the actions that the user can take now.
+        key: the other party's public key.
+        lot: the id of the offer that a trade, bid or quote concerns.
+        minor: the total price in minor units, or None if unknown.
+        currency: the currency of `minor`.
+        amount: the quantity in `unit`. After a trade's handover, the quantity handed over.
+        unit: the API's unit code.
+        day_ms: a new date that the other party has requested and the user can agree to, in Unix
+            milliseconds.
+        back_ms: when a loan is due back, in Unix milliseconds.
+        thread: the id of the related conversation, or "" if there is none yet.
+        at_ms: the time of the latest activity, in Unix milliseconds.
+        is_unanswered: the last message in the conversation is a plain text from the other party.
     """
 
     kind: Literal["trade", "bid", "quote", "thread", "own", "offer", "request"]
@@ -63,12 +68,15 @@ STEPS_OF_LOTS: Final = {
 
 
 def between_people(trades: Iterable[Json], prices: Json, threads: Iterable[Json]) -> list[Subject]:
-    """Return all that there is with neighbours, from what the API says of each.
+    """Build the subjects for the user's trades, bids, quotes and conversations.
+
+    Skips trades that the user only observes, and bids that were answered other than by a refusal. A
+    conversation about one of the other subjects is merged into that subject.
 
     Args:
-        trades: as `GET /v1/trades` lists them, the newest first, each with `is_rated`.
-        prices: the answer of `GET /v1/quotes`.
-        threads: as `GET /v1/threads` lists them.
+        trades: the entries of `GET /v1/trades`, newest first, each with an added `is_rated`.
+        prices: the response of `GET /v1/quotes`.
+        threads: the entries of `GET /v1/threads`.
     """
     found = [
         *(_priced("bid", one) for one in prices["bids"] if not one["answered"] or one["refused"]),
@@ -141,7 +149,11 @@ def _traded(trade: Json) -> Subject:
 
 
 def _steps(trade: Json, legs: list[Json]) -> Iterator[str]:
-    """Yield what the reader can do in a trade; for money and stars also a step before its time."""
+    """Yield the names of the actions that the user can take in a trade.
+
+    Payment and rating are included one step early: payment before the handover, and rating before
+    the receipt.
+    """
     state, takes = trade["state"], trade["role"] == "taker"
     turns = {turn["command"].split()[1] for turn in trade["your_turn"] if turn["command"]}
     is_handed = any(leg["handed_over"] for leg in legs)
@@ -170,6 +182,6 @@ def _steps(trade: Json, legs: list[Json]) -> Iterator[str]:
         if not all(leg["received"] for leg in legs):
             yield "receive"
     if not takes and "accept" in turns:
-        yield "accept"  # that less has come
+        yield "accept"  # accept the buyer's report of a short delivery
     if is_handed and not trade["is_rated"]:
         yield "rate"

@@ -1,8 +1,10 @@
-"""What somebody means who types words behind `passby`: a command line, or a question to them.
+"""Resolves the words typed after `passby` to a command line or a clarifying question.
 
-First comes what a home can do besides trading, then the reader. Where it asks, a phrase may still
-say the line, if its gaps hold plain names: a number, a time or a second thing in them might mean
-something that the line does not do.
+Two interpreters are combined, and neither looks at open trades. The phrase patterns
+(`phrase_commands`) generally win for commands outside trading, and the parser (`parser`) for
+trading commands. If the parser has a question, a matching pattern may still supply the command. For
+binding commands, the pattern's slots must then contain only plain names, because a number, a time
+or a second item might mean something that the command would not do.
 """
 
 from __future__ import annotations
@@ -32,11 +34,14 @@ OF_THE_READER: Final = listed("""
     offer give lend swap ride request book buy bid quote edit accept cancel later handover receive
     return pay refund rate close say ask answer pause resume totals owed wish block dispute remind
 """)
-"""Commands whose sentences the reader knows better than any phrase."""
+"""Commands that the parser can produce and generally handles better than phrase patterns."""
 _STRICT: Final = listed("""
     swap request buy bid quote edit accept cancel receive refund
 """)
-"""Those of them that bind somebody, or change what others see."""
+"""Commands that commit a party or change public data.
+
+A phrase pattern for one of them applies only if its slots contain plain names.
+"""
 _CORRECTED: Final[dict[str, frozenset[str]]] = {
     "buy": listed("buy bid rule"),
     "offer": listed("swap bid"),
@@ -47,19 +52,23 @@ _CORRECTED: Final[dict[str, frozenset[str]]] = {
     "lend": listed("lend"),
     "remind": listed("remind"),
 }
-"""What may be said behind a command that its own words would not tell."""
+"""Commands whose arguments also go through the parser, with the intents allowed for each.
+
+For example, a sentence that starts with the command `give` may turn out to be a refund or a rating.
+"""
 _JOINED: Final = listed("and or und oder en of et ou y o but aber maar")
 
 
 class ResolvedAction(NamedTuple):
-    """What a sentence means.
+    """The context-free interpretation of a sentence: a command line, a question or both.
 
     Args:
-        line: the words of the command line; empty if it must be asked first, or nothing is known.
-        question: what to ask, where the reader has one.
-        reading: what the line does, where the reader has said it.
-        is_sure: it can be done at once; else it is only shown, since it cannot be undone.
-        step: the line that the reader makes of the words, where a phrase says another command.
+        line: the command's arguments. Empty if the sentence yields no command.
+        question: the parser's clarifying question, if it has one.
+        reading: the parser's result, if it is available.
+        is_sure: the command can run immediately. If false, it is only suggested, for example
+            because it is irreversible.
+        step: the parser's command line, if a phrase pattern overrode it with a different command.
     """
 
     line: tuple[str, ...] = ()
@@ -75,13 +84,13 @@ _FOR_GOOD: Final = listed("cancel block")
 def meant(
     words: Sequence[str], commands: Collection[str], now: Now, known: KnownHere
 ) -> ResolvedAction:
-    """Return what a sentence means that is typed instead of a command, or behind one.
+    """Interpret a sentence that was typed instead of a command, or after a command name.
 
     Args:
-        words: as they were typed, up to the first option.
-        commands: every first word that is a command.
-        now: from when "tomorrow" counts.
-        known: what the home knows.
+        words: the typed words, up to the first option.
+        commands: the names of all CLI commands.
+        now: the reference time for expressions such as "tomorrow".
+        known: the node's currency, locale conventions and known names.
     """
     said = " ".join(words).split()
     found = _meant(words, commands, now, known)
@@ -94,7 +103,8 @@ def meant(
         return found._replace(is_sure=False)
     _, comma, last = " ".join(said).rpartition(", ")
     if found.line[:1] == ("ask",) and comma and says_one_of(last, _CHANGING):
-        return found._replace(is_sure=False)  # "is it gone, remove it?" is for no neighbour
+        # "is it gone, remove it?" is not meant for a neighbour
+        return found._replace(is_sure=False)
     return found
 
 
@@ -104,13 +114,16 @@ _CHANGING: Final = listed("""
 
 
 def _only_asks(said: list[str]) -> bool:
-    """Tell whether a sentence is a question, and no order as "can you pause my bike?" is."""
+    """Return whether a sentence is a real question, unlike "can you pause my bike?"."""
     order = without_manners(said)
     return is_question(order) or (said[-1].endswith("?") and order[0] == said[0])
 
 
 def _asks_for_anybody(said: Sequence[str]) -> bool:
-    """Tell whether a sentence asks who has something, and does not yet ask everybody for it."""
+    """Return whether a sentence starts like "who has ..." or "does anyone have ...".
+
+    Such a question should look for existing offers before it publishes a request.
+    """
     first, *rest = (plain(word) for word in said)
     return first in _WHOEVER or (first in _OPENING and not _WHOEVER.isdisjoint(rest))
 
@@ -141,21 +154,22 @@ def _meant(
         is_home = said is not None and said.line[0] not in OF_THE_READER
         is_clear = said is not None and (found.is_left or is_home or said.line[0] in _ASKING)
         if said and said.line[0] == "later" and _CLOSED & set(_bare_words(said.names)):
-            is_clear = False  # "get me a tent" names no trade that could be put off
+            is_clear = False  # "get me a tent" names no trade to postpone
         if said and said.line[0] in _GIVING and _PEOPLE & set(_bare_words(said.names)):
-            said = None  # "petra can have a jar from me" names no thing
+            said = None  # in "petra can have a jar from me", the slot is not an item name
         if said and not is_clear and (first in commands or not _is_likely(said.line[0], text)):
             said = None
         return ResolvedAction(tuple(said.line) if said else (), found, is_sure=is_clear)
-    is_typed = first in commands  # then the rest must say what the command does
+    is_typed = first in commands  # if so, the parsed intent must agree with the command
     if first == "edit" and is_typed and "name" not in found.values:
         return ResolvedAction(tuple(said.line) if said else ())
     if is_typed and found.do not in _CORRECTED[first]:
         return ResolvedAction(tuple(said.line) if said else ())
-    # Without a verb it may answer somebody, or bid for what a neighbour offers.
+    # A sentence without a verb may be a reply, or a bid on a neighbour's offer, so the parser's
+    # command is not used for it.
     line = (not found.is_ad and line_of(found, text)) or ()
     if said and found.do == "rule" and said.line[0] == "edit":
-        said = None  # "from now on decline …" changes no offer
+        said = None  # "from now on decline …" is a rule, not an edit
     if said and (not line or _says_more(said, found, line)):
         is_same = not line or line[0] == said.line[0]
         return ResolvedAction(tuple(said.line), reading=found, step=() if is_same else tuple(line))
@@ -165,34 +179,40 @@ def _meant(
 
 
 def _is_likely(command: str, text: str) -> bool:
-    """Tell whether a line is worth showing, of which only a value has two meanings."""
+    """Return whether the tagger's top intent supports suggesting a pattern's command.
+
+    Used when the parser found a value ambiguous. Only `later` and `request` can qualify, and a ride
+    request for several people does not.
+    """
     deeds = {"later": ("later",), "request": ("request", "borrow", "ride")}
     deed = likely_deed(text)
     return deed in deeds.get(command, ()) and not (deed == "ride" and SEVERAL.search(text))
 
 
 def _says_more(said: SaidInstead, found: ReadSentence, line: Sequence[str]) -> bool:
-    """Tell whether the line of a phrase is meant, and not the one that the reader makes.
+    """Return whether a phrase pattern's command should override the parser's command.
 
-    A phrase stands for just what it says. Only a number, a time or a second thing in its gaps is
-    better known to the reader, and so is a price.
+    Apart from the special cases below, a pattern for a different command wins if the parser does
+    not handle that command, or if its slots contain only plain names. The parser is better at
+    numbers, prices, times and second items.
     """
     if found.do == "rule" or "--moved" in said.line:
         return False
     if found.do == "find" and said.line[0] in _CHANGING:
-        return False  # "anything for skiing around here?" has not come
+        return False  # "anything for skiing around here?" is a search, not a receipt
     if found.do == "bid" and said.line[0] == "buy":
         return False
     if said.line[0] == "dispute" and found.do in ("accept", "say"):
-        return False  # "yes Lou, come round" blames nobody
+        return False  # "yes Lou, come round" is not a complaint
     if found.do == "borrow" and said.line[0] in _GIVING:
-        return False  # "hedge trimmer wanted to borrow" lends none
+        return False  # "hedge trimmer wanted to borrow" is not an offer
     is_priced = found.do == "edit" and "price" in found.values
     if (is_priced or found.do in _PUBLISHED) and said.line[0] in ("later", "cancel"):
-        return False  # "I have a tent to lend, friday" is no reason for another day
+        return False  # "I have a tent to lend, friday" is not a reason to postpone
     if said.line[0] == "book" and found.do in _SOUGHT:
-        # To look comes before others are asked, unless it is said what for and when.
-        is_name = _CLOSED.isdisjoint(_bare_words(said.names))  # "someone who can …" is none
+        # Prefer searching to publishing a request, unless there is a price or the slot holds more
+        # than a name.
+        is_name = _CLOSED.isdisjoint(_bare_words(said.names))  # false for "someone who can …"
         return line[0] != "request" or ("price" not in found.values and is_name)
     is_home = said.line[0] not in OF_THE_READER
     if line[0] != said.line[0]:
@@ -203,22 +223,28 @@ def _says_more(said: SaidInstead, found: ReadSentence, line: Sequence[str]) -> b
 _SOUGHT: Final = listed("request borrow ride ask find")
 _GIVING: Final = listed("offer give lend")
 _ASKING: Final = listed("offer give lend ride book")
-"""Commands that ask themselves where words have two meanings, and say again all that was said."""
+"""Commands for which a pattern match is safe to run even if the parser has a question.
+
+They ask about ambiguous words themselves and repeat back everything that they understood.
+"""
 
 
 def _can_be_meant(said: SaidInstead) -> bool:
-    """Tell whether what a line has taken up for names can be names, where that decides."""
+    """Return whether a pattern match is acceptable: strict commands need plain names."""
     is_strict = said.line[0] in _STRICT and said.line[-2:] != ["nobody", "came"]
     return not is_strict or all(map(is_plain, said.names))
 
 
 _PUBLISHED: Final = listed("sell give lend swap seats request borrow ride")
 _NO_REASON: Final = _PUBLISHED | listed("buy bid quote edit")
-"""Words that say one of these are a step themselves, which no phrase behind them may drop."""
+"""Intents that are actions in their own right, and so cannot be a reason for another.
+
+If the text before a matched phrase has one of these intents, the match would drop that action.
+"""
 
 
 def as_json(found: ResolvedAction) -> dict[str, Any]:
-    """Return what a sentence means, as the API and `--json` show it."""
+    """Return an interpretation as JSON for the API and for `--json` output."""
     answer: dict[str, Any] = {}
     if found.reading is not None:
         answer = found.reading.as_json() | ({"is_ad": True} if found.reading.is_ad else {})
@@ -236,7 +262,11 @@ _IT: Final = listed("it them this that es ihn sie hem het ze le la lo")
 
 
 def is_plain(name: str) -> bool:
-    """Tell whether words can only be a name, and hold no number, time or second thing."""
+    """Return whether text is a plain name, without numbers, times or conjunctions.
+
+    Question words and personal pronouns also disqualify it. An empty string, a pronoun such as "it"
+    and the prefix "a ride to" are allowed.
+    """
     if not name or name in _IT:
         return True
     said = words_of(_RIDE.sub("", name))
@@ -246,7 +276,7 @@ def is_plain(name: str) -> bool:
 
 
 def leaves_open(words: str) -> bool:
-    """Tell whether a word has two meanings whatever it stands beside: "biweekly", "or"."""
+    """Return whether text is ambiguous in any context, as with "biweekly" or "or"."""
     return has_two_meanings(words) or bool(_OR.intersection(plain(word) for word in words.split()))
 
 
@@ -254,7 +284,7 @@ _OR: Final = listed("or oder of ou o")
 
 
 def _bare_words(names: Sequence[str]) -> list[str]:
-    """Return each word of some names, without case and accents."""
+    """Return all words of the given names, without case or accents."""
     return [word.bare for name in names for word in words_of(name)]
 
 
@@ -278,22 +308,25 @@ _CLOSED: Final = listed("""
 """)
 
 
-# Orders for a later day that a command would carry out at once: "remove the bike on friday".
+# Instructions for a later day that a command would carry out now: "remove the bike on friday".
 
 
 _AT_ONCE: Final = listed("close refund resume move")
-"""Commands that change something as soon as they are typed, and know no other day."""
+"""Commands that take effect immediately and cannot be scheduled."""
 
 
 def line_for_then(line: Sequence[str], said: Sequence[str], now: Now) -> list[str] | None:
-    """Return the line to show for one that would be done now, though its day is still to come.
+    """Return a command to suggest if an immediate command was given a future time.
 
-    An offer can end then, or rest until then; anything else is to be typed again on that day.
+    If the time is unambiguous, `close` becomes `edit ... until` and `resume` becomes `pause ...
+    until`. Otherwise the result is the same command without the time, to be run again on that day.
+    Returns None if the command is not an immediate one, the sentence names no future time, or the
+    sentence reports a past event.
 
     Args:
-        line: what would be run.
-        said: the words that it was made of.
-        now: the present.
+        line: the command that would run.
+        said: the words of the sentence.
+        now: the current time.
     """
     is_news = "--ask" in line and plain(said[0]) not in _TAKING  # "sold the bike on friday"
     if not line or line[0] not in _AT_ONCE or is_news:
@@ -312,9 +345,10 @@ _LATER: Final = {"close": "edit", "resume": "pause"}
 
 
 def _still_to_come(said: Sequence[str], now: Now) -> tuple[Sequence[str], str]:
-    """Return the words that name a later moment, and that as a clock has it.
+    """Return the words of the first future or ambiguous time, and that time in ISO form.
 
-    Where it may be in the morning or in the evening, it is empty.
+    The time has a space instead of "T", and can be empty if it is ambiguous. Returns `((), "")` if
+    there is no such time.
     """
     present = from_ms(now.ms, now.tz).isoformat()
     for start, end in _times(said):
@@ -331,7 +365,11 @@ _MOMENTS: Final = ("at", "from", "until")
 
 
 def _times(said: Sequence[str]) -> Iterator[tuple[int, int]]:
-    """Yield where words may be a time: a day, or what stands behind the last "at"."""
+    """Yield the index ranges of possible time expressions.
+
+    First come the runs of time words, then the rest of the sentence from each "at", starting with
+    the last.
+    """
     yield from times_in(said)
     for start in range(len(said) - 1, 0, -1):
         if said[start].casefold() in AT:
@@ -339,7 +377,7 @@ def _times(said: Sequence[str]) -> Iterator[tuple[int, int]]:
 
 
 def _without(line: Sequence[str], named: Sequence[str]) -> list[str]:
-    """Return the words of a line without a time, if that stands in it."""
+    """Return `line` without the first occurrence of the given run of words, if any."""
     for at in range(len(line)):
         if list(line[at : at + len(named)]) == list(named):
             return [*line[:at], *line[at + len(named) :]]

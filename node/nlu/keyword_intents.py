@@ -1,6 +1,7 @@
-"""What a sentence asks of passby itself, as "I lost my phone" does, told by a few of its words.
+"""Guesses a command from keywords, for sentences about passby such as "I lost my phone".
 
-What neighbours do with each other, the reader knows.
+Each keyword stands for a concept, and a combination of concepts selects a command. The tables are
+in `keyword_intents.txt`. Sentences about trading are handled by `parser` instead.
 """
 
 from __future__ import annotations
@@ -22,28 +23,28 @@ TELLING: Final = lines_of(_TABLES["telling"])
 UNTELLING: Final = words(_TABLES["untelling"])
 
 
-# Left stands a command line, and right what tells that it is meant: the names of some of the words
-# above, in any order. What stands in brackets may be said, too.
+# Maps a command line to the concept combinations that select it. Concepts are keys of `TELLING` and
+# may occur in any order. Those in brackets are optional.
 DEEDS: Final = {line: tuple(said.split(" | ")) for line, said in lines_of(_TABLES["deeds"]).items()}
 
 HARMLESS: Final = frozenset(
     {"wish", "news", "totals", "messages", "resume", "pay", "config", "invite"}
 )
-"""Commands that only show something, or whose deed can be undone."""
+"""Commands that are safe to run on a guess, because they are read-only or reversible."""
 ASKING: Final = frozenset({"leave", "import", "restore"})
-"""Commands that ask by themselves, or say what they need."""
+"""Commands that are safe to run on a guess, because they prompt or explain what they need."""
 _FILE: Final = re.compile(r".*\.(?:csv|xlsx|ods|json|jsonld|tsv|txt)", re.I)
 _TYPO_MIN: Final = 5
-"""Letters of a word in which a typing error is looked for."""
+"""Minimum length of a word for typo-tolerant matching."""
 
 
 class KeywordIntent(NamedTuple):
-    """What a sentence probably means.
+    """A command guessed from the keywords of a sentence.
 
     Attributes:
-        line: the words of the command.
-        is_sure: no other deed fits as well, and it can be undone or asks by itself.
-        told: how many senses of the sentence must be there for it.
+        line: the command's arguments.
+        is_sure: no other command scores as high, and this one is harmless or prompts first.
+        told: the number of required concepts in the combination that matched.
     """
 
     line: list[str]
@@ -52,7 +53,7 @@ class KeywordIntent(NamedTuple):
 
 
 def nearest_deed(words: Sequence[str]) -> KeywordIntent | None:
-    """Return the deed that a sentence fits best; None if it tells of none."""
+    """Return the command that best fits a sentence's keywords, or None if none fits."""
     said = [word for word in " ".join(words).replace("’", "'").split() if _plain(word)]
     senses = [_senses(_plain(word)) for word in said]
     there = frozenset().union(*senses)
@@ -73,7 +74,7 @@ def nearest_deed(words: Sequence[str]) -> KeywordIntent | None:
         gaps = {"{thing}": " ".join(left), "{file}": file, "{when?}": when or " "}
         whole = [gaps.get(part, part) for part in line.split()]
         if not all(whole) or ("{" not in line and len(left) >= len(told)):
-            continue  # it speaks of something else, too
+            continue  # a slot is empty, or too many words are unexplained
         found.append((len(known & there) + len(told) - len(left), whole, len(told)))
     if not found:
         return None
@@ -84,7 +85,7 @@ def nearest_deed(words: Sequence[str]) -> KeywordIntent | None:
 
 
 def times_in(said: Sequence[str]) -> Iterator[tuple[int, int]]:
-    """Yield from where to where words are a time."""
+    """Yield the start index and exclusive end index of each time expression in a word list."""
     start = 0
     while start < len(said):
         end = start
@@ -107,8 +108,8 @@ def _plain(word: str) -> str:
 
 @cache
 def _senses(word: str) -> frozenset[str]:
-    """Return what a word tells; a typing error is forgiven in a long one."""
-    if word in TIMES:  # "vendredi" begins as selling does
+    """Return the concepts that a word expresses, tolerating one typo in a long word."""
+    if word in TIMES:  # "vendredi" would match the keyword "vend*" (sell)
         return frozenset()
     found = _told_by(word, str.__eq__, 1)
     if found or len(word) < _TYPO_MIN or word in UNTELLING:
@@ -117,7 +118,11 @@ def _senses(word: str) -> frozenset[str]:
 
 
 def _told_by(word: str, is_like: Callable[[str, str], bool], least: int) -> frozenset[str]:
-    """Return the senses of the words, or beginnings of words, that one is like."""
+    """Return the concepts with a keyword that matches `word` according to `is_like`.
+
+    A keyword that ends in "*" is compared with the start of the word. Keywords must have the same
+    first letter as the word, and at least `min_length` letters.
+    """
 
     def is_said(known: str) -> bool:
         plain = known.rstrip("*")
@@ -130,7 +135,10 @@ def _told_by(word: str, is_like: Callable[[str, str], bool], least: int) -> froz
 
 
 def is_typo(word: str, known: str) -> bool:
-    """Tell whether one letter is missing, wrong or too many, or two have changed places."""
+    """Return whether `word` equals `known` or differs from it by a single typo.
+
+    A typo is one missing, wrong or extra letter, or two adjacent letters swapped.
+    """
     if abs(len(word) - len(known)) > 1:
         return False
     at = next((at for at, (a, b) in enumerate(zip(word, known, strict=False)) if a != b), None)

@@ -1,7 +1,8 @@
-"""The steps that a sentence means where something is open: "Bo fetched the lamp and paid".
+"""Splits a sentence into clauses and finds the candidate actions for each one.
 
-A sentence is parted where each side says a step of its own. Of each part there is one step that is
-clearly likeliest, or a few among which the person chooses.
+For example, "Bo fetched the lamp and paid" is a handover and a payment. A sentence is split at a
+conjunction or punctuation mark only if both sides express an action of their own. Each clause
+yields either one clear winner or a few candidates from which the user chooses.
 """
 
 from __future__ import annotations
@@ -31,17 +32,17 @@ if TYPE_CHECKING:
     from passby.node.nlu.dialogue_context import Subject
 
 AHEAD: Final = 1.9
-"""How many times likelier than the next a step must be, to be taken without a choice."""
+"""Factor by which the best candidate must outscore the others to run without a choice."""
 LIKELY_MIN: Final = 0.08
-"""A step that is less likely than this is only offered."""
+"""Minimum overall score for an action on a subject to run without the user choosing it."""
 SAID_MIN: Final = 0.5
-"""How likely each part of a sentence must say a step, for it to be parted there."""
+"""Minimum intent score for a clause to count as a separate action when splitting."""
 SAID_SURE: Final = 0.4
-"""How likely words must say a step for it to be meant, though nothing else fits."""
+"""Minimum intent score for most actions to run without a choice, even with no rivals."""
 CHOICES_MAX: Final = 4
-"""Steps that a person looks over."""
+"""Maximum number of candidate actions to show, not counting a fallback plain message."""
 JOINTS_MAX: Final = 5
-"""Places at which a sentence is tried to be parted: each doubles the work."""
+"""Maximum number of split points to try in a sentence. Each one doubles the work."""
 
 _AND: Final = "and|but|then|also|plus|und|aber|dann|außerdem|en|maar|et|mais|y|pero"
 _JOINT: Final = re.compile(rf"(?i)(?:[,;.!?]? (?:(?:{_AND}),? )+|[,;.!?] | [-–] )")
@@ -53,18 +54,22 @@ _EVERY: Final = re.compile(rf"(?i)(?<!\bis )(?<!'s )(?<!\bist ){_ALL}(?! good| r
 EXCEPT: Final = re.compile(
     rf"(?i){_ALL}(,? (?:but|except|apart from|not|au(?:ß|ss)er|bis auf|behalve) )(?!only)"
 )
-"""What stands before those who are left out of all."""
+"""Matches the start of an exception, such as "all but" or "everyone except"."""
 _ONE_STEP: Final = words("say dispute refund decline cancel nobody_came later agree accept")
-"""Of one trade, two of these are a step and its reason: "I can't come, make it Friday"."""
+"""Actions of which two on the same trade count as one action plus its reason.
+
+An example is "I can't come, make it Friday".
+"""
 
 
 class Part(NamedTuple):
-    """A part of a sentence, and what it may mean.
+    """One clause of a sentence, with its candidate actions.
 
     Attributes:
-        said: what its words say.
-        found: the likeliest first. One without a line is the words, read by themselves.
-        is_sure: the first is clearly meant.
+        said: the parsed clause.
+        found: the candidates, best first. A candidate with an empty command line means that the
+            clause should be parsed without context.
+        is_sure: the first candidate is a clear winner, so the user need not choose.
     """
 
     said: Clause
@@ -73,18 +78,21 @@ class Part(NamedTuple):
 
     @property
     def words(self) -> str:
-        """As they were typed."""
+        """The text of the clause."""
         return self.said.text
 
     def as_json(self) -> dict[str, Any]:
-        """Return it as the API shows it."""
+        """Return the clause and its candidates as JSON, with only the winner if it is clear."""
         shown = self.found[:1] if self.is_sure else self.found
         lines = [{"line": one.told.line, "about": one.told.about} for one in shown]
         return {"words": self.words, "sure": self.is_sure, "choices": lines}
 
 
 def steps_in(text: str, around: Situation) -> list[Part]:
-    """Return the parts of a sentence, in the order in which they are to be done."""
+    """Split a sentence into clauses with candidate actions, in order of execution.
+
+    Returns an empty list if the sentence has no words or is longer than `SENTENCE_MAX`.
+    """
     if len(text) > SENTENCE_MAX:
         return []
     around = around._replace(same=cache(around.same))
@@ -101,14 +109,17 @@ def steps_in(text: str, around: Situation) -> list[Part]:
 
 _AT_DOOR: Final = words("handover return")
 PEOPLE_MAX: Final = 6
-"""Names in a row, for each of which the sentence is read anew."""
+"""Maximum length of a list of names. The sentence is parsed once for each name."""
 _LISTED: Final = re.compile(
     rf"\b[^\W\d]+(?:, [^\W\d]+){{0,{PEOPLE_MAX - 2}}},? (?:and|und|en|et|y|&) [^\W\d]+\b"
 )
 
 
 def _for_each(text: str, around: Situation) -> list[Part]:
-    """Return a step for each of several people: "tell Bo and Cem that I am ill"; else none."""
+    """Expand a sentence with a list of people into one clause per person.
+
+    An example is "tell Bo and Cem that I am ill". Returns [] if the sentence has no such list.
+    """
     listed = _LISTED.search(text)
     if listed is None:
         return []
@@ -117,7 +128,7 @@ def _for_each(text: str, around: Situation) -> list[Part]:
     people = {plain(word) for name in around.home.people for word in name.split()}
     is_told = plain(before) in _TELLING
     strangers = [name for name in names if plain(name) not in people]
-    # In the middle, the last may begin something else: "yes to Bo and Cem gets nothing".
+    # In mid-sentence, the last name may start a new clause: "yes to Bo and Cem gets nothing".
     if (before and plain(behind) and not is_told) or names[0] in strangers:
         return []
     if not all(is_told and name.istitle() and name != "I" for name in strangers):
@@ -130,7 +141,10 @@ def _for_each(text: str, around: Situation) -> list[Part]:
 
 
 def is_told_to(text: str) -> bool:
-    """Tell whether words say whom to tell something; "say yes to Bo" does not."""
+    """Return whether text starts with a messaging verb such as "tell" or "ask".
+
+    A reply such as "say yes to Bo" does not count.
+    """
     first, *rest = map(plain, text.split())
     return first in _TELLING and not (rest[1:2] == ["to"] and rest[0] in known.YES | known.NO)
 
@@ -142,7 +156,7 @@ def _parted(text: str, around: Situation, before: Subject | None, joints: int) -
     unread: list[Part] = []
     for number, joint in enumerate(list(_JOINT.finditer(text))[:joints], 1):
         if joint[0].strip(" ,") == "en" and not said.has(_DUTCH):
-            continue  # in French and Spanish it means "in"
+            continue  # "en" is Dutch for "and", but means "in" in French and Spanish
         first = clause_of(text[: joint.start()], around.home)
         if (
             first is None
@@ -154,7 +168,7 @@ def _parted(text: str, around: Situation, before: Subject | None, joints: int) -
         whole, is_listed = _completed(first, rest, around)
         others = _parted(whole, around, subject, joints - number)
         if len(first.people) > 1:
-            break  # a step is with one person: this part holds two
+            break  # an action has one other party, but this clause names several
         if not others or not _is_step(others[0], around):
             continue
         if is_listed and subject is None and not _is_counted_apart(said, joint[0], rest):
@@ -163,15 +177,16 @@ def _parted(text: str, around: Situation, before: Subject | None, joints: int) -
         if _is_another(one, others[0], is_comma=is_comma):
             if others[0].found[0].told.line or not others[0].found[0].subject:
                 return [one, *others]
-            unread = unread or [one, *others]  # a reason may stand between the two
+            # fallback only: a reason may stand between the two actions
+            unread = unread or [one, *others]
     return unread or [_part(said, around, before)]
 
 
 def _is_counted_apart(said: Clause, joint: str, rest: str) -> bool:
-    """Tell whether a list is of two offers: "10 boxes and a lamp" has no one amount.
+    """Return whether a list names two separate listings, as in "10 boxes and a lamp".
 
-    A price or a time may be meant for both together, as of "a table and 4 chairs for 50", and
-    "a bike with a lock and a pump" is one.
+    A price or time may cover both items, as in "a table and 4 chairs for 50", so it prevents the
+    split. So does "with": "a bike with a lock and a pump" is one listing.
     """
     word = plain(rest.split(maxsplit=1)[0])
     is_counted = word in known.A or slot_values.amount(word) is not None
@@ -180,9 +195,10 @@ def _is_counted_apart(said: Clause, joint: str, rest: str) -> bool:
 
 
 def _completed(first: Clause, rest: str, around: Situation) -> tuple[str, bool]:
-    """Return a part with what it leaves out of the one before, and whether that is the verb.
+    """Complete an elliptical clause with words from the clause before it.
 
-    "I'll take the lamp and *the toaster*" has no verb, "Bo came and *paid*" no person.
+    In "I'll take the lamp and *the toaster*" the verb is missing, and in "Bo came and *paid*" the
+    person. Returns the completed text and whether a verb was copied.
     """
     denied, _, thing = rest.partition(" ")
     if (
@@ -213,20 +229,20 @@ _BETWEEN: Final = words("of to for from too at von auf fur auch van naar voor oo
 
 
 def _part(said: Clause, around: Situation, before: Subject | None) -> Part:
-    """Return what one clause may mean."""
+    """Rank the candidate actions for one clause, and decide whether the best is a clear winner."""
     if is_told_to(said.text) and (told := _told(said, around, before)):
         return told
     best, *others = choices(said, around, before)
     rivals = [one for one in others if one.likely * AHEAD > best.likely and one.told.line]
-    is_one = len(said.people) <= 1  # what is said of a second person must not get lost
+    is_one = len(said.people) <= 1  # an action for a second person must not be dropped silently
     if best.step == "say" and said.is_question and not (said.people or said.things or before):
-        is_one = False  # it may be passby that is asked
-    # Of a step that is clearly said and cannot be taken, its command says why not.
+        is_one = False  # the question may be addressed to passby
+    # If a clearly stated action is not possible now, its command explains why.
     is_alone = not said.people or (best.step == "nobody_came" and best.said >= SAID_MIN)
     if best.subject is None and all(one.told.is_words and is_alone for one in rivals):
         return Part(said, [best], is_sure=True)
     is_said = best.said >= SAID_SURE or best.step in ("counter", "agree")
-    if best.told.is_words and best.subject:  # words need somebody whom they are for
+    if best.told.is_words and best.subject:  # a message needs evidence of its recipient
         is_called = said.people or said.time or said.bare[0] in _OPENING or before
         is_said = bool(is_called or best.subject.is_unanswered or said.names(best.subject.name))
     if not rivals and best.likely >= LIKELY_MIN and best.told.is_sure and is_said and is_one:
@@ -243,7 +259,10 @@ _OPENING: Final = known.YES | known.NO | known.SORRY | known.THANKS
 
 
 def _with_words(found: list[StepChoice], said: Clause, around: Situation) -> list[StepChoice]:
-    """Return steps that may not be meant, and beside them the mere words."""
+    """Return the candidates, plus the option of sending the clause as a plain message.
+
+    Nothing is added if one of the candidates is already a message, or if there is no recipient.
+    """
     subjects = [one.subject for one in found if one.subject]
     names = {one.name for one in subjects}
     asking = [one for one in around.subjects if one.is_unanswered and one.name in names]
@@ -256,7 +275,11 @@ def _with_words(found: list[StepChoice], said: Clause, around: Situation) -> lis
 
 
 def _told(said: Clause, around: Situation, before: Subject | None) -> Part | None:
-    """Return what "tell Bo …" may mean: a step for which he waits, or only those words."""
+    """Interpret "tell Bo …" as a plain message, or as an answer for which Bo is waiting.
+
+    If the message could be such an answer, the user has to choose. Returns None if the clause has
+    no recipient or there is no subject to attach the message to.
+    """
     _, *rest = said.text.split()
     people = said.people or frozenset([before.who] if before else [])
     names = {plain(word) for name in people for word in name.split()}
@@ -278,7 +301,8 @@ def _told(said: Clause, around: Situation, before: Subject | None) -> Part | Non
         one for one in found if one.step in ANSWERING and one.told.line and not one.told.is_words
     ]
     steps = [one for one in steps if one.said > _TOLD and one.likely * AHEAD > steps[0].likely]
-    if inner.time and _is_today(inner, around):  # who says when they come today moves no day
+    # a time of arrival today does not reschedule the trade
+    if inner.time and _is_today(inner, around):
         steps = [one for one in steps if one.step != "later"]
     if before is not None:
         steps = [one for one in steps if one.subject != before]
@@ -288,7 +312,11 @@ def _told(said: Clause, around: Situation, before: Subject | None) -> Part | Non
 
 
 def _first_words(said: Clause, around: Situation) -> StepChoice | None:
-    """Return words for somebody with whom nothing is open: they go with what that one looks for."""
+    """Return a message candidate for a person with whom there is no trade or conversation.
+
+    The message is attached to the person's request or, if there is none, to their other subject.
+    Returns None unless there is exactly one such subject.
+    """
     theirs = [one for one in around.subjects if one.who in said.people]
     wanted = [one for one in theirs if one.kind == "request"] or theirs
     told = line_for("ask", wanted[0], said, around.now, around.home) if len(wanted) == 1 else None
@@ -296,10 +324,10 @@ def _first_words(said: Clause, around: Situation) -> StepChoice | None:
 
 
 _TOLD: Final = 0.35
-"""How likely a message must say a step, for the person to be asked which of the two is meant."""
+"""Intent score above which a message may also be an action, so that the user must choose."""
 ASKING: Final = words("ask frag frage vraag")
 ANSWERING: Final = words("accept decline agree later take counter refuse bid")
-"""Steps to which the other side can say yes; to mere words they cannot."""
+"""Actions that the other party can formally respond to, unlike a plain message."""
 
 
 def _is_today(said: Clause, around: Situation) -> bool:
@@ -311,10 +339,10 @@ def _is_today(said: Clause, around: Situation) -> bool:
 
 
 def _is_step(part: Part, around: Situation) -> bool:
-    """Tell whether a part says something to do by itself, and is no reason or greeting."""
+    """Return whether a clause is an action in its own right, not a reason or a greeting."""
     best = part.found[0]
     if best.subject is not None:
-        # "I no longer need the sofa" is surely a step, though it may be one of two.
+        # "I no longer need the sofa" is clearly an action, even if its score is split between two.
         steps = {one.step: one.said for one in part.found if one.subject and not one.told.is_words}
         is_said = sum(steps.values()) >= SAID_MIN if part.said.things else best.said >= SAID_MIN
         return is_told_to(part.words) or best.step == "ask" or (is_said and not best.told.is_words)
@@ -324,22 +352,22 @@ def _is_step(part: Part, around: Situation) -> bool:
 
 
 def _is_another(first: Part, second: Part, *, is_comma: bool) -> bool:
-    """Tell whether the second part is a step beside the first, and no more of the same."""
+    """Return whether the second clause is a separate action, not a continuation of the first."""
     one, other = first.found[0], second.found[0]
     is_priced = second.said.prices or second.said.numbers
     is_haggling = one.step == "refuse" and first.said.has(known.TOO_LITTLE)
     if is_haggling and is_priced and other.subject == one.subject:
-        return False  # "too little, tell Bo I can do 22" names another price
+        return False  # "too little, tell Bo I can do 22" is one counter-offer
     is_opening = is_comma and one.step in ("accept", "take") and not first.said.things
     if is_opening and is_priced and other.step == "bid" and not second.said.people:
-        return False  # "ok Bo, 20 for the guitar" is no yes to something else
+        return False  # "ok Bo, 20 for the guitar" does not also accept something else
     if is_told_to(second.words):
         return True
-    if is_told_to(first.words):  # all the rest is the message, but for an order
+    if is_told_to(first.words):  # the rest belongs to the message, unless it is an instruction
         return second.said.bare[0] in _ORDERS and not other.told.is_words
     is_new = bool(second.said.things or second.said.people - first.said.people)
     if not is_new and one.step in ("cancel", "nobody_came") and other.step in ("resume", "repeat"):
-        return False  # what is called off is on offer again by that
+        return False  # cancelling already puts the goods back on offer
     if one.subject is None or other.subject is None:
         is_said = is_new or (other.subject is None and other.step in _ASKED)
         is_apart = not is_comma or other.step == "rate" or second.said.bare[0] in _ORDERS
@@ -358,11 +386,11 @@ def _is_another(first: Part, second: Part, *, is_comma: bool) -> bool:
 
 
 _ASKED: Final = words("pause resume status owed totals")
-"""Deeds that are whole without a thing."""
+"""Intents that are complete without an item name."""
 
 
 def _is_one(one: StepChoice, other: StepChoice) -> bool:
-    """Tell whether two choices are one step with one thing."""
+    """Return whether two candidates amount to a single action on a single item."""
     if one.subject is None or other.subject is None or one.told.is_words or other.told.is_words:
         return False
     if one.subject.id != other.subject.id:
@@ -381,14 +409,18 @@ _ORDERS: Final = words("offer bid buy accept decline give sell lend rate cancel 
 
 
 def _with_code(parts: list[Part], text: str, code: list[str], around: Situation) -> list[Part]:
-    """Return the parts with the four words at the step that they are for."""
+    """Add the handover code to the `handover` and `return` candidates of a sentence.
+
+    If no clause is clearly a handover or return, the whole sentence is reinterpreted as one. Only
+    payments, ratings and actions on other items are then kept as further clauses.
+    """
     if not any(part.is_sure and part.found[0].step in _AT_DOOR for part in parts):
         said = clause_of(text or code[0], around.home)
         assert said is not None
         only = said._replace(deeds=dict.fromkeys(said.deeds, 0.0) | dict.fromkeys(_AT_DOOR, 1.0))
         door = _part(only._replace(things=said.things if text else []), around, None)
         if not door.is_sure and len(said.people) == 1 and door.found[0].step == "handover":
-            # Of several things for one person, the command finds the one that the words fit.
+            # If the person has several trades, the command finds the one that matches the code.
             told = StepLine(
                 ["handover", *min(said.people).split(), *code], door.found[0].told.about
             )
@@ -403,7 +435,7 @@ _AFTER: Final = words("got_paid rate")
 
 
 def _is_apart(part: Part, door: Part) -> bool:
-    """Tell whether a part is a step with another thing than that at the door."""
+    """Return whether a clause is an action on a different item than the handover clause."""
     best = part.found[0]
     is_other = bool(part.said.things) and best.subject != door.found[0].subject
     return is_other and best.said >= SAID_MIN and not best.told.is_words
@@ -416,7 +448,11 @@ def _coded(one: StepChoice, code: list[str]) -> StepChoice:
 
 
 def _in_full(part: Part, parts: list[Part], around: Situation) -> Iterator[Part]:
-    """Yield a part; for "both" one for each, and before stars that the thing has come."""
+    """Yield a clause, expanded into all the actions that it implies.
+
+    A yes or no to "both" or "all" becomes one clause per waiting proposal. A clear rating is
+    preceded by a `receive` action if the receipt is still outstanding and no clause records it.
+    """
     best, said = part.found[0], part.said
     is_answer = said.deeds["accept"] + said.deeds["decline"] > _TOLD and not is_told_to(said.text)
     if _EVERY.search(said.text) and is_answer and not said.things:
@@ -433,7 +469,11 @@ def _in_full(part: Part, parts: list[Part], around: Situation) -> Iterator[Part]
 
 
 def _to_everybody(said: Clause, around: Situation) -> list[StepChoice]:
-    """Return a yes, or a no, to each who waits for one; nothing where that is not plainly said."""
+    """Return an `accept` or `decline` candidate for each proposal that the clause covers.
+
+    People after "except" are left out. Returns [] if the clause is not a clear yes or no to all of
+    those proposals.
+    """
     but = EXCEPT.search(said.text)
     rest = clause_of(said.text[: but.start(1)], around.home) if but else said
     if rest is None or said.is_question or (but and not said.people):
@@ -444,7 +484,7 @@ def _to_everybody(said: Clause, around: Situation) -> list[StepChoice]:
     is_no = is_no or rest.deeds["decline"] > rest.deeds["accept"]
     step, left_out = "decline" if is_no else "accept", said.people - rest.people
     if rest.has(("both", "beide", "beiden", "allebei")):
-        rest = rest._replace(amounts=[])  # two people, and not two pieces
+        rest = rest._replace(amounts=[])  # "both" counts people here, not pieces
     found = []
     for one in sorted(around.subjects, key=lambda one: one.at_ms):
         if step in one.steps and one.who in (rest.people or {one.who}) - left_out:

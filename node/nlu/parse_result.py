@@ -1,4 +1,4 @@
-"""What a sentence means, and the question where it may mean something else."""
+"""Result types of the sentence parser: a parsed sentence, a question and a slot value."""
 
 from __future__ import annotations
 
@@ -6,15 +6,16 @@ from typing import Any, NamedTuple
 
 
 class ReadSentence(NamedTuple):
-    """What a sentence says, to be shown before it is done.
+    """A successfully parsed sentence: its intent and slot values.
 
     Args:
-        do: what the speaker wants or tells: "sell", "buy", "later".
-        values: each field, as the documentation of `passby read` has it.
-        words: for each field the words that it was read from.
-        unused: words that say nothing, such as "please".
-        because: parts that only say why, or what a thing is like; others may read them.
-        is_ad: it has no verb, as an ad in a newspaper.
+        do: the intent, such as "sell", "buy" or "later".
+        values: the parsed fields, as listed under "Reading" in `docs/reference/api/records.md`.
+        words: the source text of each field.
+        unused: the words that fill no field, such as "please", including those of `because`.
+        because: the spans that only give a reason or describe the item. They may be shown to other
+            people.
+        is_ad: the sentence describes a listing without a verb, like a classified ad.
     """
 
     do: str
@@ -25,17 +26,17 @@ class ReadSentence(NamedTuple):
     is_ad: bool = False
 
     def as_json(self) -> dict[str, Any]:
-        """Return it as the API and `--json` show it."""
+        """Return the intent and its fields as JSON for the API and for `--json` output."""
         return {"do": self.do, **self.values, "words": self.words, "unused": list(self.unused)}
 
 
 class Question(NamedTuple):
-    """What must be said more clearly, before anything is done.
+    """A clarifying question that the user must answer before anything is done.
 
     Args:
-        question: in a sentence for people.
-        words: which it is about, as they were typed.
-        is_left: these belong to nothing; else they have two meanings.
+        question: the translated text to show to the user.
+        words: the typed words that the question is about.
+        is_left: true if the parser could not make sense of the words, false if they are ambiguous.
     """
 
     question: str
@@ -43,16 +44,17 @@ class Question(NamedTuple):
     is_left: bool = False
 
     def as_json(self) -> dict[str, Any]:
-        """Return it as the API and `--json` show it."""
+        """Return the question as JSON for the API and for `--json` output."""
         return {"question": self.question, "about": list(self.words), "left_over": self.is_left}
 
 
 class SaidMeaning(NamedTuple):
-    """What words that belong together say.
+    """The value parsed from one labelled span, such as a price or a time.
 
     Args:
-        fields: of the reading, in its units.
-        doubt: says the two meanings, if they have two; a question then.
+        fields: the resulting fields, with the names and units of `ReadSentence.values`.
+        doubt: a question for the user if the span is ambiguous, or else "". If it is set, `fields`
+            may hold only placeholders.
     """
 
     fields: dict[str, Any]
