@@ -12,8 +12,8 @@ if TYPE_CHECKING:
 
     from passby.node.parsing.json_value import Json
 
-_OVER: Final = frozenset({"DECLINED", "LAPSED", "WITHDRAWN", "CANCELLED"})
-_AGREED: Final = frozenset({"RESERVED", "CONFIRMED", "NO_SHOW"})
+_ENDED_STATES: Final = frozenset({"DECLINED", "LAPSED", "WITHDRAWN", "CANCELLED"})
+_AGREED_STATES: Final = frozenset({"RESERVED", "CONFIRMED", "NO_SHOW"})
 _WORDS: Final = frozenset({"say"})
 
 
@@ -78,110 +78,119 @@ def between_people(trades: Iterable[Json], prices: Json, threads: Iterable[Json]
         prices: the response of `GET /v1/quotes`.
         threads: the entries of `GET /v1/threads`.
     """
-    found = [
-        *(_priced("bid", one) for one in prices["bids"] if not one["answered"] or one["refused"]),
-        *(_priced("quote", one) for one in prices["quotes"]),
-        *(_traded(one) for one in trades if one["role"] != "observer"),
+    subjects = [
+        *(_priced("bid", bid) for bid in prices["bids"] if not bid["answered"] or bid["refused"]),
+        *(_priced("quote", quote) for quote in prices["quotes"]),
+        *(_traded(trade) for trade in trades if trade["role"] != "observer"),
     ]
     for thread in threads:
-        last = thread["last"]
-        at = next((at for at, one in enumerate(found) if _is_of(thread, one)), len(found))
-        if at == len(found):
-            who, name = thread["other_name"] or thread["other"][:8], thread["name"] or "?"
-            found.append(Subject("thread", thread["id"], name, who, _WORDS, thread["other"]))
-        found[at] = found[at]._replace(
+        last_message = thread["last"]
+        index = next(
+            (index for index, subject in enumerate(subjects) if _is_thread_of(thread, subject)),
+            len(subjects),
+        )
+        if index == len(subjects):
+            other_name, name = thread["other_name"] or thread["other"][:8], thread["name"] or "?"
+            subjects.append(
+                Subject("thread", thread["id"], name, other_name, _WORDS, thread["other"])
+            )
+        subjects[index] = subjects[index]._replace(
             thread=thread["id"],
-            at_ms=max(last["at_ms"], found[at].at_ms),
-            is_unanswered=(last["state"], last["kind"], last.get("until_ms"))
+            at_ms=max(last_message["at_ms"], subjects[index].at_ms),
+            is_unanswered=(
+                last_message["state"],
+                last_message["kind"],
+                last_message.get("until_ms"),
+            )
             == ("in", "say", None),
         )
-    return found
+    return subjects
 
 
-def _is_of(thread: Json, one: Subject) -> bool:
-    if one.kind == "trade":
-        return bool(thread["trade"] == one.id)
-    return not one.thread and (thread["other"], thread["name"]) == (one.key, one.name)
+def _is_thread_of(thread: Json, subject: Subject) -> bool:
+    if subject.kind == "trade":
+        return bool(thread["trade"] == subject.id)
+    return not subject.thread and (thread["other"], thread["name"]) == (subject.key, subject.name)
 
 
-def _priced(kind: Literal["bid", "quote"], said: Json) -> Subject:
-    steps = {"say", "state", "counter"} | (set() if said.get("refused") else {"take", "refuse"})
+def _priced(kind: Literal["bid", "quote"], message: Json) -> Subject:
+    steps = {"say", "state", "counter"} | (set() if message.get("refused") else {"take", "refuse"})
     return Subject(
         kind,
-        said["id"],
-        said["name"] or "?",
-        said["other_name"] or said["other"][:8],
+        message["id"],
+        message["name"] or "?",
+        message["other_name"] or message["other"][:8],
         frozenset(steps),
-        said["other"],
-        said["about" if kind == "bid" else "lot"],
-        said["total_minor"],
-        said["currency"],
-        said["amount"],
-        said["unit"],
-        at_ms=said["at_ms"],
+        message["other"],
+        message["about" if kind == "bid" else "lot"],
+        message["total_minor"],
+        message["currency"],
+        message["amount"],
+        message["unit"],
+        at_ms=message["at_ms"],
     )
 
 
 def _traded(trade: Json) -> Subject:
-    takes = trade["role"] == "taker"
-    legs = [leg for leg in trade["legs"] if leg["own"] is not takes] or trade["legs"]
-    leg, asked = legs[0], trade["day_asked"]
+    is_buyer = trade["role"] == "taker"
+    legs = [leg for leg in trade["legs"] if leg["own"] is not is_buyer] or trade["legs"]
+    leg, date_request = legs[0], trade["day_asked"]
     name, key = (
-        (leg["lister_name"], leg["lister"]) if takes else (trade["taker_name"], trade["taker"])
+        (leg["lister_name"], leg["lister"]) if is_buyer else (trade["taker_name"], trade["taker"])
     )
-    steps = frozenset(_steps(trade, legs))
+    steps = frozenset(_trade_actions(trade, legs))
     return Subject(
         "trade",
         trade["id"],
-        " + ".join(one["name"] or "?" for one in legs),
+        " + ".join(part["name"] or "?" for part in legs),
         name or key[:8],
         steps,
         key,
         leg["lot"],
-        sum(one["total_minor"] or 0 for one in legs),
+        sum(part["total_minor"] or 0 for part in legs),
         leg["currency"],
         leg["handed_amount"] or leg["amount"],
         leg["goods_unit"],
-        asked["until_ms"] if "agree" in steps else None,
+        date_request["until_ms"] if "agree" in steps else None,
         leg["back_by_ms"],
         at_ms=trade["at_ms"],
     )
 
 
-def _steps(trade: Json, legs: list[Json]) -> Iterator[str]:
+def _trade_actions(trade: Json, legs: list[Json]) -> Iterator[str]:
     """Yield the names of the actions that the user can take in a trade.
 
     Payment and rating are included one step early: payment before the handover, and rating before
     the receipt.
     """
-    state, takes = trade["state"], trade["role"] == "taker"
-    turns = {turn["command"].split()[1] for turn in trade["your_turn"] if turn["command"]}
+    state, is_buyer = trade["state"], trade["role"] == "taker"
+    due_commands = {turn["command"].split()[1] for turn in trade["your_turn"] if turn["command"]}
     is_handed = any(leg["handed_over"] for leg in legs)
     yield from ("say", "state")
-    if state in _OVER:
+    if state in _ENDED_STATES:
         return
     if state == "PROPOSED":
-        yield from ("cancel",) if takes else ("accept", "decline")
+        yield from ("cancel",) if is_buyer else ("accept", "decline")
         return
-    yield from turns & {"handover"}
-    if state in _AGREED and not is_handed:
-        yield from ("cancel", "nobody_came", *(["code"] if takes else []))
+    yield from due_commands & {"handover"}
+    if state in _AGREED_STATES and not is_handed:
+        yield from ("cancel", "nobody_came", *(["code"] if is_buyer else []))
     is_lent = any(leg["back_by_ms"] and not leg["returned"] for leg in legs)
     if trade["can_ask_later"] and state != "RESERVED" and (is_lent or not is_handed):
         yield "later"
         if trade["day_asked"] and not trade["day_asked"]["said"]:
             yield "agree"
     if any(leg["total_minor"] and not leg["paid"] for leg in legs):
-        yield "paid" if takes else "got_paid"
-    if not takes and any(leg["paid_minor"] for leg in legs):
+        yield "paid" if is_buyer else "got_paid"
+    if not is_buyer and any(leg["paid_minor"] for leg in legs):
         yield "refund"
     if is_lent:
         yield "return"
-    if takes and is_handed:
+    if is_buyer and is_handed:
         yield "dispute"
         if not all(leg["received"] for leg in legs):
             yield "receive"
-    if not takes and "accept" in turns:
+    if not is_buyer and "accept" in due_commands:
         yield "accept"  # accept the buyer's report of a short delivery
     if is_handed and not trade["is_rated"]:
         yield "rate"

@@ -42,7 +42,7 @@ _STRICT: Final = listed("""
 
 A phrase pattern for one of them applies only if its slots contain plain names.
 """
-_CORRECTED: Final[dict[str, frozenset[str]]] = {
+_INTENTS_BY_COMMAND: Final[dict[str, frozenset[str]]] = {
     "buy": listed("buy bid rule"),
     "offer": listed("swap bid"),
     "request": listed("ride status"),
@@ -56,7 +56,7 @@ _CORRECTED: Final[dict[str, frozenset[str]]] = {
 
 For example, a sentence that starts with the command `give` may turn out to be a refund or a rating.
 """
-_JOINED: Final = listed("and or und oder en of et ou y o but aber maar")
+_CONJUNCTIONS: Final = listed("and or und oder en of et ou y o but aber maar")
 
 
 class ResolvedAction(NamedTuple):
@@ -78,7 +78,7 @@ class ResolvedAction(NamedTuple):
     step: tuple[str, ...] = ()
 
 
-_FOR_GOOD: Final = listed("cancel block")
+_IRREVERSIBLE: Final = listed("cancel block")
 
 
 def meant(
@@ -92,90 +92,110 @@ def meant(
         now: the reference time for expressions such as "tomorrow".
         known: the node's currency, locale conventions and known names.
     """
-    said = " ".join(words).split()
-    found = _meant(words, commands, now, known)
-    then = line_for_then(found.line or said, said, now)
-    if then is not None:
-        return found._replace(line=tuple(then), is_sure=False)
-    if found.line[:1] == ("request",) and _asks_for_anybody(said):
-        return found._replace(line=("request", "--if-none", *found.line[1:]))
-    if found.line and found.line[0] in _CHANGING and _only_asks(said):
-        return found._replace(is_sure=False)
-    _, comma, last = " ".join(said).rpartition(", ")
-    if found.line[:1] == ("ask",) and comma and says_one_of(last, _CHANGING):
+    tokens = " ".join(words).split()
+    resolved = _resolve(words, commands, now, known)
+    deferred = line_for_then(resolved.line or tokens, tokens, now)
+    if deferred is not None:
+        return resolved._replace(line=tuple(deferred), is_sure=False)
+    if resolved.line[:1] == ("request",) and _asks_for_anybody(tokens):
+        return resolved._replace(line=("request", "--if-none", *resolved.line[1:]))
+    if resolved.line and resolved.line[0] in _MUTATING and _is_real_question(tokens):
+        return resolved._replace(is_sure=False)
+    _, comma, last_clause = " ".join(tokens).rpartition(", ")
+    if resolved.line[:1] == ("ask",) and comma and says_one_of(last_clause, _MUTATING):
         # "is it gone, remove it?" is not meant for a neighbour
-        return found._replace(is_sure=False)
-    return found
+        return resolved._replace(is_sure=False)
+    return resolved
 
 
-_CHANGING: Final = listed("""
+_MUTATING: Final = listed("""
     pause resume close cancel accept handover receive return refund edit block rate
 """)
 
 
-def _only_asks(said: list[str]) -> bool:
+def _is_real_question(tokens: list[str]) -> bool:
     """Return whether a sentence is a real question, unlike "can you pause my bike?"."""
-    order = without_manners(said)
-    return is_question(order) or (said[-1].endswith("?") and order[0] == said[0])
+    stripped = without_manners(tokens)
+    return is_question(stripped) or (tokens[-1].endswith("?") and stripped[0] == tokens[0])
 
 
-def _asks_for_anybody(said: Sequence[str]) -> bool:
+def _asks_for_anybody(tokens: Sequence[str]) -> bool:
     """Return whether a sentence starts like "who has ..." or "does anyone have ...".
 
     Such a question should look for existing offers before it publishes a request.
     """
-    first, *rest = (plain(word) for word in said)
-    return first in _WHOEVER or (first in _OPENING and not _WHOEVER.isdisjoint(rest))
+    first, *rest = (plain(word) for word in tokens)
+    return first in _ANYONE or (first in _AUXILIARIES and not _ANYONE.isdisjoint(rest))
 
 
-_WHOEVER: Final = listed("""
+_ANYONE: Final = listed("""
     who anyone anybody someone somebody wer jemand wie iemand qui quelqu'un alguien quien
 """)
-_OPENING: Final = listed("""
+_AUXILIARIES: Final = listed("""
     does do has have is are can could would will hat kann konnte ist heeft kan zou est-ce a peut
     tiene puede
 """)
 
 
-def _meant(
+def _resolve(
     words: Sequence[str], commands: Collection[str], now: Now, known: KnownHere
 ) -> ResolvedAction:
     text = " ".join(words)
     first = text.split()[0].casefold()
 
-    def fits(said: SaidInstead) -> bool:
-        return _can_be_meant(said) and not (said.why and says_one_of(said.why, _NO_REASON))
+    def fits(phrase_match: SaidInstead) -> bool:
+        return _has_valid_slots(phrase_match) and not (
+            phrase_match.why and says_one_of(phrase_match.why, _ACTION_INTENTS)
+        )
 
-    said = said_instead(words, commands, fits)
-    if first in commands and first not in _CORRECTED:
-        return ResolvedAction(tuple(said.line) if said else ())
-    found = read(text, now, known)
-    if isinstance(found, Question):
-        is_home = said is not None and said.line[0] not in OF_THE_READER
-        is_clear = said is not None and (found.is_left or is_home or said.line[0] in _ASKING)
-        if said and said.line[0] == "later" and _CLOSED & set(_bare_words(said.names)):
+    phrase_match = said_instead(words, commands, fits)
+    if first in commands and first not in _INTENTS_BY_COMMAND:
+        return ResolvedAction(tuple(phrase_match.line) if phrase_match else ())
+    parsed = read(text, now, known)
+    if isinstance(parsed, Question):
+        is_pattern_only = phrase_match is not None and phrase_match.line[0] not in OF_THE_READER
+        is_clear = phrase_match is not None and (
+            parsed.is_left or is_pattern_only or phrase_match.line[0] in _SELF_CHECKING
+        )
+        if (
+            phrase_match
+            and phrase_match.line[0] == "later"
+            and _FUNCTION_WORDS & set(_bare_words(phrase_match.names))
+        ):
             is_clear = False  # "get me a tent" names no trade to postpone
-        if said and said.line[0] in _GIVING and _PEOPLE & set(_bare_words(said.names)):
-            said = None  # in "petra can have a jar from me", the slot is not an item name
-        if said and not is_clear and (first in commands or not _is_likely(said.line[0], text)):
-            said = None
-        return ResolvedAction(tuple(said.line) if said else (), found, is_sure=is_clear)
-    is_typed = first in commands  # if so, the parsed intent must agree with the command
-    if first == "edit" and is_typed and "name" not in found.values:
-        return ResolvedAction(tuple(said.line) if said else ())
-    if is_typed and found.do not in _CORRECTED[first]:
-        return ResolvedAction(tuple(said.line) if said else ())
+        if (
+            phrase_match
+            and phrase_match.line[0] in _OFFER_COMMANDS
+            and _PRONOUNS & set(_bare_words(phrase_match.names))
+        ):
+            phrase_match = None  # in "petra can have a jar from me", the slot is not an item name
+        if (
+            phrase_match
+            and not is_clear
+            and (first in commands or not _is_likely(phrase_match.line[0], text))
+        ):
+            phrase_match = None
+        return ResolvedAction(
+            tuple(phrase_match.line) if phrase_match else (), parsed, is_sure=is_clear
+        )
+    starts_with_command = first in commands  # if so, the parsed intent must agree with the command
+    if first == "edit" and starts_with_command and "name" not in parsed.values:
+        return ResolvedAction(tuple(phrase_match.line) if phrase_match else ())
+    if starts_with_command and parsed.do not in _INTENTS_BY_COMMAND[first]:
+        return ResolvedAction(tuple(phrase_match.line) if phrase_match else ())
     # A sentence without a verb may be a reply, or a bid on a neighbour's offer, so the parser's
     # command is not used for it.
-    line = (not found.is_ad and line_of(found, text)) or ()
-    if said and found.do == "rule" and said.line[0] == "edit":
-        said = None  # "from now on decline …" is a rule, not an edit
-    if said and (not line or _says_more(said, found, line)):
-        is_same = not line or line[0] == said.line[0]
-        return ResolvedAction(tuple(said.line), reading=found, step=() if is_same else tuple(line))
-    is_for_good = bool(_FOR_GOOD.intersection(line[:1])) and line[-2:] != ["nobody", "came"]
-    is_sure = bool(said) or first in _FOR_GOOD or not is_for_good
-    return ResolvedAction(tuple(line), reading=found, is_sure=is_sure)
+    line = (not parsed.is_ad and line_of(parsed, text)) or ()
+    if phrase_match and parsed.do == "rule" and phrase_match.line[0] == "edit":
+        phrase_match = None  # "from now on decline …" is a rule, not an edit
+    if phrase_match and (not line or _pattern_wins(phrase_match, parsed, line)):
+        is_same_command = not line or line[0] == phrase_match.line[0]
+        return ResolvedAction(
+            tuple(phrase_match.line), reading=parsed, step=() if is_same_command else tuple(line)
+        )
+    is_irreversible = bool(_IRREVERSIBLE.intersection(line[:1])) and line[-2:] != ["nobody", "came"]
+    is_sure = bool(phrase_match) or first in _IRREVERSIBLE or not is_irreversible
+    return ResolvedAction(tuple(line), reading=parsed, is_sure=is_sure)
 
 
 def _is_likely(command: str, text: str) -> bool:
@@ -184,59 +204,61 @@ def _is_likely(command: str, text: str) -> bool:
     Used when the parser found a value ambiguous. Only `later` and `request` can qualify, and a ride
     request for several people does not.
     """
-    deeds = {"later": ("later",), "request": ("request", "borrow", "ride")}
-    deed = likely_deed(text)
-    return deed in deeds.get(command, ()) and not (deed == "ride" and SEVERAL.search(text))
+    intents = {"later": ("later",), "request": ("request", "borrow", "ride")}
+    intent = likely_deed(text)
+    return intent in intents.get(command, ()) and not (intent == "ride" and SEVERAL.search(text))
 
 
-def _says_more(said: SaidInstead, found: ReadSentence, line: Sequence[str]) -> bool:
+def _pattern_wins(phrase_match: SaidInstead, parsed: ReadSentence, line: Sequence[str]) -> bool:
     """Return whether a phrase pattern's command should override the parser's command.
 
     Apart from the special cases below, a pattern for a different command wins if the parser does
     not handle that command, or if its slots contain only plain names. The parser is better at
     numbers, prices, times and second items.
     """
-    if found.do == "rule" or "--moved" in said.line:
+    if parsed.do == "rule" or "--moved" in phrase_match.line:
         return False
-    if found.do == "find" and said.line[0] in _CHANGING:
+    if parsed.do == "find" and phrase_match.line[0] in _MUTATING:
         return False  # "anything for skiing around here?" is a search, not a receipt
-    if found.do == "bid" and said.line[0] == "buy":
+    if parsed.do == "bid" and phrase_match.line[0] == "buy":
         return False
-    if said.line[0] == "dispute" and found.do in ("accept", "say"):
+    if phrase_match.line[0] == "dispute" and parsed.do in ("accept", "say"):
         return False  # "yes Lou, come round" is not a complaint
-    if found.do == "borrow" and said.line[0] in _GIVING:
+    if parsed.do == "borrow" and phrase_match.line[0] in _OFFER_COMMANDS:
         return False  # "hedge trimmer wanted to borrow" is not an offer
-    is_priced = found.do == "edit" and "price" in found.values
-    if (is_priced or found.do in _PUBLISHED) and said.line[0] in ("later", "cancel"):
+    is_priced = parsed.do == "edit" and "price" in parsed.values
+    if (is_priced or parsed.do in _PUBLISHED) and phrase_match.line[0] in ("later", "cancel"):
         return False  # "I have a tent to lend, friday" is not a reason to postpone
-    if said.line[0] == "book" and found.do in _SOUGHT:
+    if phrase_match.line[0] == "book" and parsed.do in _SEEKING_INTENTS:
         # Prefer searching to publishing a request, unless there is a price or the slot holds more
         # than a name.
-        is_name = _CLOSED.isdisjoint(_bare_words(said.names))  # false for "someone who can …"
-        return line[0] != "request" or ("price" not in found.values and is_name)
-    is_home = said.line[0] not in OF_THE_READER
-    if line[0] != said.line[0]:
-        return is_home or all(map(is_plain, said.names))
-    return line[0] in ("dispute", "ask") or said.line[1:2] == ["first"]
+        is_name = _FUNCTION_WORDS.isdisjoint(
+            _bare_words(phrase_match.names)
+        )  # false for "someone who can …"
+        return line[0] != "request" or ("price" not in parsed.values and is_name)
+    is_pattern_only = phrase_match.line[0] not in OF_THE_READER
+    if line[0] != phrase_match.line[0]:
+        return is_pattern_only or all(map(is_plain, phrase_match.names))
+    return line[0] in ("dispute", "ask") or phrase_match.line[1:2] == ["first"]
 
 
-_SOUGHT: Final = listed("request borrow ride ask find")
-_GIVING: Final = listed("offer give lend")
-_ASKING: Final = listed("offer give lend ride book")
+_SEEKING_INTENTS: Final = listed("request borrow ride ask find")
+_OFFER_COMMANDS: Final = listed("offer give lend")
+_SELF_CHECKING: Final = listed("offer give lend ride book")
 """Commands for which a pattern match is safe to run even if the parser has a question.
 
 They ask about ambiguous words themselves and repeat back everything that they understood.
 """
 
 
-def _can_be_meant(said: SaidInstead) -> bool:
+def _has_valid_slots(phrase_match: SaidInstead) -> bool:
     """Return whether a pattern match is acceptable: strict commands need plain names."""
-    is_strict = said.line[0] in _STRICT and said.line[-2:] != ["nobody", "came"]
-    return not is_strict or all(map(is_plain, said.names))
+    is_strict = phrase_match.line[0] in _STRICT and phrase_match.line[-2:] != ["nobody", "came"]
+    return not is_strict or all(map(is_plain, phrase_match.names))
 
 
 _PUBLISHED: Final = listed("sell give lend swap seats request borrow ride")
-_NO_REASON: Final = _PUBLISHED | listed("buy bid quote edit")
+_ACTION_INTENTS: Final = _PUBLISHED | listed("buy bid quote edit")
 """Intents that are actions in their own right, and so cannot be a reason for another.
 
 If the text before a matched phrase has one of these intents, the match would drop that action.
@@ -245,16 +267,16 @@ If the text before a matched phrase has one of these intents, the match would dr
 
 def as_json(found: ResolvedAction) -> dict[str, Any]:
     """Return an interpretation as JSON for the API and for `--json` output."""
-    answer: dict[str, Any] = {}
+    result: dict[str, Any] = {}
     if found.reading is not None:
-        answer = found.reading.as_json() | ({"is_ad": True} if found.reading.is_ad else {})
+        result = found.reading.as_json() | ({"is_ad": True} if found.reading.is_ad else {})
     elif found.question is not None:
-        answer = found.question.as_json()
+        result = found.question.as_json()
     if found.line:
-        answer |= {"line": list(found.line), "sure": found.is_sure}
+        result |= {"line": list(found.line), "sure": found.is_sure}
     if found.step:
-        answer["step"] = list(found.step)
-    return answer
+        result["step"] = list(found.step)
+    return result
 
 
 _RIDE: Final = re.compile(r"^(?:an? |the )?(?:ride|lift) to (?=.)", re.IGNORECASE)
@@ -269,10 +291,10 @@ def is_plain(name: str) -> bool:
     """
     if not name or name in _IT:
         return True
-    said = words_of(_RIDE.sub("", name))
-    while len(said) > 1 and said[0].bare in ARTICLES:
-        said = said[1:]
-    return not any(_is_open(word) for word in said)
+    tokens = words_of(_RIDE.sub("", name))
+    while len(tokens) > 1 and tokens[0].bare in ARTICLES:
+        tokens = tokens[1:]
+    return not any(_is_open(word) for word in tokens)
 
 
 def leaves_open(words: str) -> bool:
@@ -290,17 +312,17 @@ def _bare_words(names: Sequence[str]) -> list[str]:
 
 def _is_open(word: TypedWord) -> bool:
     return (
-        word.low in _JOINED
-        or word.bare in _CLOSED
+        word.low in _CONJUNCTIONS
+        or word.bare in _FUNCTION_WORDS
         or tells_time(word)
         or not word.text[0].isalpha()
     )
 
 
-_PEOPLE: Final = listed("""
+_PRONOUNS: Final = listed("""
     i me we us you they he she ich mich mir wir uns ihr ik wij je tu il elle nous vous yo tu usted
 """)
-_CLOSED: Final = listed("""
+_FUNCTION_WORDS: Final = listed("""
     who whom what which when where why how i me we us you they he she
     wer wen wem welche wann wo warum ich mich mir wir uns ihr waarom ik wij qui
     if but not unless except only also then because since while and
@@ -311,7 +333,7 @@ _CLOSED: Final = listed("""
 # Instructions for a later day that a command would carry out now: "remove the bike on friday".
 
 
-_AT_ONCE: Final = listed("close refund resume move")
+_IMMEDIATE: Final = listed("close refund resume move")
 """Commands that take effect immediately and cannot be scheduled."""
 
 
@@ -328,57 +350,64 @@ def line_for_then(line: Sequence[str], said: Sequence[str], now: Now) -> list[st
         said: the words of the sentence.
         now: the current time.
     """
-    is_news = "--ask" in line and plain(said[0]) not in _TAKING  # "sold the bike on friday"
-    if not line or line[0] not in _AT_ONCE or is_news:
+    is_past_event = (
+        "--ask" in line and plain(said[0]) not in _REMOVAL_VERBS
+    )  # "sold the bike on friday"
+    if not line or line[0] not in _IMMEDIATE or is_past_event:
         return None
-    named, at = _still_to_come(said, now)
-    if not named:
+    time_words, moment = _future_time(said, now)
+    if not time_words:
         return None
-    rest = _without([word for word in line[1:] if word != "--ask"], named)
-    if line[0] in _LATER and at:
-        return [_LATER[line[0]], *(word for word in rest if word != "--all"), "until", *at.split()]
+    rest = _without([word for word in line[1:] if word != "--ask"], time_words)
+    if line[0] in _LATER and moment:
+        return [
+            _LATER[line[0]],
+            *(word for word in rest if word != "--all"),
+            "until",
+            *moment.split(),
+        ]
     return [line[0], *rest]
 
 
-_TAKING: Final = listed("take pull withdraw nimm haal")
+_REMOVAL_VERBS: Final = listed("take pull withdraw nimm haal")
 _LATER: Final = {"close": "edit", "resume": "pause"}
 
 
-def _still_to_come(said: Sequence[str], now: Now) -> tuple[Sequence[str], str]:
+def _future_time(tokens: Sequence[str], now: Now) -> tuple[Sequence[str], str]:
     """Return the words of the first future or ambiguous time, and that time in ISO form.
 
     The time has a space instead of "T", and can be empty if it is ambiguous. Returns `((), "")` if
     there is no such time.
     """
     present = from_ms(now.ms, now.tz).isoformat()
-    for start, end in _times(said):
-        found = when(" ".join(said[start:end]).rstrip(",.;!?"), now)
-        if found is None:
+    for start, end in _time_ranges(tokens):
+        parsed = when(" ".join(tokens[start:end]).rstrip(",.;!?"), now)
+        if parsed is None:
             continue
-        at = str(next((found.fields[key] for key in _MOMENTS if key in found.fields), ""))
-        if found.doubt or at > present[: len(at)]:
-            return said[start:end], at.replace("T", " ")
+        moment = str(next((parsed.fields[key] for key in _TIME_FIELDS if key in parsed.fields), ""))
+        if parsed.doubt or moment > present[: len(moment)]:
+            return tokens[start:end], moment.replace("T", " ")
     return (), ""
 
 
-_MOMENTS: Final = ("at", "from", "until")
+_TIME_FIELDS: Final = ("at", "from", "until")
 
 
-def _times(said: Sequence[str]) -> Iterator[tuple[int, int]]:
+def _time_ranges(tokens: Sequence[str]) -> Iterator[tuple[int, int]]:
     """Yield the index ranges of possible time expressions.
 
     First come the runs of time words, then the rest of the sentence from each "at", starting with
     the last.
     """
-    yield from times_in(said)
-    for start in range(len(said) - 1, 0, -1):
-        if said[start].casefold() in AT:
-            yield start, len(said)
+    yield from times_in(tokens)
+    for start in range(len(tokens) - 1, 0, -1):
+        if tokens[start].casefold() in AT:
+            yield start, len(tokens)
 
 
-def _without(line: Sequence[str], named: Sequence[str]) -> list[str]:
+def _without(line: Sequence[str], removed: Sequence[str]) -> list[str]:
     """Return `line` without the first occurrence of the given run of words, if any."""
-    for at in range(len(line)):
-        if list(line[at : at + len(named)]) == list(named):
-            return [*line[:at], *line[at + len(named) :]]
+    for index in range(len(line)):
+        if list(line[index : index + len(removed)]) == list(removed):
+            return [*line[:index], *line[index + len(removed) :]]
     return list(line)

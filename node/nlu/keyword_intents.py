@@ -54,34 +54,42 @@ class KeywordIntent(NamedTuple):
 
 def nearest_deed(words: Sequence[str]) -> KeywordIntent | None:
     """Return the command that best fits a sentence's keywords, or None if none fits."""
-    said = [word for word in " ".join(words).replace("’", "'").split() if _plain(word)]
-    senses = [_senses(_plain(word)) for word in said]
-    there = frozenset().union(*senses)
-    in_time = {at for start, end in times_in(said) for at in range(start, end)}
-    found = []
-    for line, phrase in ((line, one.split()) for line, each in DEEDS.items() for one in each):
-        told = {part for part in phrase if part[0] != "["}
-        known = {part.strip("[]") for part in phrase}
-        if not told <= there:
+    tokens = [word for word in " ".join(words).replace("’", "'").split() if _plain(word)]
+    concepts = [_concepts(_plain(word)) for word in tokens]
+    present = frozenset().union(*concepts)
+    time_indices = {index for start, end in times_in(tokens) for index in range(start, end)}
+    candidates = []
+    for line, phrase in (
+        (line, combination.split())
+        for line, combinations in DEEDS.items()
+        for combination in combinations
+    ):
+        required = {part for part in phrase if part[0] != "["}
+        allowed = {part.strip("[]") for part in phrase}
+        if not required <= present:
             continue
-        left = [
+        unexplained = [
             word.rstrip(",.;!?")
-            for at, (word, sense) in enumerate(zip(said, senses, strict=True))
-            if not (sense & known or at in in_time or _plain(word) in UNTELLING)
+            for index, (word, word_concepts) in enumerate(zip(tokens, concepts, strict=True))
+            if not (word_concepts & allowed or index in time_indices or _plain(word) in UNTELLING)
         ]
-        file = next((word for word in left if _FILE.fullmatch(word)), "")
-        when = " ".join(said[at].rstrip(",.;!?") for at in sorted(in_time))
-        gaps = {"{thing}": " ".join(left), "{file}": file, "{when?}": when or " "}
-        whole = [gaps.get(part, part) for part in line.split()]
-        if not all(whole) or ("{" not in line and len(left) >= len(told)):
+        file = next((word for word in unexplained if _FILE.fullmatch(word)), "")
+        time_text = " ".join(tokens[index].rstrip(",.;!?") for index in sorted(time_indices))
+        slots = {"{thing}": " ".join(unexplained), "{file}": file, "{when?}": time_text or " "}
+        argv = [slots.get(part, part) for part in line.split()]
+        if not all(argv) or ("{" not in line and len(unexplained) >= len(required)):
             continue  # a slot is empty, or too many words are unexplained
-        found.append((len(known & there) + len(told) - len(left), whole, len(told)))
-    if not found:
+        candidates.append(
+            (len(allowed & present) + len(required) - len(unexplained), argv, len(required))
+        )
+    if not candidates:
         return None
-    (best, meant, much), *others = sorted(found, key=lambda one: -one[0])
-    is_ahead = all(best > score for score, other, _ in others if other[0] != meant[0])
-    is_sure = is_ahead and meant[0] in HARMLESS | ASKING and "FILE" not in meant
-    return KeywordIntent(" ".join(meant).split(), is_sure, much)
+    (best, best_argv, required_count), *others = sorted(
+        candidates, key=lambda candidate: -candidate[0]
+    )
+    is_clear_winner = all(best > score for score, other, _ in others if other[0] != best_argv[0])
+    is_sure = is_clear_winner and best_argv[0] in HARMLESS | ASKING and "FILE" not in best_argv
+    return KeywordIntent(" ".join(best_argv).split(), is_sure, required_count)
 
 
 def times_in(said: Sequence[str]) -> Iterator[tuple[int, int]]:
@@ -89,7 +97,7 @@ def times_in(said: Sequence[str]) -> Iterator[tuple[int, int]]:
     start = 0
     while start < len(said):
         end = start
-        while end < len(said) and _is_in_time(_plain(said[end])):
+        while end < len(said) and _is_time_word(_plain(said[end])):
             end += 1
         while end > start and _plain(said[end - 1]) in {"for", "the", "to", "on", "at", "a", "fur"}:
             end -= 1
@@ -98,7 +106,7 @@ def times_in(said: Sequence[str]) -> Iterator[tuple[int, int]]:
         start = max(end, start) + 1
 
 
-def _is_in_time(word: str) -> bool:
+def _is_time_word(word: str) -> bool:
     return word in TIMES or word in BESIDE_TIMES or word[:1].isdigit()
 
 
@@ -107,31 +115,35 @@ def _plain(word: str) -> str:
 
 
 @cache
-def _senses(word: str) -> frozenset[str]:
+def _concepts(word: str) -> frozenset[str]:
     """Return the concepts that a word expresses, tolerating one typo in a long word."""
     if word in TIMES:  # "vendredi" would match the keyword "vend*" (sell)
         return frozenset()
-    found = _told_by(word, str.__eq__, 1)
-    if found or len(word) < _TYPO_MIN or word in UNTELLING:
-        return found
-    return _told_by(word, is_typo, _TYPO_MIN)
+    concepts = _matching_concepts(word, str.__eq__, 1)
+    if concepts or len(word) < _TYPO_MIN or word in UNTELLING:
+        return concepts
+    return _matching_concepts(word, is_typo, _TYPO_MIN)
 
 
-def _told_by(word: str, is_like: Callable[[str, str], bool], least: int) -> frozenset[str]:
+def _matching_concepts(
+    word: str, is_like: Callable[[str, str], bool], min_length: int
+) -> frozenset[str]:
     """Return the concepts with a keyword that matches `word` according to `is_like`.
 
     A keyword that ends in "*" is compared with the start of the word. Keywords must have the same
     first letter as the word, and at least `min_length` letters.
     """
 
-    def is_said(known: str) -> bool:
-        plain = known.rstrip("*")
-        size = len(plain)
-        sizes = (size - 1, size, size + 1) if known != plain else (len(word),)
-        same = size >= least and plain[0] == word[0]
-        return same and any(is_like(word[:end], plain) for end in sizes)
+    def matches(keyword: str) -> bool:
+        stem = keyword.rstrip("*")
+        size = len(stem)
+        sizes = (size - 1, size, size + 1) if keyword != stem else (len(word),)
+        is_comparable = size >= min_length and stem[0] == word[0]
+        return is_comparable and any(is_like(word[:end], stem) for end in sizes)
 
-    return frozenset(sense for sense, said in TELLING.items() if any(map(is_said, said.split())))
+    return frozenset(
+        concept for concept, keywords in TELLING.items() if any(map(matches, keywords.split()))
+    )
 
 
 def is_typo(word: str, known: str) -> bool:
@@ -141,12 +153,17 @@ def is_typo(word: str, known: str) -> bool:
     """
     if abs(len(word) - len(known)) > 1:
         return False
-    at = next((at for at, (a, b) in enumerate(zip(word, known, strict=False)) if a != b), None)
-    if at is None:
+    index = next(
+        (index for index, (a, b) in enumerate(zip(word, known, strict=False)) if a != b), None
+    )
+    if index is None:
         return True
     return (
-        word[at + 1 :] == known[at + 1 :]
-        or word[at + 1 :] == known[at:]
-        or word[at:] == known[at + 1 :]
-        or (word[at : at + 2] == known[at : at + 2][::-1] and word[at + 2 :] == known[at + 2 :])
+        word[index + 1 :] == known[index + 1 :]
+        or word[index + 1 :] == known[index:]
+        or word[index:] == known[index + 1 :]
+        or (
+            word[index : index + 2] == known[index : index + 2][::-1]
+            and word[index + 2 :] == known[index + 2 :]
+        )
     )
