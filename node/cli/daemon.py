@@ -26,6 +26,8 @@ UP_WITHIN_S: Final = 60.0
 
 Importing the networking packages takes 3 s on a fast machine and 10 s on a slow one.
 """
+_RESTARTED: Final = "PASSBY_RESTARTED"
+"""Set in the environment when the node re-executes itself after an upgrade."""
 DOWN_WITHIN_S: Final = 20.0
 """Seconds to wait for the daemon to exit after a shutdown request.
 
@@ -104,16 +106,19 @@ def up_command(
     if serve(session.home, join=list(join), listen=list(listen)):
         # The process id stays the same, so a shell or service manager keeps tracking the node.
         sys.stdout.flush()
-        # re-executes passby
-        os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])  # noqa: S606
+        os.environ[_RESTARTED] = "1"
+        os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])  # noqa: S606 - our own command
 
 
 def renew_if_due(session: Session) -> None:
     """Rotate the keys of a trip (pseudonymous travel) device once they are `trip_hours` old.
 
     Rotation is postponed, with a note to the user, while the device has open trades or listings.
-    Does nothing on an ordinary device or if the `trip_hours` setting is 0.
+    Does nothing on an ordinary device or if the `trip_hours` setting is 0. An unattended restart
+    after an upgrade does not rotate the keys either.
     """
+    if os.environ.pop(_RESTARTED, ""):
+        return
     home = session.home
     hours = home.config().trip_hours if home.is_trip else 0
     if not hours or time.time() - home.key_paths[0].stat().st_mtime < hours * 3600:

@@ -1,8 +1,8 @@
 """Decide when a node should restart because its installation was replaced.
 
 The node restarts only after the files have stopped changing, no installer is visibly at work, and
-the new code has passed `trial_start`. A failed installation is not tried again until it changes or
-the user requests a restart, so broken code cannot cause a restart loop.
+the new code has passed `trial_start`. Broken code therefore cannot cause a restart loop. A failed
+trial is repeated after a growing delay, when the installation changes, or at the user's request.
 """
 
 from __future__ import annotations
@@ -32,6 +32,10 @@ The installation counts as settled once two consecutive scans are equal.
 """
 _TRIAL_TIMEOUT_S: Final = 600
 """Seconds allowed for the trial start, which may compile every module on a slow machine."""
+_RETRY_FIRST_S: Final = 120
+"""Seconds before a failed trial is repeated, because its cause may pass, such as a full disk."""
+_RETRY_MAX_S: Final = 6 * 3600
+"""The delay doubles up to this limit, so that a broken release costs little CPU time."""
 _TRIAL_MODULE: Final = "passby.node.daemon.trial_start"
 _ERROR_CHARS_MAX: Final = 1000
 """Number of trailing characters of a failed trial's stderr to log: the end of a traceback."""
@@ -69,9 +73,12 @@ class UpgradeWatcher:
         # Cache the version now. After an upgrade, git would report the new one.
         await trio.to_thread.run_sync(own_version)
         previous, reported = original, None
+        retry_at_s, backoff_s = 0.0, _RETRY_FIRST_S
         while True:
             await trio.sleep(_POLL_S)
             current = await trio.to_thread.run_sync(installation.snapshot)
+            if trio.current_time() >= retry_at_s:
+                self.retry()
             is_settled, previous = current == previous, current
             if not is_settled or current in (original, self._rejected):
                 continue
@@ -89,6 +96,8 @@ class UpgradeWatcher:
                 restart()
                 return
             self._rejected = current
+            retry_at_s = trio.current_time() + backoff_s
+            backoff_s = min(2 * backoff_s, _RETRY_MAX_S)
             _log.error(
                 "the updated passby cannot start, so the old version keeps running: %s", error
             )

@@ -422,7 +422,7 @@ async def run_image_subprocess(module: str, photo: bytes) -> bytes | None:
     """
     with trio.move_on_after(SHRINK_WITHIN_S):
         process = await trio.run_process(
-            [sys.executable, "-m", f"passby.node.pictures.{module}"],
+            [sys.executable, "-P", "-m", f"passby.node.pictures.{module}"],
             stdin=photo,
             capture_stdout=True,
             stderr=subprocess.DEVNULL,

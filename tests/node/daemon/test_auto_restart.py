@@ -15,12 +15,17 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
+import trio
 from tests.node.web.asking import ask
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node import installation
 from passby.node.api.client import Client
-from passby.node.daemon.auto_restart import _unfinished_install, remove_unused_copies
+from passby.node.daemon.auto_restart import (
+    UpgradeWatcher,
+    _unfinished_install,
+    remove_unused_copies,
+)
 from passby.node.features.guest_hosting.guest_store import Guests, guest_config
 from passby.node.installation import Snapshot
 from passby.node.lab.bench.harness import LOT
@@ -266,6 +271,24 @@ def test_a_running_dpkg_or_git_is_awaited(tmp_path: Path, monkeypatch: pytest.Mo
     (tmp_path / ".git").mkdir()
     (tmp_path / ".git/index.lock").touch()
     assert _unfinished_install(original, original)
+
+
+async def test_a_failed_trial_is_repeated_with_a_growing_delay(tmp_path, monkeypatch, mock_clock):
+    mock_clock.autojump_threshold = 0.01
+    upgraded = Snapshot({"node/new.py": (1, 1)}, {})
+    monkeypatch.setattr(installation, "original", lambda: Snapshot({}, {}))
+    monkeypatch.setattr(installation, "snapshot", lambda: upgraded)
+    monkeypatch.setattr(installation, "PACKAGE_DIRECTORY", tmp_path)
+    watcher, trials_s, restarts = UpgradeWatcher(tmp_path), [], []
+
+    async def trial():
+        trials_s.append(trio.current_time())
+        return "No space left on device" if len(trials_s) < 3 else None
+
+    monkeypatch.setattr(watcher, "_trial", trial)
+    await watcher.run(lambda: restarts.append(True))
+    first, second, third = trials_s
+    assert (second - first, third - second, restarts) == (120, 240, [True])
 
 
 def test_the_old_code_cache_is_removed_once_no_node_uses_it(tmp_path: Path) -> None:

@@ -129,7 +129,7 @@ async def test_who_has_something_open_does_not_run_away_from_it(tmp_path: Path) 
 
 
 def test_keys_that_are_older_than_the_person_wants_are_new_at_the_next_start(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     home = made(tmp_path, trip_hours=24)
     before = secrets(home)
@@ -138,6 +138,9 @@ def test_keys_that_are_older_than_the_person_wants_are_new_at_the_next_start(
     assert secrets(home) == before
     yesterday = time.time() - 25 * 3600
     os.utime(home.key_paths[0], (yesterday, yesterday))
+    monkeypatch.setenv("PASSBY_RESTARTED", "1")  # the automatic restart after an upgrade
+    renew_if_due(session)
+    assert secrets(home) == before
     renew_if_due(session)
     assert not secrets(home) & before
     assert "New keys" in capsys.readouterr().err
