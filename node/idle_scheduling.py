@@ -15,7 +15,10 @@ from contextlib import asynccontextmanager
 from typing import Final, TypeVar
 
 import trio
-from trio.testing import wait_all_tasks_blocked
+
+# trio.testing exports the same function, but also imports pytest if that is installed. This would
+# add about 7 MiB and a tenth to the start-up time.
+from trio._core import wait_all_tasks_blocked  # type: ignore[attr-defined]
 
 PIECE_S: Final = 0.004
 """Target duration of one time slice in seconds. A quick request may wait for three slices."""
