@@ -594,6 +594,21 @@ class Book:
         self._free.append(slot)
         return lot.id
 
+    def categories_with(self, lot: BookLot) -> list[int]:
+        """Return the numbers of this book's categories that match `lot`, from the other side.
+
+        Deprecated: matching no longer uses it.
+        """
+        return [
+            number
+            for category, number in self.categories.items()
+            if (
+                f"{category}/".startswith(f"{lot.category}/")
+                if self.side == Side.OFFER
+                else f"{lot.category}/".startswith(f"{category}/")
+            )
+        ]
+
     # Deprecated aliases.
     agree = reconcile
     copied = snapshot

@@ -214,12 +214,13 @@ def _resolve_name(old: str, name: str) -> tuple[str, str]:
     Raises:
         AttributeError: the attribute is not a known former name.
     """
-    if old in LIMITS and not name.startswith("_"):
+    renames = " ".join(NAMES.get(source, "") for source in (*JOINED.get(old, "").split(), old))
+    renamed = dict(pair.split("=") for pair in renames.split())
+    # An explicit rename takes precedence: a candidate may have an unrelated object of this name.
+    if old in LIMITS and name not in renamed and not name.startswith("_"):
         for candidate in LIMITS[old].split():
             if hasattr(import_module(f"passby.{candidate}"), name):
                 return candidate, name
-    renames = " ".join(NAMES.get(source, "") for source in (*JOINED.get(old, "").split(), old))
-    renamed = dict(pair.split("=") for pair in renames.split())
     has_moved = old in MODULES and (old not in PACKAGES or name in PACKAGES[old].split())
     if name.startswith("__") or not (name in renamed or has_moved):
         raise AttributeError(f"module 'passby.{old}' has no attribute {name!r}")

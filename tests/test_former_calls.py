@@ -22,6 +22,13 @@ from passby.node.lab.simulate.random_trading import VirtualHome
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
 SNAPSHOTS = sorted((Path(__file__).parent / "public_names").glob("*.calls"))
+REORDERED = {
+    "ed8d3b1": {"node.api.trading:ProposeBody", "node.participant:Private", "protocol.legs:Trade"}
+}
+"""Classes whose positional order conflicts with a later release's. Only keywords are compatible.
+
+docs/reference/python-api.md lists the same classes.
+"""
 
 
 def does_not_take(now: Any, said: list[str], *, has_self: bool) -> bool:
@@ -39,11 +46,17 @@ def does_not_take(now: Any, said: list[str], *, has_self: bool) -> bool:
     )
 
 
+def is_instance_attribute(owner: type, name: str) -> bool:
+    """Return whether a class or one of its bases assigns `self.NAME`, as it does for callbacks."""
+    own_classes = (base for base in owner.__mro__ if base.__module__.startswith("passby."))
+    return any(re.search(rf"self\.{name}\b[^=\n]* = ", getsource(base)) for base in own_classes)
+
+
 @pytest.mark.parametrize("snapshot", SNAPSHOTS, ids=lambda path: path.stem)
 def test_every_earlier_signature_still_fits_or_has_an_adapter(snapshot: Path) -> None:
     lines = snapshot.read_text(encoding="utf-8").splitlines()
     assert len(lines) > 2000
-    broken = []
+    broken, reordered = [], set()
     for place, *said in map(str.split, lines):
         module, _, name = place.partition(":")
         kind, _, member = name.partition(".")
@@ -52,20 +65,25 @@ def test_every_earlier_signature_still_fits_or_has_an_adapter(snapshot: Path) ->
             continue
         today = f"{found.__module__[7:]}:{found.__name__}{name[len(kind) :]}"
         told = CALLS.get(today, CALLS.get(f"{today}.__init__"))
-        if isclass(found) and issubclass(found, signature_adapters.FormerPart):
-            told = ANSWERS.get(name, "+made" if member == "__init__" else None)
-            folder, feature = ANSWERS[kind].split(".")
+        if isclass(found) and signature_adapters.FormerPart in found.__bases__:
+            proxy = found.__name__
+            told = ANSWERS.get(f"{proxy}.{member}", "+made" if member == "__init__" else None)
+            folder, feature = ANSWERS[proxy].split(".")
             found = getattr(import_module(f"passby.node.features.{folder}.api"), feature)
         if told is not None:
             continue
         now = getattr_static(found, member, None) if member else found
-        if now is None and re.search(rf"self\.{member}\b[^=\n]* = ", getsource(found)):
-            continue  # each has its own, as with callbacks
+        if now is None and is_instance_attribute(found, member):
+            continue
         has_self = bool(member) and not isinstance(now, staticmethod)
         now = getattr(now, "__func__", now)
         if now is None or (callable(now) and does_not_take(now, said, has_self=has_self)):
-            broken.append(place)
+            if now is not None and not does_not_take(now, ["*", *said], has_self=has_self):
+                reordered.add(place)
+            else:
+                broken.append(place)
     assert not broken, "\n".join(broken)
+    assert reordered == REORDERED.get(snapshot.stem, set())
 
 
 def test_each_line_of_the_table_gives_all_that_today_needs() -> None:

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import Any, NamedTuple
+
+import msgspec
 
 from passby.geo.cells import parse_place
+from passby.node.features.imports.readers import BadRow
 from passby.node.features.imports.readers.lot_draft import (
     LatLon,
     LotDraft,
@@ -63,6 +66,21 @@ class Parsed(NamedTuple):
         last_ms, carry_to = fields.pop("last_ms"), fields.pop("carry_to")
         fields["carriage"] = None if carry_to is None else Carriage(carry_to)
         return draft_lot(**fields, best_before_ms=last_ms, needed_until_ms=last_ms)
+
+
+class Rows(NamedTuple):
+    """The parsed and the unparsable rows of a stock file. Replaced by `FileRows`."""
+
+    rows: list[tuple[str, dict[str, Any]]]
+    bad: list[BadRow]
+
+
+class Shelf(msgspec.Struct, frozen=True, array_like=True):
+    """An imported row's listing ID in hex, digest and quantity. Replaced by `ListedRow`."""
+
+    lot: str
+    digest: str
+    amount: int
 
 
 def carry_to_of(text: str, cell_of: Callable[[str], int] | None = None) -> int | None:

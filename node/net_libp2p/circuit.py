@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import Final, TypeVar
 
 import trio
@@ -75,7 +76,7 @@ class Circuit:
         most: the number of bytes, summed over both directions, after which `used_up` is set.
     """
 
-    def __init__(self, line: RelayStream, most: float) -> None:
+    def __init__(self, line: RelayStream, most: float = math.inf) -> None:
         self._stream = line
         self._left = most
         self.used_up = trio.Event()

@@ -18,7 +18,7 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, Final
+from typing import Any, Final, overload
 
 import trio
 from libp2p.network.connection.raw_connection import RawConnection
@@ -274,9 +274,19 @@ class Relay:
         for address in self._relays:
             tasks.start_soon(self._maintain_reservation, address)
 
-    def stop(self) -> None:
-        """Stop starting background tasks. Running tasks end with their nursery."""
+    @overload
+    def stop(self) -> None: ...
+    @overload
+    def stop(self, stream: Stream) -> Awaitable[None]: ...
+    def stop(self, stream: Stream | None = None) -> Awaitable[None] | None:
+        """Stop starting background tasks. Running tasks end with their nursery.
+
+        `await stop(stream)` is a deprecated alias of `await accept(stream)`, and stops nothing.
+        """
+        if stream is not None:
+            return self.accept(stream)
         self._nursery = None
+        return None
 
     async def request_reservation(self, address: str) -> None:
         """Request a reservation from the relay at `address`.
@@ -469,6 +479,12 @@ class Relay:
             await self.dial(relay_address, target)
         except Exception as error:  # noqa: BLE001 - libp2p raises many types; a redial follows
             log.info("the circuit to %s ends, and there is no other: %r", target, error)
+
+    async def keep_places(self) -> None:
+        """Maintain each configured reservation until cancelled. Deprecated: use `start`."""
+        async with trio.open_nursery() as nursery:
+            for address in self._relays:
+                nursery.start_soon(self._maintain_reservation, address)
 
     # Deprecated alias.
     ask_place = request_reservation

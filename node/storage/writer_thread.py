@@ -158,7 +158,7 @@ class SqliteStorage(Storage):
     """A ledger file with its writer thread. Create one with `open_storage`."""
 
     def __init__(
-        self, path: Path, own: bytes, guard_path: Path, machine: str, system: str | None
+        self, path: Path, own: bytes, guard_path: Path, machine: str, system: str | None = None
     ) -> None:
         self._path = path
         self._own = own
