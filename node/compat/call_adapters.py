@@ -16,36 +16,56 @@ from types import SimpleNamespace
 from typing import Any
 
 from passby.node import events
+from passby.node.api.admin import AdminApi
 from passby.node.api.app import make_app
+from passby.node.api.service import Service
 from passby.node.compat.node_components import OwnDevices, recalls_of
 from passby.node.compat.pages import FormerLocalApi
 from passby.node.compat.signature_adapters import at_once
+from passby.node.features.community_node.api import CommunityNodeFeature
+from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.history_exchange import HistoryExchange
 from passby.node.features.items.inventory import Inventory
 from passby.node.features.items.ownership_transfer import OwnershipTransfers
+from passby.node.features.makers.api import MakersFeature
+from passby.node.features.makers.owner_answers import Answers
 from passby.node.features.makers.owner_contact import MakerContact
 from passby.node.features.push.api import PushFeature
+from passby.node.features.push.subscriptions import PushSender
 from passby.node.features.saved_searches.components import WishParts
+from passby.node.features.saved_searches.watcher import Wish
 from passby.node.features.sensors.components import tell_draft
+from passby.node.notifications.from_events import NotificationProducer
 from passby.node.participant import Participant
 from passby.node.trade.open_trades import OpenSteps
+from passby.node.web.request_context import RequestContext
 from passby.protocol.i18n import use_catalogue
 
 
 def feature(service: Any, path: str) -> Any:
-    """Return a feature of `service`, given a path such as "package.ClassName"."""
+    """Return a feature of `service`, given a path such as "items.ItemsFeature".
+
+    Deprecated paths such as "things.Keeping" work too.
+    """
     package, class_name = path.split(".")
-    return service.feature(
-        getattr(import_module(f"passby.node.features.{package}.api"), class_name)
-    )
+    module = f"{package}.api" if class_name.endswith("Feature") else package
+    return service.feature(getattr(import_module(f"passby.node.features.{module}"), class_name))
+
+
+def _service_of(node: Participant) -> Service | None:
+    return getattr(node, "service", None)
+
+
+def _push_feature(admin: AdminApi) -> PushFeature:
+    return admin._node.part(Service).feature(PushFeature)
 
 
 # --- Removed `Participant` members: taken from its service, or created on first access ---------
 
 
 def things(node: Participant) -> Any:
-    if service := getattr(node, "service", None):
-        return feature(service, "things.Keeping").things
+    if service := _service_of(node):
+        return service.feature(ItemsFeature).things
     inventory = Inventory(node.private.things_path, node.chains)
     node.add("things", inventory)
     transfers = OwnershipTransfers(inventory, node)
@@ -56,25 +76,26 @@ def things(node: Participant) -> Any:
 
 
 def changing_hands(node: Participant) -> Any:
-    if service := getattr(node, "service", None):
-        return service.tasks["the things that change hands"].__self__
+    if service := _service_of(node):
+        task: Any = service.tasks["the things that change hands"]
+        return task.__self__
     things(node)
     return node.part(OwnershipTransfers)
 
 
-def makers(node: Any) -> Any:
-    if service := getattr(node, "service", None):
-        return feature(service, "makers.MakersAndOwners")._makers
-    contact = MakerContact(node, node.things)
+def makers(node: Participant) -> Any:
+    if service := _service_of(node):
+        return service.feature(MakersFeature)._makers
+    contact = MakerContact(node, getattr(node, "things"))  # noqa: B009 - added at run time
     node.add("makers", contact, contact.run)
     return contact
 
 
-def tell_of_wish(node: Participant, wish: Any, match: Any) -> None:
+def tell_of_wish(node: Participant, wish: Wish, match: Any) -> None:
     node.events.emit(events.wish_matched(wish.id, match))
 
 
-def tell_of_taken(node: Participant, wish: Any, trade: Any) -> None:
+def tell_of_taken(node: Participant, wish: Wish, trade: Any) -> None:
     node.events.emit(events.wish_proposed(wish.id, trade.id))
 
 
@@ -85,51 +106,50 @@ def tell_of_stop(node: Participant, stop: Any) -> None:
 # --- Removed members of other components -------------------------------------------------------
 
 
-def see_wish(news: Any, wish: Any, match: Any) -> None:
+def see_wish(news: NotificationProducer, wish: Wish, match: Any) -> None:
     parts: Any = SimpleNamespace(_node=news._node, _language=news._language, _notices=news._book)
     WishParts._tell_person(parts, wish, match)
 
 
-def see_draft(news: Any, draft: Any) -> None:
+def see_draft(news: NotificationProducer, draft: Any) -> None:
     with use_catalogue(news._language):
         tell_draft(news._book, draft, news._node.clock())
 
 
-def serves_street(news: Any) -> bool:
-    service = getattr(news._node, "service", None)
-    return bool(service and feature(service, "street.ServedStreet").is_on)
+def serves_street(news: NotificationProducer) -> bool:
+    service = _service_of(news._node)
+    return bool(service and service.feature(CommunityNodeFeature).is_on)
 
 
-def fault(told: Any) -> str:
+def fault(told: PushSender) -> str:
     return told._fault or ""
 
 
-def close(contact: Any) -> None:
+def close(contact: MakerContact) -> None:
     contact._kept.close()
 
 
-def take_answer(answers: Any, mail: Any, came_from: str) -> Any:
+def take_answer(answers: Answers, mail: Any, came_from: str) -> Any:
     return answers._take_answer(mail, came_from)
 
 
-def take_reply(answers: Any, mail: Any) -> Any:
+def take_reply(answers: Answers, mail: Any) -> Any:
     return answers._take_reply(mail, "")
 
 
-def own_devices(node: Any) -> OwnDevices:
+def own_devices(node: Service) -> OwnDevices:
     return OwnDevices(node.participant)
 
 
-def phones(home: Any) -> Any:
-    return at_once(feature(home._node.service, "phones.PushMessages").show())
+def phones(home: AdminApi) -> Any:
+    return at_once(_push_feature(home).show())
 
 
-def tell(home: Any, pass_id: str, body: Any) -> Any:
-    pushing = feature(home._node.service, "phones.PushMessages")
-    return at_once(pushing.tell(pass_id, body.address, body.language))
+def tell(home: AdminApi, pass_id: str, body: Any) -> Any:
+    return at_once(_push_feature(home).tell(pass_id, body.address, body.language))
 
 
-def api(visit: Any) -> FormerLocalApi:
+def api(visit: RequestContext) -> FormerLocalApi:
     return FormerLocalApi(make_app(visit._whole_node))
 
 

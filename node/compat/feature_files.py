@@ -5,28 +5,34 @@ from __future__ import annotations
 from collections.abc import Iterator
 from importlib import import_module
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
+from passby.node.import_aliases import ROOMS
 from passby.node.manifest import Manifest, manifests
-
-_RENAMED: Final = {
-    "answers.py": "responses.py",
-    "beside_commands.py": "command_hooks.py",
-    "lost_commands.py": "recovery_commands.py",
-    "thing_commands.py": "item_commands.py",
-    "when_words.py": "rule_parser.py",
-    "everything.py": "archive.py",
-    "process.py": "supervisor.py",
-    "restored.py": "guest_store.py",
-}
 
 
 def files(name: str) -> Iterator[tuple[str, str]]:
-    """Yield (package, path) for each feature that has a file or folder of this name."""
+    """Yield (package, path) for each feature that has a file or folder of this name.
+
+    A renamed module is also found by its old file name.
+    """
+    renamed = _renamed_modules(name)
     for manifest in manifests():
-        path = manifest.path(_RENAMED.get(name, name))
+        path = manifest.path(renamed.get(manifest.package, name))
         if Path(path).exists():
             yield manifest.package, path
+
+
+def _renamed_modules(file_name: str) -> dict[str, str]:
+    """Map each package that has a module once called `file_name` to its current file name."""
+    renamed = {}
+    for old, new in ROOMS.items():
+        old_package, _, old_module = old.rpartition(".")
+        is_feature = old_package == "node.lab" or old_package.rpartition(".")[0] == "node.features"
+        if is_feature and f"{old_module}.py" == file_name:
+            package, _, module = new.rpartition(".")
+            renamed[f"passby.{package}"] = f"{module}.py"
+    return renamed
 
 
 def parts(name: str) -> Iterator[Any]:
