@@ -1,8 +1,9 @@
-"""Reads a sentence: the one place where what people type becomes something to do.
+"""Parses a sentence into an intent and slot values, or into a clarifying question.
 
-Nothing is done here, and no node or clock is needed. `tagger` tells what the sentence is about, and
-what each word stands for; `meanings` and `when` make values of these words. Where the tagger is not
-sure, a value cannot be read, or something is missing or left over, the answer is a question.
+Parsing has no side effects and needs neither a running node nor a clock. `tagger` predicts the
+intent and a slot label for each token, and `slot_values` and `time_slots` convert the labelled
+spans to values. The result is a question if the tagger is unsure, a value cannot be parsed, a
+required field is missing or a word is unaccounted for.
 """
 
 from __future__ import annotations
@@ -35,30 +36,36 @@ from passby.protocol.i18n import gettext as _
 __all__ = ["KnownHere", "Question", "ReadSentence", "read"]
 
 DEED_SURE: Final = 0.6
-"""How likely a deed must be; below, it is asked which is meant."""
+"""Minimum probability of the top intent. Below it, the parser asks for clarification."""
 DEED_AHEAD: Final = 2.0
-"""How many times likelier than the next one."""
+"""Factor by which the top intent must be more probable than the runner-up."""
 WORD_SURE: Final = 0.4
-"""How likely the label of each word must be."""
+"""Minimum confidence in a span's slot label. Below it, the parser asks about the span."""
 REASON_SURE: Final = 0.8
-"""How likely a reason must be one: "no to anna, the lamp has a crack" also names the lamp."""
+"""Confidence below which a span tagged as a reason is suspected of naming the item.
+
+For example, the reason in "no to anna, the lamp has a crack" also names the lamp.
+"""
 _REFUSING: Final = words("decline dispute refund")
 _NAMING: Final = re.compile(r"(?i)(?:the|der|die|das|de|het) ")
 PUBLISHED: Final = words("sell give lend swap seats request borrow ride")
-"""Deeds whose sentence neighbours read, with all that it says besides."""
+"""Intents that publish a listing. Extra words can go into the listing's description."""
 _TOLD: Final = words("""
     handover receive return paid got_paid nobody_came refund dispute rate status owed close find
     answer
 """)
-"""Deeds to which it does not matter when something was."""
+"""Intents that take no time field. A time in such a sentence is treated as a remark."""
 _LOANS: Final = words("lend borrow")
 _A_WHILE: Final = re.compile(
     r"(?i)(?:for|für|voor) (?:a few|some|several|ein paar|einige|een paar) (?:days|tage|dagen)"
 )
-"""No length, but words for the others: a loan lasts a week unless more is said."""
+"""Matches a vague loan period such as "for a few days".
+
+It is kept as a remark instead of being parsed, so the loan has the default length of a week.
+"""
 _NAMES: Final = words("thing who place name for about")
 _COMING: Final = re.compile(r"(?i)\b(?:com(?:e|ing)|drop|pop|stop(?:ping)?|swing|pass) $")
-"""What makes a "by" behind it no end: "I'll come by tomorrow"."""
+"""Matches a verb after which "by" is not a deadline: "I'll come by tomorrow"."""
 _SMALL: Final = {
     "en": words("the a an for and to i my is of on at with can you it in from"),
     "de": words("der die das und für ein eine ich zu mit ist von am im verkaufe suche den um bis"),
@@ -69,13 +76,13 @@ _SMALL: Final = {
 
 
 class KnownHere(NamedTuple):
-    """What a home knows that decides what words mean.
+    """The local context that the parser uses to disambiguate a sentence.
 
     Args:
-        currency: of money that names none.
-        habits: how numbers and dates are written there.
-        people: names of neighbours.
-        things: names of what is on offer.
+        currency: the currency of prices that do not name one.
+        habits: the local conventions for writing numbers and dates.
+        people: the names of known neighbours.
+        things: the names of listed items.
     """
 
     currency: str = "EUR"
@@ -87,13 +94,13 @@ class KnownHere(NamedTuple):
 def read(
     text: str, now: Now, known: KnownHere | None = None, *, do: str = ""
 ) -> ReadSentence | Question:
-    """Return what a sentence means, or what must be asked first.
+    """Parse a sentence, and return its intent and values or a clarifying question.
 
     Args:
-        text: what was typed.
-        now: from when "tomorrow" counts, and the clock on the wall.
-        known: what the home knows; people write as most do where it is None.
-        do: the deed, where something else than the words has told it.
+        text: the sentence as typed.
+        now: the reference time and time zone for expressions such as "tomorrow".
+        known: the local context, or None for the defaults of `KnownHere`.
+        do: an intent to use instead of the tagger's prediction, if the caller already knows it.
     """
     if len(text) > SENTENCE_MAX:
         return Question(_("Say it in at most {most} characters.", most=SENTENCE_MAX))
@@ -106,18 +113,18 @@ def read(
 
 
 def is_for_all(text: str) -> bool:
-    """Tell whether words probably put something on offer, or ask everybody for it."""
+    """Return whether text probably publishes a listing, that is, an offer or a request."""
     return says_one_of(text, PUBLISHED)
 
 
 def says_one_of(text: str, wanted: Collection[str]) -> bool:
-    """Tell whether words probably say one of these deeds."""
+    """Return whether the intents in `wanted` have a total probability above `DEED_SURE`."""
     deeds = network().labelled(text)[0] if TOKEN.search(text) else {}
     return sum(deeds.get(one, 0) for one in wanted) > DEED_SURE
 
 
 def likely_deed(text: str) -> str:
-    """Return what a sentence is most probably about, however little that says."""
+    """Return the most probable intent of a sentence, however low its probability is."""
     deeds = network().labelled(text)[0] if TOKEN.search(text) else {"none": 1.0}
     return max(deeds, key=deeds.__getitem__)
 
@@ -127,7 +134,7 @@ def _read(text: str, now: Now, known: KnownHere, told: str) -> ReadSentence:
     told = told or ("sell" if _is_service(text, tagged) else "")
     try:
         do, then = (told, "") if told else _deed(_by_price(deeds, tagged), text)
-    except UnclearError:  # a word that nobody knows may be why
+    except UnclearError:  # an unknown word may be the cause, so ask about it first
         for word in words_of(
             "".join(text[one.start : one.end] + " " for one in tagged if not one.label)
         ):
@@ -143,13 +150,14 @@ def _read(text: str, now: Now, known: KnownHere, told: str) -> ReadSentence:
     do = found.do
     said = frozenset(map(str.casefold, found.idle))
     if (do in PUBLISHED and _DONE & said) or (do in _HAS_HAPPENED and _NOT & said):
-        raise left_over(text)  # "I sold my stick" offers nothing, "Kofi didnt pay" confirms nothing
+        # "I sold my stick" is not an offer, and "Kofi didnt pay" is not a payment
+        raise left_over(text)
     if do in _PAYING and "thing" not in values and _ON_LOAN & said:
-        raise left_over(text)  # "I lent Dora 20 euro" pays for nothing
+        raise left_over(text)  # "I lent Dora 20 euro" is not a payment
     if do in _WANTED and _HAVING.search(text[: text.find(found.said.get("thing", "\n"))]):
-        raise left_over(text)  # who has a waffle iron does not look for one
+        raise left_over(text)  # "I have a waffle iron" is not a request for one
     if do == "edit" and "amount" in values and _DONE & said and not _LEFT & said:
-        do = "close"  # "sold one lamp": so many are gone, and not left
+        do = "close"  # "sold one lamp" counts the items sold, not those left
     if do not in PUBLISHED:
         _ask_if_missed(found.idle, values, known)
     elif (
@@ -157,10 +165,10 @@ def _read(text: str, now: Now, known: KnownHere, told: str) -> ReadSentence:
         and do not in _WITH_WHOM
         and _TOWARDS.search(text[: text.index(found.said["who"])])
     ):
-        raise left_over(found.said["who"])  # "lend my drill to anna" is for nobody else
+        raise left_over(found.said["who"])  # "lend my drill to anna" must not become a public offer
     ask_if_unclear(do, text, values, found.said, now)
     if values.get("currency") == "EUR":
-        del values["currency"]  # which is meant where a reading names none
+        del values["currency"]  # EUR is implied when a result has no currency
     do, values = _settled(do, values, now)
     if then:
         values["then"] = then
@@ -172,7 +180,10 @@ def _read(text: str, now: Now, known: KnownHere, told: str) -> ReadSentence:
 
 
 def _is_service(text: str, tagged: list[Tagged]) -> bool:
-    """Tell whether somebody says what they can do each week, and for nobody in particular."""
+    """Return whether a sentence offers a weekly service, as in "I can ... on mondays".
+
+    The sentence must name the service and must not name a person.
+    """
     said, labels = text.casefold().split(), {one.label for one in tagged}
     is_weekly = any(word.strip(",.") in EACH_WEEK for word in said)
     return said[:2] in _ABLE and is_weekly and "thing" in labels and "who" not in labels
@@ -181,12 +192,12 @@ def _is_service(text: str, tagged: list[Tagged]) -> bool:
 _ABLE: Final = (["i", "can"], ["we", "can"], ["ich", "kann"], ["ik", "kan"])
 _DONE: Final = words("sold gave lent swapped verkauft verschenkt verkocht weggegeven vendu vendido")
 _WITH_WHOM: Final = words("borrow swap")
-"""Published deeds that may still be meant for one neighbour's thing."""
+"""Publishing intents that may instead refer to the item of one named neighbour."""
 _PAYING: Final = words("paid got_paid refund")
 _HAS_HAPPENED: Final = _PAYING | words("handover receive return")
 _NOT: Final = words("not never nicht niet didn't didnt hasn't hasnt haven't havent")
 _PAID_TO: Final = re.compile(r"(?i)\b(?:paid|habe?|heb) $")
-"""Before a sum, a name without an article behind these is of who has got it."""
+"""Matches "paid " just before a name. With a price, the name is the payee, not an item."""
 _ON_LOAN: Final = words("""
     lent lend loaned borrowed geliehen verliehen geleend uitgeleend prêté emprunté prestado prestó
 """)
@@ -206,9 +217,11 @@ _SPEAKING: Final = words("i ich ik je can")
 
 
 def _by_price(deeds: dict[str, float], tagged: list[Tagged]) -> dict[str, float]:
-    """Return the chances of the deeds, where a price decides between two that are alike.
+    """Return the intent probabilities, with two confusable pairs decided by the price.
 
-    Who takes a thing for a price that they name bids for it; what has a price is no gift.
+    With a price, `bid` wins over `buy` and `sell` wins over `give`. Without a price it is the
+    reverse. The winner gets the pair's combined probability. A pair is left alone if one of its
+    intents is far less probable than the other.
     """
     has_price = any(one.label == "price" for one in tagged)
     found = dict(deeds)
@@ -220,14 +233,18 @@ def _by_price(deeds: dict[str, float], tagged: list[Tagged]) -> dict[str, float]
 
 
 _FAR: Final = 10
-"""A deed that is so many times less likely is not meant, whatever the price says."""
+"""A price decides between two intents only if each has more than 1/N of their total."""
 
 
 _NO_DEED: Final = ("unclear", "none")
 
 
 def _deed(deeds: dict[str, float], text: str) -> tuple[str, str]:
-    """Return the deed that is meant, and what a rule does."""
+    """Return the top intent and, for a `rule` intent, the action that the rule performs.
+
+    Raises:
+        UnclearError: no supported intent is a clear winner.
+    """
     chances: dict[str, float] = {}
     for name, chance in deeds.items():
         plain = name.partition(":")[0]
@@ -253,7 +270,7 @@ def _deed(deeds: dict[str, float], text: str) -> tuple[str, str]:
 
 
 def _known(one: Tagged, text: str, known: KnownHere) -> Tagged:
-    """Return words with the label that they have at home, where they name somebody or something."""
+    """Return the span, relabelled as a person or an item if its text is a known name."""
     name = slot_values.name(text[one.start : one.end]).casefold()
     if one.label in ("who", "thing", "name") and _owner(name) in map(str.casefold, known.people):
         return one._replace(label="who", sure=1)
@@ -263,7 +280,10 @@ def _known(one: Tagged, text: str, known: KnownHere) -> Tagged:
 
 
 def _ask_if_missed(idle: list[str], values: dict[str, Any], known: KnownHere) -> None:
-    """Ask if a word that seems to mean nothing is what somebody or something here is called."""
+    """Raise `UnclearError` if an ignored word is the last word of a known person or item.
+
+    The check is skipped for a field (`who` or `thing`) that the sentence already fills.
+    """
     for field, names in (("who", known.people), ("thing", known.things)):
         called = {name.casefold().split()[-1] for name in names if name.strip()}
         missed = [word for word in idle if word.casefold() in called]
@@ -272,25 +292,28 @@ def _ask_if_missed(idle: list[str], values: dict[str, Any], known: KnownHere) ->
 
 
 def writing_of(text: str, known: KnownHere) -> Writing:
-    """Return how a sentence writes money, in the language of which it has most small words."""
+    """Return the conventions for parsing the sentence's numbers and prices.
+
+    The language is guessed by counting common function words.
+    """
     said = [word.low for word in words_of(text)]
     language = max(_SMALL, key=lambda one: sum(word in _SMALL[one] for word in said))
     return Writing(known.currency, known.habits.mark, language)
 
 
 def _is_idle(word: TypedWord) -> bool:
-    """Tell whether a word is known to mean nothing by itself."""
+    """Return whether a word has no digits and is known to the tagger as filler."""
     parts = re.findall(r"[^\W\d_]+", word.low)
     return bool(parts) and not re.search(r"\d", word.low) and network().idle.issuperset(parts)
 
 
 def _settled(do: str, values: dict[str, Any], now: Now) -> tuple[str, dict[str, Any]]:
-    """Return the deed and its fields, with what follows from others."""
-    if do == "close" and "amount" in values:  # two of the chairs are gone
+    """Normalise the intent and its fields, and derive the fields that follow from others."""
+    if do == "close" and "amount" in values:  # "two of the chairs are gone"
         do, values["amount_by"] = "edit", -values.pop("amount")
-    if do == "buy" and "lasts" in values and "amount" not in values:  # lessons for 90 minutes
+    if do == "buy" and "lasts" in values and "amount" not in values:  # "lessons for 90 minutes"
         values |= {"amount": values.pop("lasts"), "unit": "hour"}
-    if do == "rule" and "lasts" in values:  # ten a week
+    if do == "rule" and "lasts" in values:  # "ten a week"
         values["every"] = round(values.pop("lasts") / 24)
     if do == "later" and "until" in values and "from" not in values:
         values.setdefault("at", values.pop("until"))
@@ -300,7 +323,7 @@ def _settled(do: str, values: dict[str, Any], now: Now) -> tuple[str, dict[str, 
         values["until"] = end.date().isoformat() if is_days else end.isoformat()[:16]
     if do in PUBLISHED:
         if do not in _WITH_WHOM:
-            values.pop("who", None)  # a signature
+            values.pop("who", None)  # the name is probably the user's signature
         if values.get("price") == 0:
             del values["price"]
             do = "give" if do == "sell" else do
@@ -310,29 +333,32 @@ def _settled(do: str, values: dict[str, Any], now: Now) -> tuple[str, dict[str, 
 _JOINING: Final = words(
     "with of for and in from mit von für und aus met van voor en de avec pour con y"
 )
-"""What may stand between two parts of a name: "pots with rosemary"."""
+"""Words that can join two parts of an item name: "pots with rosemary"."""
 
 
 _THAT: Final = words("quote the your that this das die der den deine de het je jouw")
-"""Words by which a quote speaks of one job."""
+"""Words that show that a quote is for one specific job, and is not a public offer."""
 _ASKING: Final = words("""
     ask asking question know find tell curious frag frage fragen wissen vraag vragen weten demande
     pregunta about
 """)
-"""Words behind which a question to somebody begins."""
+"""Words that introduce a question for another person, as in "ask Bo whether ..."."""
 
 
 _TOWARDS: Final = re.compile(r"(?i)\b(?:to|for|an|für|aan|voor|à|pour|a|para) $")
 _LEAVING: Final = words("sell give")
-"""A thing goes "voor vrijdag" before that day; a babysitter comes "voor vrijdag" on it."""
+"""Intents for which Dutch "voor vrijdag" means "before Friday" instead of "for Friday".
+
+An item has to go before that day, whereas a babysitter is wanted on it.
+"""
 _AND: Final = words("and or und oder en of et ou y o")
 _MINUS: Final = re.compile(r"(?<!\S)[-\u2212\u2013]$")
-"""What makes the number behind it less than nothing."""
+"""Matches a minus sign just before a value. Negative values are rejected."""
 
 
 @cache
 def _never_idle() -> frozenset[str]:
-    """Return days, numbers and money: whatever a sentence is about, they change it."""
+    """Return the words for days, numbers and currencies, which must never count as filler."""
     days = WEEKDAYS.keys() - SHORT_WEEKDAYS | DAYS_ON.keys()
     numbers = {word for word, number in NUMBERS.items() if number > 1}
     return frozenset().union(days, numbers, PARTS, CURRENCIES, _BOTH) - _ALSO_VERBS
@@ -343,7 +369,7 @@ _ALSO_VERBS: Final = words("won")
 
 
 class _CollectedValues:
-    """The values that were found in a sentence so far."""
+    """Accumulates the fields of a sentence from its labelled spans."""
 
     def __init__(self, do: str, text: str, now: Now, writing: Writing) -> None:
         self.do = do
@@ -363,10 +389,10 @@ class _CollectedValues:
         self._unsure = ""
 
     def take(self, one: Tagged) -> None:
-        """Take in words that stand for one thing.
+        """Process the next labelled span of the sentence.
 
         Raises:
-            UnclearError: they are left over, or cannot be read.
+            UnclearError: the span is uncertain, unaccounted for, ambiguous or cannot be parsed.
         """
         raw, before = self.text[one.start : one.end], self.text[: one.start]
         if one.sure < WORD_SURE:
@@ -374,7 +400,7 @@ class _CollectedValues:
         if one.label in ("", "old"):
             self._take_idle(raw, is_old=bool(one.label))
         elif one.label == "why" and raw.casefold() in _JOINING:
-            self.idle.append(raw)  # between two parts of a name
+            self.idle.append(raw)  # joins two parts of a name
         elif one.label == "why" or (one.label == "left" and self.do in PUBLISHED):
             self.because.append(raw)
             if one.sure < REASON_SURE or _NAMING.match(raw):
@@ -394,7 +420,10 @@ class _CollectedValues:
             self._take_value(one.label, raw, one.end)
 
     def _take_idle(self, raw: str, *, is_old: bool) -> None:
-        """Take in words that mean nothing by themselves; nobody knows what others mean."""
+        """Record filler words, and raise `UnclearError` for any word that may carry meaning.
+
+        Words of a former value (`is_old`) are always accepted.
+        """
         for word in words_of(raw):
             if not is_old and (not _is_idle(word) or word.low in _never_idle()):
                 raise left_over(word.text)
@@ -411,9 +440,10 @@ class _CollectedValues:
                 raise left_over(raw)
             between = self.text[self._thing_end : end - len(raw)].split()
             gap = " ".join(word for word in between if word not in slot_values.ARTICLES)
-            is_counted = before.casefold() in CONTAINERS  # "plates of soup"; Dutch "of" is "or"
+            # "plates of soup": "of" is also Dutch for "or"
+            is_counted = before.casefold() in CONTAINERS
             if gap in _AND and self.do not in PUBLISHED and not is_counted:
-                raise left_over(f"{before} {gap} {name}")  # two things; a step is about one
+                raise left_over(f"{before} {gap} {name}")  # two items, but an action takes only one
             self._listed += gap == ","
             if self._listed > 1 or (gap == "," and before.casefold() in CONTAINERS):
                 raise _several(raw)
@@ -437,10 +467,10 @@ class _CollectedValues:
             raise left_over(raw)
         if found.doubt:
             raise UnclearError(found.doubt, raw)
-        if "container" in found.fields:  # jars, which belong to the name: "jars of jam"
+        if "container" in found.fields:  # a container belongs to the name: "jars of jam"
             del found.fields["container"]
             first, *_, jars = words_of(raw)
-            is_one = first.low in slot_values.ARTICLES  # "a jar" says no number
+            is_one = first.low in slot_values.ARTICLES  # "a jar" is not an explicit amount
             at = 0 if is_one else jars.start
             self._jars_at = end - len(raw) + at if label == "amount" else None
             self._jars = jars.text
@@ -451,10 +481,10 @@ class _CollectedValues:
             if named[1:] and named[-1].low in CONTAINERS:  # "3 big crates" of beer
                 self._jars_at = end - len(raw) + named[0].start
         if found.fields.get("unit") == "seat" and self.do not in ("ride", "seats"):
-            raise left_over(raw)  # chairs for two people
+            raise left_over(raw)  # "chairs for two people"
         for field, value in found.fields.items():
             if self.values.setdefault(field, value) != value:
-                raise left_over(raw)  # two prices
+                raise left_over(raw)  # conflicting values, such as two prices
             self.said.setdefault(field, raw)
 
     def _meaning(self, label: str, raw: str) -> SaidMeaning | None:
@@ -481,10 +511,12 @@ class _CollectedValues:
                 return slot_values.stars(raw)
 
     def values_together(self) -> dict[str, Any]:
-        """Return the fields of all words, with those that several tell together.
+        """Return the final fields, including those that depend on several spans.
+
+        May also change the intent in `self.do` from `quote` to `sell`.
 
         Raises:
-            UnclearError: a time cannot be read, or has two meanings.
+            UnclearError: a time is invalid or ambiguous, or a reason may contain the item's name.
         """
         is_question = self.do == "ask" and not _ASKING.intersection(map(str.casefold, self.idle))
         if self._told and is_question and ":" not in self.text:
@@ -494,7 +526,7 @@ class _CollectedValues:
             self.values["text"] = self.said["text"].strip(" \"'“”:,")
         is_open = "who" not in self.values and "per" in self.values
         if self.do == "quote" and is_open and not _THAT.intersection(map(str.casefold, self.idle)):
-            self.do = "sell"  # "I can fix bikes, 15 euro an hour" is for everybody
+            self.do = "sell"  # "I can fix bikes, 15 euro an hour" is a public offer
         if self._jars and not self.values.keys() & {"thing", "place"}:
             self.values["thing"] = self.said["thing"] = self._jars  # "only four crates left"
         before = self.text[: self.text.find(self.said.get("thing", "\n"))]
@@ -503,7 +535,7 @@ class _CollectedValues:
             self.values["who"], self.said["who"] = self.values.pop("thing"), self.said.pop("thing")
         first = str(self.values.get("thing", "")).casefold().partition(" ")[0]
         if self.values.get("per") == _OF_A_PAIR and first in _PAIRS:
-            self.values["per"] = 1  # 4 pairs of mittens are counted as pairs, and so priced
+            self.values["per"] = 1  # "4 pairs of mittens" are counted and priced by the pair
         if self._unsure and self.do in _REFUSING and "thing" not in self.values:
             raise left_over(self._unsure)
         is_vague = self.do in _LOANS and _A_WHILE.fullmatch(" ".join(self._times))
@@ -536,12 +568,12 @@ def _several(last: str) -> UnclearError:
 
 
 def _owner(word: str) -> str:
-    """Return whose something is: "Anna's"."""
+    """Strip a possessive ending, so that "Anna's" becomes "Anna"."""
     return re.sub(r"['’]s?$", "", word)
 
 
 def _renamed(found: SaidMeaning | None, field: str, name: str) -> SaidMeaning | None:
-    """Return what was found with another name for one of its fields."""
+    """Return a parsed value with the key `field` renamed to `name`. None is passed through."""
     if found is None:
         return None
     fields = {name if key == field else key: value for key, value in found.fields.items()}

@@ -1,8 +1,9 @@
-"""Which command line a sentence means that somebody types instead of a command.
+"""Maps a sentence to a command line by matching it against fixed phrase patterns.
 
-What people say stands in `phrases/commands-*.txt`: a command line of ours, and below it what they
-say for it, as `command_phrases` explains it. The first that fits counts, and the line takes up what
-stands in its gaps.
+The patterns are in `phrases/commands-*.txt` and in the phrase files of features. Each unindented
+line is a command template, followed by indented patterns in the syntax of `phrase_matcher`. The
+first matching pattern wins, and its slots fill the template. Patterns that start with a word are
+tried before those that start with a slot.
 """
 
 from __future__ import annotations
@@ -28,7 +29,8 @@ from passby.node.nlu.phrase_matcher import (
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
 
-_FOLDER: Final = os.path.join(os.path.dirname(__file__), "phrases")  # noqa: PTH118, PTH120  # quick
+# pathlib is slow to import
+_FOLDER: Final = os.path.join(os.path.dirname(__file__), "phrases")  # noqa: PTH118, PTH120
 _LANGUAGES: Final = ("en", "de", "nl", "fr", "es")
 _POLITE: Final = frozenset(
     {"please", "hello", "hi", "hey", "bitte", "hallo", "hola", "bonjour", "graag", "salut"}
@@ -53,12 +55,12 @@ _FROM_NOW_ON: Final = (
 
 
 class SaidInstead(NamedTuple):
-    """What was said instead of a command line.
+    """The result of matching a sentence against a phrase pattern.
 
     Args:
-        line: the words of that line.
-        names: what was taken up for things and people, as it was typed.
-        why: what stands before a step and would be its reason.
+        line: the command's arguments.
+        names: the text of the slots for items, people and places, without trailing time words.
+        why: the text before the matched phrase, if it was taken as the action's reason.
     """
 
     line: list[str]
@@ -70,7 +72,7 @@ Fits = Callable[[SaidInstead], bool]
 
 
 def line_meant(words: Sequence[str], commands: Collection[str]) -> list[str] | None:
-    """Return the command line that a sentence means; see `said_instead`."""
+    """Return the command line for a sentence, or None if no phrase pattern matches it."""
     found = said_instead(words, commands)
     return None if found is None else found.line
 
@@ -78,12 +80,15 @@ def line_meant(words: Sequence[str], commands: Collection[str]) -> list[str] | N
 def said_instead(
     words: Sequence[str], commands: Collection[str], fits: Fits = lambda _: True
 ) -> SaidInstead | None:
-    """Return the command line that a sentence means; None if it is no sentence known here.
+    """Return the first acceptable phrase pattern match for a sentence, or None.
+
+    Polite openings and closings are removed first.
 
     Args:
-        words: what was typed, up to the first option.
-        commands: every first word that is a command already.
-        fits: tells whether a line can be meant with what it has taken up.
+        words: the typed words, up to the first option.
+        commands: the names of all CLI commands. A sentence that starts with one is matched only
+            against patterns that start with a word.
+        fits: a filter that can reject a match, so that later patterns are tried.
     """
     said = day_last(without_manners(" ".join(words).split()))
     bare = [plain(word) for word in said]
@@ -96,19 +101,26 @@ def said_instead(
 
 
 def is_question(words: Sequence[str]) -> bool:
-    """Tell whether a sentence asks something: "does the table fold"."""
+    """Return whether a sentence of three or more words starts with a question word.
+
+    An example is "does the table fold".
+    """
     said = " ".join(words).split()
     return len(said) > _QUESTION_MIN and plain(said[0]) in ASKING
 
 
 _QUESTION_MIN: Final = 2
-"""Words, below which there is no thing in it that somebody could ask about."""
+"""Number of words that a question must exceed to have room for an item name."""
 
 
 def _line(
     said: Sequence[str], bare: Sequence[str], fits: Fits, *, is_begun: bool
 ) -> SaidInstead | None:
-    """Return the line of the first phrase that fits, of those that begin with a word, or a gap."""
+    """Return the first pattern match that `fits` accepts, or None.
+
+    Tries the patterns that start with a word if `is_begun` is true, and otherwise those that start
+    with a slot.
+    """
     for line, phrase in _phrases():
         if (phrase[0] != "{") is not is_begun or not may_begin(phrase, bare[0]):
             continue
@@ -121,7 +133,7 @@ def _line(
 
 
 def _without_time(name: str) -> str:
-    """Return what was taken up for a name; a time behind a place is read by the command."""
+    """Strip trailing time words from a name slot. The command parses them itself."""
     said = name.split()
     while len(said) > 1 and plain(said[-1]) in TIMES | BESIDE_TIMES | HOURS:
         del said[-1]
@@ -129,11 +141,14 @@ def _without_time(name: str) -> str:
 
 
 _STEPS: Final = frozenset({"later", "cancel"})
-"""Steps before which people say why: "I am ill, can we do friday"."""
+"""Commands whose phrase may follow a reason: "I am ill, can we do friday"."""
 
 
 def _at_last(said: Sequence[str], fits: Fits) -> SaidInstead | None:
-    """Return the line that the end of a sentence means, behind a reason and a comma."""
+    """Match the end of a sentence as `later` or `cancel`, with the start as the reason.
+
+    The two parts must be separated by punctuation. Returns None if there is no such match.
+    """
     commas = [at for at, word in enumerate(said, 1) if word[-1] in ",.;:!"]
     for at in commas:
         rest = said[at:]
@@ -155,7 +170,7 @@ def _with_reason(line: list[str], why: str) -> list[str]:
 
 
 def without_manners(said: list[str]) -> list[str]:
-    """Return the words without "could you please" before them and "from now on" behind them."""
+    """Strip openings such as "could you please" and endings such as "thanks" or "from now on"."""
     said = [*said[:-1], *(word for word in [said[-1].rstrip(".!?")] if word)] if said else said
     while True:
         bare = [plain(word) for word in said[:2]]
@@ -174,18 +189,18 @@ def without_manners(said: list[str]) -> list[str]:
 
 _EVERY: Final = frozenset({"every", "each", "jeden", "jede", "elke", "iedere", "chaque", "cada"})
 SPEAKERS: Final = frozenset({"i", "we", "ich", "wir", "ik", "wij", "je", "nous", "j'ai"})
-"""First words of whoever speaks, and writes no ad."""
+"""First-person pronouns. Text that starts with one is a sentence, not a classified ad."""
 
 
 def day_last(said: list[str]) -> list[str]:
-    """Return "every sunday I have eggs" with its day behind it, where phrases look for it."""
+    """Move the day in "every sunday I have eggs" to the end, where patterns expect it."""
     begins = said[2:] and plain(said[0]) in _EVERY and plain(said[2]) in SPEAKERS
     return [*said[2:], said[0], said[1].rstrip(",")] if begins else said
 
 
 @cache
 def _phrases() -> tuple[tuple[str, str], ...]:
-    """Return each phrase behind its command line: of features first, then by language."""
+    """Return all pairs of command template and pattern: those of features, then by language."""
     parts = [
         _lines(manifest.path(manifest.phrases)) for manifest in manifests() if manifest.phrases
     ]
@@ -213,7 +228,11 @@ _ELIDED: Final = ("l'", "d'", "l’", "d’")
 
 
 def _filled(line: str, found: Mapping[str, str]) -> Iterator[str]:
-    """Yield the words of a line. What an option takes stays together."""
+    """Yield the arguments of a command template, with its slots filled in.
+
+    A slot that stands alone is split into words. A slot inside an option, or after "=", stays one
+    argument.
+    """
     for word in line.split():
         gap = word[1:-1] if word[0] == "{" and word[-1] == "}" else ""
         if gap in _OF_THINGS:
@@ -231,11 +250,11 @@ _NAMES: Final = _OF_THINGS | {"what", "who", "whom", "where"}
 
 
 def _named(words: list[str], *, is_whose: bool) -> list[str]:
-    """Return the name of a thing without its article; "The Lord of the Rings" keeps its own.
+    """Return the words of an item name without leading lower-case articles.
 
-    Args:
-        words: as they were typed.
-        is_whose: the line says whose it is, so that "my" says nothing more.
+    "The Lord of the Rings" therefore keeps its article. A lone pronoun such as "them" becomes "it".
+    If `is_whose` is true, the command already implies the owner, so possessives such as "my" are
+    removed too.
     """
     if len(words) == 1 and words[0] in _IT:
         return ["it"]

@@ -1,8 +1,13 @@
-"""How a typed sentence is held against a phrase: `what is on offer [now/here]`, `give me {thing}`.
+"""Matches a sentence against a phrase pattern such as `give me {thing}`.
 
-A phrase has no accents and no capitals, and fits whatever has, with commas or without. `a/b` is one
-of several words, `[now]` may be left out, and `{thing}` is any words. In the gaps of `_SHAPED` only
-some words can stand, such as a `{price}`; `{news:price}` is a price that a line takes up as `news`.
+Patterns are written in lower case without accents. Matching ignores the sentence's case, accents
+and punctuation. The syntax is:
+
+- `a/b` matches one of several words.
+- `[now]` is optional, as in `what is on offer [now/here]`.
+- `{thing}` is a slot that captures one or more words.
+- Typed slots such as `{price}` capture only words of that type (see `_SHAPED`).
+- `{news:price}` is a slot of type `price` that is captured under the name `news`.
 """
 
 from __future__ import annotations
@@ -16,7 +21,7 @@ from passby.node.parsing.table_loader import phrases, tables, words
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
-# The words by which gaps are filled, in lower case and without accents, in five languages.
+# Word lists for matching slots, in five languages, in lower case and without accents.
 _TABLES: Final = tables(__file__)
 
 NUMBERS: Final = words(_TABLES["numbers"])
@@ -43,12 +48,15 @@ _AROUND: Final = ' ,.;:!?¿¡()"“”„«»'
 
 
 def plain(word: str) -> str:
-    """Return a word without case, accents and what stands around it."""
+    """Normalise a word by removing its case, accents and surrounding punctuation."""
     return word.casefold().translate(_BARE).strip(_AROUND)
 
 
 def words_along(line: Sequence[str]) -> str:
-    """Return the words of a command line that others read beside its step; empty if none."""
+    """Return the value of a command's first `--text` or `--reason` option, or "".
+
+    This is the text that other people will see along with the action.
+    """
     for at, word in enumerate(line):
         option, is_joined, text = word.partition("=")
         if option in ("--text", "--reason"):
@@ -61,14 +69,17 @@ _DAYS_AND_LENGTHS: Final = frozenset().union(
     calendar_words.DAYS_ON, calendar_words.HOURS, calendar_words.HOURS_TODAY, calendar_words.OCLOCK,
 )  # fmt: skip
 TIMES: Final = frozenset(map(plain, _DAYS_AND_LENGTHS)) - words(_TABLES["no_times"])
-"""Words of which one makes words a time."""
+"""Words that are enough by themselves to mark a time expression, such as "friday"."""
 BESIDE_TIMES: Final = words(_TABLES["beside_times"])
 
 
 def may_begin(phrase: str, first: str) -> bool:
-    """Tell whether a sentence with this first word, as `plain` has it, may fit a phrase."""
+    """Return whether a pattern can match a sentence that starts with the word `first`.
+
+    This is a fast filter to run before `fitted`. `first` must be normalised with `plain`.
+    """
     if phrase[0] not in "{[" and first not in phrase:
-        return False  # most are passed over here
+        return False  # fast path that rejects most patterns
     for word in phrase.split():
         if word[0] == "{" or first in word.strip("[]").split("/"):
             return True
@@ -78,12 +89,12 @@ def may_begin(phrase: str, first: str) -> bool:
 
 
 def fitted(phrase: str, said: Sequence[str], bare: Sequence[str]) -> dict[str, str] | None:
-    """Return what a sentence has in the gaps of a phrase; None if it does not fit.
+    """Match a whole sentence against a pattern, and return each slot's text or None.
 
     Args:
-        phrase: see above.
-        said: the words of the sentence.
-        bare: the same as `plain` has them.
+        phrase: the pattern, in the syntax that the module docstring describes.
+        said: the words of the sentence as typed.
+        bare: the same words, normalised with `plain`.
     """
     return _fit(tuple(phrase.split()), said, bare, 0)
 
@@ -111,9 +122,10 @@ def _fit(
 def _gaps(
     kind: str, said: Sequence[str], bare: Sequence[str], at: int
 ) -> Iterator[tuple[int, int]]:
-    """Yield where what a gap takes may end that begins at a word, and where the sentence goes on.
+    """Yield the ways in which a slot of type `kind` can match from word index `at`.
 
-    Some gaps take only some words, and as many as they can.
+    Each pair is the end of the captured words and the index at which matching continues. Typed
+    slots yield their longest match first, and free-text slots their shortest.
     """
     if at >= len(said):
         return
@@ -142,23 +154,23 @@ def _fault(bare: Sequence[str], at: int) -> Iterable[int]:
 
 
 def _priced(bare: Sequence[str], at: int) -> Iterable[int]:
-    """Return the end of a sentence in which a price stands."""
+    """Match the rest of the sentence if it contains a price with a currency."""
     has_price = any(list(_money(bare, start)) for start in range(at, len(bare)))
     return [len(bare)] if has_price else []
 
 
 def _deed(bare: Sequence[str], at: int) -> Iterable[int]:
-    """Return the end of a sentence that says what somebody is to do: "fix my bike"."""
+    """Match the rest of the sentence if it could be a task, such as "fix my bike"."""
     return [len(bare)] if len(bare) > at + 1 and bare[at] not in ARTICLES | TAKING else []
 
 
 def _greeting(bare: Sequence[str], at: int) -> Iterable[int]:
-    """Return the end of what people say to somebody whom they meet."""
+    """Match the rest of the sentence if it starts with a greeting such as "on my way"."""
     return [len(bare)] if " ".join(bare[at:]).startswith(GREETINGS) else []
 
 
 def _absent(bare: Sequence[str], at: int) -> Iterable[int]:
-    """Return the end of a sentence that says that somebody cannot come."""
+    """Match the rest of the sentence if it starts with a phrase such as "I can't come"."""
     return [len(bare)] if " ".join(bare[at:]).startswith(ABSENT) else []
 
 
@@ -171,13 +183,13 @@ def _whom(bare: Sequence[str], at: int) -> Iterable[int]:
 
 
 def _whose(bare: Sequence[str], at: int) -> Iterable[int]:
-    """Return the end of whose something is: "Hanna's"."""
+    """Match one word that is a possessive name, such as "Hanna's"."""
     name = bare[at].removesuffix("'s").removesuffix("'")
     return [at + 1] if name != bare[at] and name.isalpha() and name not in NO_PERSON else []
 
 
 def _is_fault(bare: Sequence[str]) -> bool:
-    """Tell whether the rest of a sentence says what is wrong with a thing: "does not work"."""
+    """Return whether the words describe a defect, as in "does not work"."""
     first, *rest = bare
     if first in {"doesn't", "don't", "won't", "leaks", "smells", "stinks"}:
         return True
@@ -198,7 +210,10 @@ def _is_fault(bare: Sequence[str]) -> bool:
 
 
 def _many(bare: Sequence[str], at: int) -> Iterator[tuple[int, int]]:
-    """Yield how many of a thing are named: "one", "two jars of", "one of my two"."""
+    """Match a quantity such as "one", "two jars of" or "one of my two".
+
+    Yields the end of the captured quantity and the index at which matching continues.
+    """
     if at >= len(bare) or not _is_number(bare[at]):
         return
     taken = at + 1
@@ -219,13 +234,14 @@ def _many(bare: Sequence[str], at: int) -> Iterator[tuple[int, int]]:
 
 
 def _several(bare: Sequence[str], at: int, *, is_any: bool) -> Iterator[tuple[int, int]]:
-    """Yield how many are named of what is on offer: "two", "a jar of the", but not "a".
+    """Match a quantity of an existing offer, such as "two" or "a jar of the", but not "a".
 
-    "A jar of" is meant so only where `is_any`: others ask whether somebody has one.
+    "A jar of" without an article after it matches only if `is_any` is true, because it may instead
+    ask whether anyone has one.
     """
     for taken, end in _many(bare, at):
         if bare[taken : taken + 1] and bare[taken] in MONEY:
-            return  # "I want 35 euro for the chair"
+            return  # a price, as in "I want 35 euro for the chair"
         is_counted = taken > at + 1 and (is_any or (bare[end - 1] in OWN and end > taken + 1))
         if bare[at] not in ARTICLES or is_counted:
             yield taken, end
@@ -236,7 +252,7 @@ def _is_number(word: str) -> bool:
 
 
 def _price(bare: Sequence[str], at: int) -> Iterable[int]:
-    """Return where a price ends that begins at a word."""
+    """Return the possible end indices of a price that starts at word `at`, longest first."""
     signed = bare[at] in _SIGNS
     number = at + signed
     if number >= len(bare) or not bare[number].lstrip("€$£")[:1].isdecimal():
@@ -250,7 +266,7 @@ def _price(bare: Sequence[str], at: int) -> Iterable[int]:
 
 
 def _money(bare: Sequence[str], at: int) -> Iterable[int]:
-    """Return where a price ends that begins at a word and names its currency."""
+    """Return the possible end indices of a price at word `at`, if it names a currency."""
     ends = _price(bare, at)
     said = "".join(word for end in ends for word in bare[at:end])
     return ends if any(one in said for one in MONEY) else []
@@ -261,12 +277,15 @@ _FOR_EACH: Final = frozenset({"each", "apiece", "elk", "jeweils", "chacun", "cha
 _FOR_ONE: Final = frozenset(
     {"a", "an", "per", "pro", "par", "por", "das", "het", "la", "le", "cada"}
 )
-"""What stands between a price and what it is for: "2 euro a jar"."""
+"""Words that join a price to its unit, like the "a" in "2 euro a jar"."""
 _CENTS: Final = frozenset({"cent", "cents"})
 
 
 def _time(bare: Sequence[str], at: int) -> Iterable[int]:
-    """Return where a time may end that begins at a word: "tomorrow at noon", "19 uhr", "at 7"."""
+    """Return the possible end indices of a time that starts at word `at`, longest first.
+
+    Examples are "tomorrow at noon", "19 uhr" and "at 7".
+    """
     end = at
     while end < len(bare) and (
         _has_digit_first(bare[end]) or bare[end] in TIMES or bare[end] in BESIDE_TIMES
@@ -280,18 +299,18 @@ def _time(bare: Sequence[str], at: int) -> Iterable[int]:
 
 
 def _has_digit_first(word: str) -> bool:
-    """Tell whether a word may be a number of a time, as "19:00" is; an id of a trade is none."""
+    """Return whether a word starts with a digit, like "19:00", and is not a hex id."""
     return word[:1].isdecimal() and not _ID.fullmatch(word)
 
 
 def _is_hour(word: str) -> bool:
-    """Tell an hour or a year from a price: "50 is ok"."""
+    """Return whether a number could be an hour or a year, unlike the price in "50 is ok"."""
     is_bare = word.isdecimal() and len(word) != _YEAR_DIGITS
     return word[:1].isdecimal() and not (is_bare and int(word) > _DAY_H)
 
 
 def _room(bare: Sequence[str], at: int) -> Iterable[int]:
-    """Return the end of where a household keeps things: "living room"."""
+    """Match the name of a room in a home, such as "living room"."""
     from passby.node.parsing.item_description import ROOMS
 
     rooms = [plain(room).split() for room in ROOMS.split("|")]
@@ -315,4 +334,4 @@ _SHAPED: Final[Mapping[str, Callable[[Sequence[str], int], Iterable[int]]]] = {
     "deed": _deed,
     "room": _room,
 }
-"""Where what some gaps take may end; none of them takes just any words."""
+"""Maps each typed slot to a matcher that returns the slot's possible end indices."""

@@ -1,4 +1,4 @@
-"""Labels that the words around them decide more surely than the network does."""
+"""Rules that correct the tagger's slot labels where the surrounding words are decisive."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ if TYPE_CHECKING:
 def relabelled(
     tagged: list[Tagged], text: str, *, is_edit: bool, is_published: bool
 ) -> list[Tagged]:
-    """Return the labels of a sentence, with those put right that its words decide.
+    """Return the labelled spans of a sentence after applying the correction rules.
 
     Args:
-        tagged: as the network has them, in the order of the words.
+        tagged: the tagger's spans, in sentence order.
         text: the sentence.
-        is_edit: it changes an offer.
-        is_published: it offers something, or asks all for it.
+        is_edit: the sentence edits an offer.
+        is_published: the sentence publishes an offer or a request.
     """
     found = _with_units(_with_months(tagged, text), text)
     found = _with_price(_with_more(found, text), text) if is_edit else found
@@ -39,26 +39,29 @@ def relabelled(
 
 
 def _without(one: Tagged, text: str, leading: re.Pattern[str] | None) -> Tagged:
-    """Return labelled words without a first one that is no part of their value."""
+    """Return the span without its leading words, if they match the pattern `leading`."""
     found = leading.match(text, one.start, one.end) if leading else None
     return one._replace(start=found.end()) if found else one
 
 
 _RATHER: Final = re.compile(r"(?i)(?:far|preferably|rather|ideally|lieber|am liebsten|liever) ")
-"""Words before a time that are no part of it; "far" is what "so far" leaves."""
+"""Matches words at the start of a time that are not part of it.
+
+"far" is the remainder of "so far".
+"""
 _THE: Final = re.compile(rf"(?i)the (?=(?:{'|'.join(sorted(CONTAINERS))})$)")
 _REMAINING: Final = re.compile(r"(?i)(?:remaining|restlichen?|übrigen?|resterende) ")
 
 
 def _as(tagged: list[Tagged], label: str, start: int, end: int) -> list[Tagged]:
-    """Return the labels with one for the words from `start` to `end`, whatever these had."""
+    """Return the spans with one new span from `start` to `end`, trimming any that overlap."""
     before = [one._replace(end=min(one.end, start - 1)) for one in tagged if one.start < start - 1]
     behind = [one._replace(start=max(one.start, end + 1)) for one in tagged if one.end > end + 1]
     return [*before, tagged[0]._replace(label=label, start=start, end=end, sure=1), *behind]
 
 
 def _with_speaker(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with the speaker among the people who are counted: "my wife and i"."""
+    """Extend an amount that counts people to include the speaker: "my wife and i"."""
     for one in tagged:
         found = _AND_I.match(text, one.start)
         if one.label == "amount" and found and found.start(1) <= one.end < found.end():
@@ -70,7 +73,7 @@ _AND_I: Final = re.compile(r"(?i).+?( (?:and|und|en|&) (?:i|me|myself|ich|mich|i
 
 
 def _with_helpers(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with people who are to do something as what is counted: "2 men to dig"."""
+    """Move helpers and their task into the item name, as in "2 people to dig"."""
     for one, joining, thing in zip(tagged, tagged[1:], tagged[2:], strict=False):
         found = _HELPERS.fullmatch(text, one.start, joining.end)
         if found and (one.label, thing.label) == ("amount", "thing"):
@@ -84,7 +87,7 @@ _HELPERS: Final = re.compile(
 
 
 def _with_old(tagged: list[Tagged]) -> list[Tagged]:
-    """Return the labels with a former price in the words that go on from it: "was 120 new"."""
+    """Merge a former value with the remark that follows it, as in "was 120 new"."""
     for old, one in pairwise(tagged):
         if (old.label, one.label) == ("old", "why"):
             return _as(tagged, "why", old.start, one.end)
@@ -92,7 +95,7 @@ def _with_old(tagged: list[Tagged]) -> list[Tagged]:
 
 
 def _with_reason(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with what has happened to a thing apart from its name: "paint dried up"."""
+    """Split an event off the item name and label it as a reason: "paint dried up"."""
     for one in tagged:
         found = _HAPPENED.search(text, one.start) if one.label == "thing" else None
         if found and found.start() <= one.end:
@@ -107,7 +110,7 @@ _HAPPENED: Final = re.compile(
 
 
 def _with_kept(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with the thing that a reason keeps at home: "I need the saw myself"."""
+    """Find the item inside a reason such as "I need the saw myself", if no item is labelled."""
     found = _KEPT.search(text)
     if found is None or any(one.label == "thing" for one in tagged):
         return tagged
@@ -122,7 +125,7 @@ _KEPT: Final = re.compile(
 
 
 def _with_price(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with a number that no word makes an hour as a price: "make it 3.50"."""
+    """Relabel a bare decimal number from time to price, as in "make it 3.50"."""
     return [
         one._replace(label="price")
         if one.label == "time" and re.fullmatch(r"\d+[.,]\d\d", text[one.start : one.end])
@@ -132,7 +135,7 @@ def _with_price(tagged: list[Tagged], text: str) -> list[Tagged]:
 
 
 def _with_months(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with a month between two parts of a time as a third: "8 to jan 15"."""
+    """Merge two time spans and the month name between them, as in "8 to jan 15"."""
     for at, (first, one, last) in enumerate(zip(tagged, tagged[1:], tagged[2:], strict=False)):
         if first.label == last.label == "time" and text[one.start : one.end].casefold() in MONTHS:
             return [*tagged[:at], first._replace(end=last.end), *tagged[at + 3 :]]
@@ -140,7 +143,7 @@ def _with_months(tagged: list[Tagged], text: str) -> list[Tagged]:
 
 
 def _with_units(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with a weight or a volume whole, and none of it in a name: "250gr"."""
+    """Move a unit of weight or volume from the item name to the amount, as in "250gr"."""
     found = list(tagged)
     for at, (one, thing) in enumerate(pairwise(tagged)):
         unit, _, name = text[thing.start : thing.end].partition(" ")
@@ -153,7 +156,7 @@ def _with_units(tagged: list[Tagged], text: str) -> list[Tagged]:
 
 
 def _with_sizes(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with a number that tells a size as part of the name: "3 person tent"."""
+    """Move a number that describes a size into the item name, as in "3 person tent"."""
     for at, (one, thing) in enumerate(pairwise(tagged)):
         number = re.search(r"\d", text[one.start : one.end])
         if (one.label, thing.label) != ("amount", "thing") or number is None:
@@ -175,11 +178,11 @@ _ONE: Final = re.compile(r"(?i)\b(?:an?|eine?n?|een) $")
 _MINE: Final = re.compile(r"(?i)\b(?:my|our|meine?n?|unsere?n?|mijn) $")
 _LENGTH: Final = re.compile(r"(?i)[\d.,]+ ?(?:c?m|met(?:er|re)|ft|foot) (?!of\b)")
 _COUNTED: Final = re.compile(r"(?i)(?:kg|kilo|g|lb|pound|pack|bag|box|sack|bottle|jar|can)$")
-"""Behind "a" these still say how much there is: "a 5 kg bag"."""
+"""Matches units that still make a number an amount after "a", as in "a 5 kg bag"."""
 
 
 def _with_whole_name(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with a word between a number and a name as part of it: "4 seat covers"."""
+    """Add an unlabelled word between a number and an item to its name: "4 seat covers"."""
     for at, (much, one, thing) in enumerate(zip(tagged, tagged[1:], tagged[2:], strict=False)):
         is_between = (much.label, one.label, thing.label) == ("amount", "", "thing")
         word = text[one.start : one.end].casefold()
@@ -191,11 +194,11 @@ def _with_whole_name(tagged: list[Tagged], text: str) -> list[Tagged]:
 _BEFORE: Final = slot_values.ARTICLES | words("""
     x mal times of von van de more extra spare free leftover weitere meiner meine unserer
 """)
-"""What stands there and says nothing of the thing."""
+"""Words between a number and an item name that are not part of the name."""
 
 
 def _with_each(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with "each" before a price as what it is for: "je 25 Euro"."""
+    """Label a word for "each" just before a price as its `per` slot, as in "je 25 Euro"."""
     for at, (idle, price) in enumerate(pairwise(tagged)):
         last = text[idle.start : idle.end].rpartition(" ")[2]
         if (idle.label, price.label) == ("", "price") and last.casefold() in EACH:
@@ -205,7 +208,7 @@ def _with_each(tagged: list[Tagged], text: str) -> list[Tagged]:
 
 
 def _with_list(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with all that is listed behind a name as said of it: "3 games: A, B, C"."""
+    """Label a list after an item name and a colon as a remark, as in "3 games: A, B, C"."""
     for at, (thing, colon) in enumerate(pairwise(tagged)):
         if thing.label == "thing" and text[colon.start : colon.end] == ":":
             rest = tagged[at + 2 :]
@@ -222,7 +225,7 @@ _LISTED: Final = frozenset({"", "thing", "who", "why", "left"})
 
 
 def _with_more(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with "12 more" as what comes to an amount, and not as all of it."""
+    """Relabel an amount such as "12 more" as a relative change instead of a new total."""
     found = list(tagged)
     for at, (one, behind) in enumerate(pairwise(tagged)):
         if one.label == "amount" and (more := _MORE.match(text, one.end)):
@@ -235,7 +238,7 @@ _MORE: Final = re.compile(r"(?i) (?:more|extra|fewer|less|mehr|weitere|weniger|m
 
 
 def _with_vessels(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with a vessel as the end of the name before it: "watering can for 7"."""
+    """Extend an item name by a container word that follows it, as in "watering can for 7"."""
     found = list(tagged)
     for at, (one, idle) in enumerate(pairwise(tagged)):
         vessel = _VESSEL.match(text, idle.start)

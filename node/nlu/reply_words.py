@@ -1,6 +1,7 @@
-"""Words by which an answer tells what it says: yes, no, another price, thanks.
+"""Keyword lists for classifying a reply, for example as a yes, a no, a counter-offer or thanks.
 
-They are in lower case and without accents, in English, German, Dutch, French and Spanish.
+The entries are in `reply_words.txt`, in lower case and without accents. They cover English, German,
+Dutch, French and Spanish.
 """
 
 from __future__ import annotations
