@@ -73,8 +73,8 @@ Fits = Callable[[SaidInstead], bool]
 
 def line_meant(words: Sequence[str], commands: Collection[str]) -> list[str] | None:
     """Return the command line for a sentence, or None if no phrase pattern matches it."""
-    found = said_instead(words, commands)
-    return None if found is None else found.line
+    match = said_instead(words, commands)
+    return None if match is None else match.line
 
 
 def said_instead(
@@ -90,14 +90,14 @@ def said_instead(
             against patterns that start with a word.
         fits: a filter that can reject a match, so that later patterns are tried.
     """
-    said = day_last(without_manners(" ".join(words).split()))
-    bare = [plain(word) for word in said]
+    tokens = day_last(without_manners(" ".join(words).split()))
+    bare = [plain(word) for word in tokens]
     if not bare or (len(bare) == 1 and bare[0] in commands):
         return None
-    begun = _line(said, bare, fits, is_begun=True)
-    if begun or bare[0] in commands:
-        return begun
-    return _at_last(said, fits) or _line(said, bare, fits, is_begun=False)
+    match = _line(tokens, bare, fits, is_begun=True)
+    if match or bare[0] in commands:
+        return match
+    return _match_after_reason(tokens, fits) or _line(tokens, bare, fits, is_begun=False)
 
 
 def is_question(words: Sequence[str]) -> bool:
@@ -105,8 +105,8 @@ def is_question(words: Sequence[str]) -> bool:
 
     An example is "does the table fold".
     """
-    said = " ".join(words).split()
-    return len(said) > _QUESTION_MIN and plain(said[0]) in ASKING
+    tokens = " ".join(words).split()
+    return len(tokens) > _QUESTION_MIN and plain(tokens[0]) in ASKING
 
 
 _QUESTION_MIN: Final = 2
@@ -114,59 +114,59 @@ _QUESTION_MIN: Final = 2
 
 
 def _line(
-    said: Sequence[str], bare: Sequence[str], fits: Fits, *, is_begun: bool
+    tokens: Sequence[str], bare: Sequence[str], fits: Fits, *, is_begun: bool
 ) -> SaidInstead | None:
     """Return the first pattern match that `fits` accepts, or None.
 
     Tries the patterns that start with a word if `is_begun` is true, and otherwise those that start
     with a slot.
     """
-    for line, phrase in _phrases():
-        if (phrase[0] != "{") is not is_begun or not may_begin(phrase, bare[0]):
+    for template, pattern in _phrases():
+        if (pattern[0] != "{") is not is_begun or not may_begin(pattern, bare[0]):
             continue
-        if (found := fitted(phrase, said, bare)) is not None:
-            names = (_without_time(text) for gap, text in found.items() if gap in _NAMES)
-            one = SaidInstead(list(_filled(line, found)), tuple(names))
-            if fits(one):
-                return one
+        if (slots := fitted(pattern, tokens, bare)) is not None:
+            names = (_without_trailing_time(text) for slot, text in slots.items() if slot in _NAMES)
+            match = SaidInstead(list(_fill_template(template, slots)), tuple(names))
+            if fits(match):
+                return match
     return None
 
 
-def _without_time(name: str) -> str:
+def _without_trailing_time(name: str) -> str:
     """Strip trailing time words from a name slot. The command parses them itself."""
-    said = name.split()
-    while len(said) > 1 and plain(said[-1]) in TIMES | BESIDE_TIMES | HOURS:
-        del said[-1]
-    return " ".join(said)
+    tokens = name.split()
+    while len(tokens) > 1 and plain(tokens[-1]) in TIMES | BESIDE_TIMES | HOURS:
+        del tokens[-1]
+    return " ".join(tokens)
 
 
 _STEPS: Final = frozenset({"later", "cancel"})
 """Commands whose phrase may follow a reason: "I am ill, can we do friday"."""
 
 
-def _at_last(said: Sequence[str], fits: Fits) -> SaidInstead | None:
+def _match_after_reason(tokens: Sequence[str], fits: Fits) -> SaidInstead | None:
     """Match the end of a sentence as `later` or `cancel`, with the start as the reason.
 
     The two parts must be separated by punctuation. Returns None if there is no such match.
     """
-    commas = [at for at, word in enumerate(said, 1) if word[-1] in ",.;:!"]
-    for at in commas:
-        rest = said[at:]
+    commas = [index for index, word in enumerate(tokens, 1) if word[-1] in ",.;:!"]
+    for index in commas:
+        rest = tokens[index:]
         bare = [plain(word) for word in rest]
         for is_begun in (True, False):
-            found = _line(rest, bare, fits, is_begun=is_begun) if rest else None
-            if found is not None and found.line[0] in _STEPS:
-                why = " ".join(said[:at]).rstrip(",.;:! ")
-                one = found._replace(line=_with_reason(found.line, why), why=why)
-                if fits(one):
-                    return one
+            match = _line(rest, bare, fits, is_begun=is_begun) if rest else None
+            if match is not None and match.line[0] in _STEPS:
+                reason = " ".join(tokens[:index]).rstrip(",.;:! ")
+                with_reason = match._replace(line=_with_reason(match.line, reason), why=reason)
+                if fits(with_reason):
+                    return with_reason
     return None
 
 
-def _with_reason(line: list[str], why: str) -> list[str]:
+def _with_reason(line: list[str], reason: str) -> list[str]:
     if line[0] == "later":
-        return [*line, *why.split()]
-    return line if line[-1] == "came" else [*line, f"--reason={why}"]
+        return [*line, *reason.split()]
+    return line if line[-1] == "came" else [*line, f"--reason={reason}"]
 
 
 def without_manners(said: list[str]) -> list[str]:
@@ -174,7 +174,7 @@ def without_manners(said: list[str]) -> list[str]:
     said = [*said[:-1], *(word for word in [said[-1].rstrip(".!?")] if word)] if said else said
     while True:
         bare = [plain(word) for word in said[:2]]
-        opening = next((one for one in _COULD_YOU if bare[: len(one)] == list(one)), ())
+        opening = next((phrase for phrase in _COULD_YOU if bare[: len(phrase)] == list(phrase)), ())
         size = len(opening) or int(bool(bare) and bare[0] in _POLITE)
         if not size or len(said) == size:
             break
@@ -201,17 +201,17 @@ def day_last(said: list[str]) -> list[str]:
 @cache
 def _phrases() -> tuple[tuple[str, str], ...]:
     """Return all pairs of command template and pattern: those of features, then by language."""
-    parts = [
+    files = [
         _lines(manifest.path(manifest.phrases)) for manifest in manifests() if manifest.phrases
     ]
-    parts += [_lines(f"{_FOLDER}/commands-{language}.txt")[1:] for language in _LANGUAGES]
-    found, line = [], ""
-    for said in (one for part in parts for one in part):
-        if said.startswith(" "):
-            found.append((line, said.strip()))
+    files += [_lines(f"{_FOLDER}/commands-{language}.txt")[1:] for language in _LANGUAGES]
+    pairs, template = [], ""
+    for row in (text for lines in files for text in lines):
+        if row.startswith(" "):
+            pairs.append((template, row.strip()))
         else:
-            line = said
-    return tuple(found)
+            template = row
+    return tuple(pairs)
 
 
 def _lines(path: str) -> list[str]:
@@ -220,33 +220,33 @@ def _lines(path: str) -> list[str]:
 
 
 _IT: Final = frozenset({"es", "ihn", "sie", "hem", "het", "ze", "le", "la", "lo", "them"})
-_WHOSE: Final = frozenset(
+_POSSESSIVES: Final = frozenset(
     {"my", "your", "his", "her", "their", "mein", "meine", "meinen", "dein", "deine", "deinen"}
     | {"mijn", "jouw", "je", "mon", "ma", "mes", "ton", "ta", "tes", "mi", "mis", "tu", "tus"}
 )
 _ELIDED: Final = ("l'", "d'", "l’", "d’")
 
 
-def _filled(line: str, found: Mapping[str, str]) -> Iterator[str]:
+def _fill_template(template: str, slots: Mapping[str, str]) -> Iterator[str]:
     """Yield the arguments of a command template, with its slots filled in.
 
     A slot that stands alone is split into words. A slot inside an option, or after "=", stays one
     argument.
     """
-    for word in line.split():
-        gap = word[1:-1] if word[0] == "{" and word[-1] == "}" else ""
-        if gap in _OF_THINGS:
-            yield from _named(found[gap].rstrip(",;:").split(), is_whose=gap != "thing")
-        elif gap == "whose":
-            yield from re.sub(r"['’]s?$", "", found[gap].rstrip(",;:")).split()
-        elif gap:
-            yield from found[gap].rstrip(",;:").split()
+    for word in template.split():
+        slot = word[1:-1] if word[0] == "{" and word[-1] == "}" else ""
+        if slot in _ITEM_SLOTS:
+            yield from _named(slots[slot].rstrip(",;:").split(), is_whose=slot != "thing")
+        elif slot == "whose":
+            yield from re.sub(r"['’]s?$", "", slots[slot].rstrip(",;:")).split()
+        elif slot:
+            yield from slots[slot].rstrip(",;:").split()
         else:
-            yield word.removeprefix("=").format(**found)
+            yield word.removeprefix("=").format(**slots)
 
 
-_OF_THINGS: Final = frozenset({"thing", "mine", "theirs"})
-_NAMES: Final = _OF_THINGS | {"what", "who", "whom", "where"}
+_ITEM_SLOTS: Final = frozenset({"thing", "mine", "theirs"})
+_NAMES: Final = _ITEM_SLOTS | {"what", "who", "whom", "where"}
 
 
 def _named(words: list[str], *, is_whose: bool) -> list[str]:
@@ -258,7 +258,7 @@ def _named(words: list[str], *, is_whose: bool) -> list[str]:
     """
     if len(words) == 1 and words[0] in _IT:
         return ["it"]
-    while words[1:] and (words[0] in ARTICLES or (is_whose and words[0] in _WHOSE)):
+    while words[1:] and (words[0] in ARTICLES or (is_whose and words[0] in _POSSESSIVES)):
         words = words[1:]
     if words[0].startswith(_ELIDED) and len(words[0]) > len("l'"):
         words = [words[0][len("l'") :], *words[1:]]

@@ -6,7 +6,7 @@ and punctuation. The syntax is:
 - `a/b` matches one of several words.
 - `[now]` is optional, as in `what is on offer [now/here]`.
 - `{thing}` is a slot that captures one or more words.
-- Typed slots such as `{price}` capture only words of that type (see `_SHAPED`).
+- Typed slots such as `{price}` capture only words of that type (see `_TYPED_SLOTS`).
 - `{news:price}` is a slot of type `price` that is captured under the name `news`.
 """
 
@@ -43,13 +43,15 @@ HOURS: Final = words(_TABLES["hours"])
 GREETINGS: Final = tuple(phrases(_TABLES["greetings"]))
 ABSENT: Final = tuple(phrases(_TABLES["absent"]))
 
-_BARE: Final = str.maketrans("àáâäãåçèéêëìíîïñòóôöõùúûüýÿ’", "aaaaaaceeeeiiiinooooouuuuyy'")
-_AROUND: Final = ' ,.;:!?¿¡()"“”„«»'
+_STRIP_ACCENTS: Final = str.maketrans(
+    "àáâäãåçèéêëìíîïñòóôöõùúûüýÿ’", "aaaaaaceeeeiiiinooooouuuuyy'"
+)
+_PUNCTUATION: Final = ' ,.;:!?¿¡()"“”„«»'
 
 
 def plain(word: str) -> str:
     """Normalise a word by removing its case, accents and surrounding punctuation."""
-    return word.casefold().translate(_BARE).strip(_AROUND)
+    return word.casefold().translate(_STRIP_ACCENTS).strip(_PUNCTUATION)
 
 
 def words_along(line: Sequence[str]) -> str:
@@ -57,10 +59,10 @@ def words_along(line: Sequence[str]) -> str:
 
     This is the text that other people will see along with the action.
     """
-    for at, word in enumerate(line):
+    for index, word in enumerate(line):
         option, is_joined, text = word.partition("=")
         if option in ("--text", "--reason"):
-            return text if is_joined else " ".join(line[at + 1 : at + 2])
+            return text if is_joined else " ".join(line[index + 1 : index + 2])
     return ""
 
 
@@ -96,49 +98,49 @@ def fitted(phrase: str, said: Sequence[str], bare: Sequence[str]) -> dict[str, s
         said: the words of the sentence as typed.
         bare: the same words, normalised with `plain`.
     """
-    return _fit(tuple(phrase.split()), said, bare, 0)
+    return _match(tuple(phrase.split()), said, bare, 0)
 
 
-def _fit(
-    parts: tuple[str, ...], said: Sequence[str], bare: Sequence[str], at: int
+def _match(
+    parts: tuple[str, ...], tokens: Sequence[str], bare: Sequence[str], at: int
 ) -> dict[str, str] | None:
     if not parts:
-        return {} if at == len(said) else None
+        return {} if at == len(tokens) else None
     first, rest = parts[0], parts[1:]
     if first[0] == "{":
         name, _, kind = first[1:-1].partition(":")
-        for taken, end in _gaps(kind or name, said, bare, at):
-            found = _fit(rest, said, bare, end)
-            if found is not None:
-                return {name: " ".join(said[at:taken]), **found}
+        for capture_end, end in _slot_ends(kind or name, tokens, bare, at):
+            slots = _match(rest, tokens, bare, end)
+            if slots is not None:
+                return {name: " ".join(tokens[at:capture_end]), **slots}
         return None
-    if at < len(said) and bare[at] in first.strip("[]").split("/"):
-        found = _fit(rest, said, bare, at + 1)
-        if found is not None:
-            return found
-    return _fit(rest, said, bare, at) if first[0] == "[" else None
+    if at < len(tokens) and bare[at] in first.strip("[]").split("/"):
+        slots = _match(rest, tokens, bare, at + 1)
+        if slots is not None:
+            return slots
+    return _match(rest, tokens, bare, at) if first[0] == "[" else None
 
 
-def _gaps(
-    kind: str, said: Sequence[str], bare: Sequence[str], at: int
+def _slot_ends(
+    kind: str, tokens: Sequence[str], bare: Sequence[str], at: int
 ) -> Iterator[tuple[int, int]]:
     """Yield the ways in which a slot of type `kind` can match from word index `at`.
 
     Each pair is the end of the captured words and the index at which matching continues. Typed
     slots yield their longest match first, and free-text slots their shortest.
     """
-    if at >= len(said):
+    if at >= len(tokens):
         return
     if kind == "many":
-        yield from _many(bare, at)
+        yield from _quantity(bare, at)
     elif kind in {"several", "jars"}:
-        yield from _several(bare, at, is_any=kind == "jars")
-    elif kind in _SHAPED:
-        for end in _SHAPED[kind](bare, at):
+        yield from _offered_quantity(bare, at, is_any=kind == "jars")
+    elif kind in _TYPED_SLOTS:
+        for end in _TYPED_SLOTS[kind](bare, at):
             yield end, end
     elif at or kind == "who" or bare[at] not in NO_THING:
-        for end in range(at + 1, len(said) + 1):
-            if kind in _NAMED and bare[end - 1] in DENIED:
+        for end in range(at + 1, len(tokens) + 1):
+            if kind in _NAME_SLOTS and bare[end - 1] in DENIED:
                 return  # "I need the drill not any more", "Bo never paid"
             if kind == "thing" and bare[at] in DEEDS:
                 return  # "I want to sell"
@@ -146,7 +148,7 @@ def _gaps(
                 yield end, end
 
 
-_NAMED: Final = frozenset({"thing", "who"})
+_NAME_SLOTS: Final = frozenset({"thing", "who"})
 
 
 def _fault(bare: Sequence[str], at: int) -> Iterable[int]:
@@ -159,7 +161,7 @@ def _priced(bare: Sequence[str], at: int) -> Iterable[int]:
     return [len(bare)] if has_price else []
 
 
-def _deed(bare: Sequence[str], at: int) -> Iterable[int]:
+def _task(bare: Sequence[str], at: int) -> Iterable[int]:
     """Match the rest of the sentence if it could be a task, such as "fix my bike"."""
     return [len(bare)] if len(bare) > at + 1 and bare[at] not in ARTICLES | TAKING else []
 
@@ -178,11 +180,11 @@ def _nth(bare: Sequence[str], at: int) -> Iterable[int]:
     return [at + 1] if bare[at] in NTH else []
 
 
-def _whom(bare: Sequence[str], at: int) -> Iterable[int]:
+def _person(bare: Sequence[str], at: int) -> Iterable[int]:
     return [at + 1] if bare[at].isalpha() and bare[at] not in NO_PERSON else []
 
 
-def _whose(bare: Sequence[str], at: int) -> Iterable[int]:
+def _possessive(bare: Sequence[str], at: int) -> Iterable[int]:
     """Match one word that is a possessive name, such as "Hanna's"."""
     name = bare[at].removesuffix("'s").removesuffix("'")
     return [at + 1] if name != bare[at] and name.isalpha() and name not in NO_PERSON else []
@@ -209,42 +211,44 @@ def _is_fault(bare: Sequence[str]) -> bool:
     } and any(word in FAULTS for word in rest)
 
 
-def _many(bare: Sequence[str], at: int) -> Iterator[tuple[int, int]]:
+def _quantity(bare: Sequence[str], at: int) -> Iterator[tuple[int, int]]:
     """Match a quantity such as "one", "two jars of" or "one of my two".
 
     Yields the end of the captured quantity and the index at which matching continues.
     """
     if at >= len(bare) or not _is_number(bare[at]):
         return
-    taken = at + 1
+    capture_end = at + 1
     if (bare[at + 2 : at + 3] == ["of"] and bare[at + 1] not in OF) or (
         at + 1 < len(bare) and bare[at + 1] in MEASURES
     ):
-        taken += 1
-    end = taken
+        capture_end += 1
+    end = capture_end
     for joining in (OF, OWN):
         end += end < len(bare) and bare[end] in joining
-    if end < len(bare) and end > taken and _is_number(bare[end]):
+    if end < len(bare) and end > capture_end and _is_number(bare[end]):
         end += 1
-    yield taken, end
-    if end > taken:
-        yield taken, taken
-    if taken > at + 1:
+    yield capture_end, end
+    if end > capture_end:
+        yield capture_end, capture_end
+    if capture_end > at + 1:
         yield at + 1, at + 1
 
 
-def _several(bare: Sequence[str], at: int, *, is_any: bool) -> Iterator[tuple[int, int]]:
+def _offered_quantity(bare: Sequence[str], at: int, *, is_any: bool) -> Iterator[tuple[int, int]]:
     """Match a quantity of an existing offer, such as "two" or "a jar of the", but not "a".
 
     "A jar of" without an article after it matches only if `is_any` is true, because it may instead
     ask whether anyone has one.
     """
-    for taken, end in _many(bare, at):
-        if bare[taken : taken + 1] and bare[taken] in MONEY:
+    for capture_end, end in _quantity(bare, at):
+        if bare[capture_end : capture_end + 1] and bare[capture_end] in MONEY:
             return  # a price, as in "I want 35 euro for the chair"
-        is_counted = taken > at + 1 and (is_any or (bare[end - 1] in OWN and end > taken + 1))
+        is_counted = capture_end > at + 1 and (
+            is_any or (bare[end - 1] in OWN and end > capture_end + 1)
+        )
         if bare[at] not in ARTICLES or is_counted:
-            yield taken, end
+            yield capture_end, end
 
 
 def _is_number(word: str) -> bool:
@@ -268,8 +272,8 @@ def _price(bare: Sequence[str], at: int) -> Iterable[int]:
 def _money(bare: Sequence[str], at: int) -> Iterable[int]:
     """Return the possible end indices of a price at word `at`, if it names a currency."""
     ends = _price(bare, at)
-    said = "".join(word for end in ends for word in bare[at:end])
-    return ends if any(one in said for one in MONEY) else []
+    joined = "".join(word for end in ends for word in bare[at:end])
+    return ends if any(currency in joined for currency in MONEY) else []
 
 
 _SIGNS: Final = frozenset({"€", "$", "£"})
@@ -288,17 +292,17 @@ def _time(bare: Sequence[str], at: int) -> Iterable[int]:
     """
     end = at
     while end < len(bare) and (
-        _has_digit_first(bare[end]) or bare[end] in TIMES or bare[end] in BESIDE_TIMES
+        _is_numeric(bare[end]) or bare[end] in TIMES or bare[end] in BESIDE_TIMES
     ):
         end += 1
     if end < len(bare) and bare[end] in MONEY:
         return []
-    said = bare[at:end]
-    has_time = any(word in TIMES or _is_hour(word) or word in HOURS for word in said)
+    matched = bare[at:end]
+    has_time = any(word in TIMES or _is_hour(word) or word in HOURS for word in matched)
     return range(end, at, -1) if has_time else []
 
 
-def _has_digit_first(word: str) -> bool:
+def _is_numeric(word: str) -> bool:
     """Return whether a word starts with a digit, like "19:00", and is not a hex id."""
     return word[:1].isdecimal() and not _ID.fullmatch(word)
 
@@ -320,18 +324,18 @@ def _room(bare: Sequence[str], at: int) -> Iterable[int]:
 _ID: Final = re.compile(r"[0-9a-f]{8,64}")
 _DAY_H: Final = 24
 _YEAR_DIGITS: Final = 4
-_SHAPED: Final[Mapping[str, Callable[[Sequence[str], int], Iterable[int]]]] = {
+_TYPED_SLOTS: Final[Mapping[str, Callable[[Sequence[str], int], Iterable[int]]]] = {
     "price": _price,
     "money": _money,
     "time": _time,
-    "whom": _whom,
-    "whose": _whose,
+    "whom": _person,
+    "whose": _possessive,
     "nth": _nth,
     "fault": _fault,
     "greeting": _greeting,
     "absent": _absent,
     "priced": _priced,
-    "deed": _deed,
+    "deed": _task,
     "room": _room,
 }
 """Maps each typed slot to a matcher that returns the slot's possible end indices."""

@@ -27,24 +27,28 @@ def relabelled(
         is_edit: the sentence edits an offer.
         is_published: the sentence publishes an offer or a request.
     """
-    found = _with_units(_with_months(tagged, text), text)
-    found = _with_price(_with_more(found, text), text) if is_edit else found
+    spans = _with_units(_with_months(tagged, text), text)
+    spans = _with_price(_with_more(spans, text), text) if is_edit else spans
     if not is_published:
-        found = _with_kept(_with_reason(found, text), text)
+        spans = _with_item_from_reason(_with_reason(spans, text), text)
     else:
-        found = _with_old(_with_helpers(_with_speaker(found, text), text))
-        found = _with_each(_with_whole_name(_with_sizes(_with_list(found, text), text), text), text)
-    leading = {"time": _RATHER, "amount": _THE} | ({} if is_published else {"thing": _REMAINING})
-    return [_without(one, text, leading.get(one.label)) for one in _with_vessels(found, text)]
+        spans = _with_former_value(_with_helpers(_with_speaker(spans, text), text))
+        spans = _with_each(_with_whole_name(_with_sizes(_with_list(spans, text), text), text), text)
+    leading = {"time": _TIME_PREFIX, "amount": _THE} | (
+        {} if is_published else {"thing": _REMAINING}
+    )
+    return [_without(span, text, leading.get(span.label)) for span in _with_containers(spans, text)]
 
 
-def _without(one: Tagged, text: str, leading: re.Pattern[str] | None) -> Tagged:
+def _without(span: Tagged, text: str, leading: re.Pattern[str] | None) -> Tagged:
     """Return the span without its leading words, if they match the pattern `leading`."""
-    found = leading.match(text, one.start, one.end) if leading else None
-    return one._replace(start=found.end()) if found else one
+    match = leading.match(text, span.start, span.end) if leading else None
+    return span._replace(start=match.end()) if match else span
 
 
-_RATHER: Final = re.compile(r"(?i)(?:far|preferably|rather|ideally|lieber|am liebsten|liever) ")
+_TIME_PREFIX: Final = re.compile(
+    r"(?i)(?:far|preferably|rather|ideally|lieber|am liebsten|liever) "
+)
 """Matches words at the start of a time that are not part of it.
 
 "far" is the remainder of "so far".
@@ -53,19 +57,21 @@ _THE: Final = re.compile(rf"(?i)the (?=(?:{'|'.join(sorted(CONTAINERS))})$)")
 _REMAINING: Final = re.compile(r"(?i)(?:remaining|restlichen?|übrigen?|resterende) ")
 
 
-def _as(tagged: list[Tagged], label: str, start: int, end: int) -> list[Tagged]:
+def _with_span(tagged: list[Tagged], label: str, start: int, end: int) -> list[Tagged]:
     """Return the spans with one new span from `start` to `end`, trimming any that overlap."""
-    before = [one._replace(end=min(one.end, start - 1)) for one in tagged if one.start < start - 1]
-    behind = [one._replace(start=max(one.start, end + 1)) for one in tagged if one.end > end + 1]
-    return [*before, tagged[0]._replace(label=label, start=start, end=end, sure=1), *behind]
+    before = [
+        span._replace(end=min(span.end, start - 1)) for span in tagged if span.start < start - 1
+    ]
+    after = [span._replace(start=max(span.start, end + 1)) for span in tagged if span.end > end + 1]
+    return [*before, tagged[0]._replace(label=label, start=start, end=end, sure=1), *after]
 
 
 def _with_speaker(tagged: list[Tagged], text: str) -> list[Tagged]:
     """Extend an amount that counts people to include the speaker: "my wife and i"."""
-    for one in tagged:
-        found = _AND_I.match(text, one.start)
-        if one.label == "amount" and found and found.start(1) <= one.end < found.end():
-            return _as(tagged, "amount", *found.span())
+    for span in tagged:
+        match = _AND_I.match(text, span.start)
+        if span.label == "amount" and match and match.start(1) <= span.end < match.end():
+            return _with_span(tagged, "amount", *match.span())
     return tagged
 
 
@@ -74,10 +80,10 @@ _AND_I: Final = re.compile(r"(?i).+?( (?:and|und|en|&) (?:i|me|myself|ich|mich|i
 
 def _with_helpers(tagged: list[Tagged], text: str) -> list[Tagged]:
     """Move helpers and their task into the item name, as in "2 people to dig"."""
-    for one, joining, thing in zip(tagged, tagged[1:], tagged[2:], strict=False):
-        found = _HELPERS.fullmatch(text, one.start, joining.end)
-        if found and (one.label, thing.label) == ("amount", "thing"):
-            return _as(tagged, "thing", found.start(1), thing.end)
+    for amount, joining, thing in zip(tagged, tagged[1:], tagged[2:], strict=False):
+        match = _HELPERS.fullmatch(text, amount.start, joining.end)
+        if match and (amount.label, thing.label) == ("amount", "thing"):
+            return _with_span(tagged, "thing", match.start(1), thing.end)
     return tagged
 
 
@@ -86,20 +92,20 @@ _HELPERS: Final = re.compile(
 )
 
 
-def _with_old(tagged: list[Tagged]) -> list[Tagged]:
+def _with_former_value(tagged: list[Tagged]) -> list[Tagged]:
     """Merge a former value with the remark that follows it, as in "was 120 new"."""
-    for old, one in pairwise(tagged):
-        if (old.label, one.label) == ("old", "why"):
-            return _as(tagged, "why", old.start, one.end)
+    for old, following in pairwise(tagged):
+        if (old.label, following.label) == ("old", "why"):
+            return _with_span(tagged, "why", old.start, following.end)
     return tagged
 
 
 def _with_reason(tagged: list[Tagged], text: str) -> list[Tagged]:
     """Split an event off the item name and label it as a reason: "paint dried up"."""
-    for one in tagged:
-        found = _HAPPENED.search(text, one.start) if one.label == "thing" else None
-        if found and found.start() <= one.end:
-            return _as(tagged, "why", *found.span(1))
+    for span in tagged:
+        match = _HAPPENED.search(text, span.start) if span.label == "thing" else None
+        if match and match.start() <= span.end:
+            return _with_span(tagged, "why", *match.span(1))
     return tagged
 
 
@@ -109,16 +115,18 @@ _HAPPENED: Final = re.compile(
 )
 
 
-def _with_kept(tagged: list[Tagged], text: str) -> list[Tagged]:
+def _with_item_from_reason(tagged: list[Tagged], text: str) -> list[Tagged]:
     """Find the item inside a reason such as "I need the saw myself", if no item is labelled."""
-    found = _KEPT.search(text)
-    if found is None or any(one.label == "thing" for one in tagged):
+    match = _NEEDED_MYSELF.search(text)
+    if match is None or any(span.label == "thing" for span in tagged):
         return tagged
-    is_reason = any(one.label == "why" and one.start < found.start(1) < one.end for one in tagged)
-    return _as(tagged, "thing", *found.span(1)) if is_reason else tagged
+    is_reason = any(
+        span.label == "why" and span.start < match.start(1) < span.end for span in tagged
+    )
+    return _with_span(tagged, "thing", *match.span(1)) if is_reason else tagged
 
 
-_KEPT: Final = re.compile(
+_NEEDED_MYSELF: Final = re.compile(
     r"(?i)\b(?:the|my|our|den|die|das|meinen?|de|het|mijn) (?!money|geld)(\w+(?: \w+)?) "
     r"(?:(?:for )?(?:myself|ourselves)|after all|selbst|selber|zelf)\b"
 )
@@ -127,46 +135,57 @@ _KEPT: Final = re.compile(
 def _with_price(tagged: list[Tagged], text: str) -> list[Tagged]:
     """Relabel a bare decimal number from time to price, as in "make it 3.50"."""
     return [
-        one._replace(label="price")
-        if one.label == "time" and re.fullmatch(r"\d+[.,]\d\d", text[one.start : one.end])
-        else one
-        for one in tagged
+        span._replace(label="price")
+        if span.label == "time" and re.fullmatch(r"\d+[.,]\d\d", text[span.start : span.end])
+        else span
+        for span in tagged
     ]
 
 
 def _with_months(tagged: list[Tagged], text: str) -> list[Tagged]:
     """Merge two time spans and the month name between them, as in "8 to jan 15"."""
-    for at, (first, one, last) in enumerate(zip(tagged, tagged[1:], tagged[2:], strict=False)):
-        if first.label == last.label == "time" and text[one.start : one.end].casefold() in MONTHS:
-            return [*tagged[:at], first._replace(end=last.end), *tagged[at + 3 :]]
+    for index, (first, middle, last) in enumerate(
+        zip(tagged, tagged[1:], tagged[2:], strict=False)
+    ):
+        if (
+            first.label == last.label == "time"
+            and text[middle.start : middle.end].casefold() in MONTHS
+        ):
+            return [*tagged[:index], first._replace(end=last.end), *tagged[index + 3 :]]
     return tagged
 
 
 def _with_units(tagged: list[Tagged], text: str) -> list[Tagged]:
     """Move a unit of weight or volume from the item name to the amount, as in "250gr"."""
-    found = list(tagged)
-    for at, (one, thing) in enumerate(pairwise(tagged)):
+    spans = list(tagged)
+    for index, (amount, thing) in enumerate(pairwise(tagged)):
         unit, _, name = text[thing.start : thing.end].partition(" ")
-        if (one.label, thing.label) == ("amount", "thing") and name:
-            said = slot_values.amount(f"{text[one.start : one.end]} {unit}")
-            if said and said.fields.get("unit") in ("g", "ml") and text[one.end - 1].isdecimal():
-                found[at] = one._replace(end=thing.start + len(unit))
-                found[at + 1] = thing._replace(start=thing.end - len(name))
-    return found
+        if (amount.label, thing.label) == ("amount", "thing") and name:
+            parsed = slot_values.amount(f"{text[amount.start : amount.end]} {unit}")
+            if (
+                parsed
+                and parsed.fields.get("unit") in ("g", "ml")
+                and text[amount.end - 1].isdecimal()
+            ):
+                spans[index] = amount._replace(end=thing.start + len(unit))
+                spans[index + 1] = thing._replace(start=thing.end - len(name))
+    return spans
 
 
 def _with_sizes(tagged: list[Tagged], text: str) -> list[Tagged]:
     """Move a number that describes a size into the item name, as in "3 person tent"."""
-    for at, (one, thing) in enumerate(pairwise(tagged)):
-        number = re.search(r"\d", text[one.start : one.end])
-        if (one.label, thing.label) != ("amount", "thing") or number is None:
+    for index, (amount, thing) in enumerate(pairwise(tagged)):
+        number = re.search(r"\d", text[amount.start : amount.end])
+        if (amount.label, thing.label) != ("amount", "thing") or number is None:
             continue
-        start = one.start + number.start()
-        is_one = _ONE.search(text[:start]) and not _COUNTED.search(text[start : one.end])
-        is_long = _MINE.search(text[:start]) and _LENGTH.match(text, start)
-        is_beside = text[one.end : thing.start] == " "
-        if _SIZE.match(text, start) or (is_beside and (is_one or is_long)):
-            return [*tagged[:at], thing._replace(start=start), *tagged[at + 2 :]]
+        start = amount.start + number.start()
+        is_single = _INDEFINITE_ARTICLE.search(text[:start]) and not _COUNTED.search(
+            text[start : amount.end]
+        )
+        is_length = _POSSESSIVE.search(text[:start]) and _LENGTH.match(text, start)
+        is_adjacent = text[amount.end : thing.start] == " "
+        if _SIZE.match(text, start) or (is_adjacent and (is_single or is_length)):
+            return [*tagged[:index], thing._replace(start=start), *tagged[index + 2 :]]
     return tagged
 
 
@@ -174,8 +193,8 @@ _SIZE: Final = re.compile(
     r"(?i)\d+[ -](?:person|seater|inch|speed|volt|watt|personen|sitzer|zoll|gang|persoons|zits)"
     r"[ -](?!of\b)[^\W\d]"
 )
-_ONE: Final = re.compile(r"(?i)\b(?:an?|eine?n?|een) $")
-_MINE: Final = re.compile(r"(?i)\b(?:my|our|meine?n?|unsere?n?|mijn) $")
+_INDEFINITE_ARTICLE: Final = re.compile(r"(?i)\b(?:an?|eine?n?|een) $")
+_POSSESSIVE: Final = re.compile(r"(?i)\b(?:my|our|meine?n?|unsere?n?|mijn) $")
 _LENGTH: Final = re.compile(r"(?i)[\d.,]+ ?(?:c?m|met(?:er|re)|ft|foot) (?!of\b)")
 _COUNTED: Final = re.compile(r"(?i)(?:kg|kilo|g|lb|pound|pack|bag|box|sack|bottle|jar|can)$")
 """Matches units that still make a number an amount after "a", as in "a 5 kg bag"."""
@@ -183,15 +202,22 @@ _COUNTED: Final = re.compile(r"(?i)(?:kg|kilo|g|lb|pound|pack|bag|box|sack|bottl
 
 def _with_whole_name(tagged: list[Tagged], text: str) -> list[Tagged]:
     """Add an unlabelled word between a number and an item to its name: "4 seat covers"."""
-    for at, (much, one, thing) in enumerate(zip(tagged, tagged[1:], tagged[2:], strict=False)):
-        is_between = (much.label, one.label, thing.label) == ("amount", "", "thing")
-        word = text[one.start : one.end].casefold()
-        if is_between and text[much.end - 1].isdecimal() and word.isalpha() and word not in _BEFORE:
-            return [*tagged[: at + 1], thing._replace(start=one.start), *tagged[at + 3 :]]
+    for index, (amount, middle, thing) in enumerate(
+        zip(tagged, tagged[1:], tagged[2:], strict=False)
+    ):
+        is_between = (amount.label, middle.label, thing.label) == ("amount", "", "thing")
+        word = text[middle.start : middle.end].casefold()
+        if (
+            is_between
+            and text[amount.end - 1].isdecimal()
+            and word.isalpha()
+            and word not in _NOT_IN_NAME
+        ):
+            return [*tagged[: index + 1], thing._replace(start=middle.start), *tagged[index + 3 :]]
     return tagged
 
 
-_BEFORE: Final = slot_values.ARTICLES | words("""
+_NOT_IN_NAME: Final = slot_values.ARTICLES | words("""
     x mal times of von van de more extra spare free leftover weitere meiner meine unserer
 """)
 """Words between a number and an item name that are not part of the name."""
@@ -199,25 +225,32 @@ _BEFORE: Final = slot_values.ARTICLES | words("""
 
 def _with_each(tagged: list[Tagged], text: str) -> list[Tagged]:
     """Label a word for "each" just before a price as its `per` slot, as in "je 25 Euro"."""
-    for at, (idle, price) in enumerate(pairwise(tagged)):
-        last = text[idle.start : idle.end].rpartition(" ")[2]
-        if (idle.label, price.label) == ("", "price") and last.casefold() in EACH:
-            each = idle._replace(label="per", start=idle.end - len(last))
-            return [*tagged[:at], idle._replace(end=each.start), each, *tagged[at + 1 :]]
+    for index, (unlabelled, price) in enumerate(pairwise(tagged)):
+        last = text[unlabelled.start : unlabelled.end].rpartition(" ")[2]
+        if (unlabelled.label, price.label) == ("", "price") and last.casefold() in EACH:
+            each = unlabelled._replace(label="per", start=unlabelled.end - len(last))
+            return [
+                *tagged[:index],
+                unlabelled._replace(end=each.start),
+                each,
+                *tagged[index + 1 :],
+            ]
     return tagged
 
 
 def _with_list(tagged: list[Tagged], text: str) -> list[Tagged]:
     """Label a list after an item name and a colon as a remark, as in "3 games: A, B, C"."""
-    for at, (thing, colon) in enumerate(pairwise(tagged)):
+    for index, (thing, colon) in enumerate(pairwise(tagged)):
         if thing.label == "thing" and text[colon.start : colon.end] == ":":
-            rest = tagged[at + 2 :]
-            end = next((to for to, one in enumerate(rest) if one.label not in _LISTED), len(rest))
-            listed = [one for one in rest[:end] if one.label]
+            rest = tagged[index + 2 :]
+            end = next(
+                (offset for offset, span in enumerate(rest) if span.label not in _LISTED), len(rest)
+            )
+            listed = [span for span in rest[:end] if span.label]
             if listed[1:]:
-                whole = listed[0]._replace(label="why", end=listed[-1].end, sure=1)
-                behind = [one for one in rest if one.start >= whole.end]
-                return [*tagged[: at + 2], whole, *behind]
+                remark = listed[0]._replace(label="why", end=listed[-1].end, sure=1)
+                after = [span for span in rest if span.start >= remark.end]
+                return [*tagged[: index + 2], remark, *after]
     return tagged
 
 
@@ -226,26 +259,30 @@ _LISTED: Final = frozenset({"", "thing", "who", "why", "left"})
 
 def _with_more(tagged: list[Tagged], text: str) -> list[Tagged]:
     """Relabel an amount such as "12 more" as a relative change instead of a new total."""
-    found = list(tagged)
-    for at, (one, behind) in enumerate(pairwise(tagged)):
-        if one.label == "amount" and (more := _MORE.match(text, one.end)):
-            found[at] = one._replace(label="more", end=more.end())
-            found[at + 1] = behind._replace(start=more.end())
-    return [one for one in found if one.start < one.end]
+    spans = list(tagged)
+    for index, (amount, following) in enumerate(pairwise(tagged)):
+        if amount.label == "amount" and (more := _MORE.match(text, amount.end)):
+            spans[index] = amount._replace(label="more", end=more.end())
+            spans[index + 1] = following._replace(start=more.end())
+    return [span for span in spans if span.start < span.end]
 
 
 _MORE: Final = re.compile(r"(?i) (?:more|extra|fewer|less|mehr|weitere|weniger|meer|minder)\b")
 
 
-def _with_vessels(tagged: list[Tagged], text: str) -> list[Tagged]:
+def _with_containers(tagged: list[Tagged], text: str) -> list[Tagged]:
     """Extend an item name by a container word that follows it, as in "watering can for 7"."""
-    found = list(tagged)
-    for at, (one, idle) in enumerate(pairwise(tagged)):
-        vessel = _VESSEL.match(text, idle.start)
-        if (one.label, idle.label) == ("thing", "") and vessel and vessel[0] in CONTAINERS:
-            found[at] = found[at]._replace(end=vessel.end())
-            found[at + 1] = idle._replace(start=vessel.end())
-    return found
+    spans = list(tagged)
+    for index, (thing, unlabelled) in enumerate(pairwise(tagged)):
+        container = _CONTAINER_WORD.match(text, unlabelled.start)
+        if (
+            (thing.label, unlabelled.label) == ("thing", "")
+            and container
+            and container[0] in CONTAINERS
+        ):
+            spans[index] = spans[index]._replace(end=container.end())
+            spans[index + 1] = unlabelled._replace(start=container.end())
+    return spans
 
 
-_VESSEL: Final = re.compile(r"[a-z]+(?=$|[,.]| [\d€$£]| (?:for|to|is|at|from)\b)")
+_CONTAINER_WORD: Final = re.compile(r"[a-z]+(?=$|[,.]| [\d€$£]| (?:for|to|is|at|from)\b)")
