@@ -1,7 +1,8 @@
-"""From the words that stand for something to the fields of a reading; times are in `times`.
+"""Converts labelled spans to field values: names, prices, amounts and ratings.
 
-Each function reads the words of one label, and returns None where they do not say what the label
-promises. Then somebody is asked. What amounts and prices look like, `formats` knows.
+Each public parser handles one slot label. It returns None if the text is not a valid value, and the
+caller then asks the user. Times are handled in `time_slots`. The grammars of amounts and prices are
+in `passby.node.parsing`.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ _OPEN: Final = words("""
     from of for with up in at to and or the a my
     von für mit aus und der die das ein eine van voor met en de het een
 """)
-"""Words with which no name ends."""
+"""Prepositions, conjunctions and articles that are stripped from the end of a name."""
 _DOWN: Final = words("""
     cheaper less off down lower discount reduced drop reduce fewer minus gone sold
     billiger günstiger weniger rabatt runter nachlass ab weg verkauft
@@ -64,14 +65,14 @@ _ALL: Final = words("""
 _ROUND: Final = words("""
     about the all last only up to for exactly my just die de alle nur noch nog ongeveer etwa
 """)
-"""Words beside an amount that change nothing."""
+"""Words that are ignored at the start of an amount, such as "about" and "only"."""
 _ALONE: Final = words("me i us myself ich mich mir mij ik")
 _AND: Final = re.compile(r"(?i)\s*(?:,|&|\+|\b(?:and|und|en|plus|with|mit|met|et|y)\b)\s*")
 _STARS_MAX: Final = 5
 
 
 def name(text: str) -> str:
-    """Return a name without the article before it."""
+    """Return a name without leading articles, trailing joining words or outer punctuation."""
     said = text.split()
     while len(said) > 1 and said[0].casefold() in ARTICLES:
         said = said[1:]
@@ -81,11 +82,11 @@ def name(text: str) -> str:
 
 
 class Writing(NamedTuple):
-    """How a sentence writes numbers and money.
+    """The conventions for parsing numbers and prices in a sentence.
 
     Args:
-        currency: for money that names none, or "$".
-        mark: what stands before decimals; None if nothing shows it.
+        currency: the currency of prices that name none, also used to resolve "$".
+        mark: the decimal separator, or None if it is unknown.
         language: "en", "de", "nl", "fr" or "es".
     """
 
@@ -98,7 +99,11 @@ class Writing(NamedTuple):
 
 
 def _mark(number: str, writing: Writing) -> Mark | None:
-    """Return what stands before the decimals of a number; None if it may be 1.250 or 1250."""
+    """Return the decimal separator to use for a number, or None if it is unknown.
+
+    If none is configured and the number looks like 1.250, the language decides: its usual thousands
+    separator is read as such, and the other separator stays ambiguous.
+    """
     if writing.mark or not re.fullmatch(r"[1-9][0-9]{0,2}[.,][0-9]{3}", number):
         return writing.mark
     parting = "," if writing.language == "en" else "."
@@ -106,14 +111,14 @@ def _mark(number: str, writing: Writing) -> Mark | None:
 
 
 def _number(low: str) -> Fraction | None:
-    """Return the number that a word is; None if it is none, or an article."""
+    """Parse a word as a number. Returns None for other words, including "a" and "an"."""
     if re.fullmatch(DIGITS, low):
         return parse_number(low, _mark(low, Writing()) or ("." if "." in low else ","))
     return None if low in ("a", "an") else NUMBERS.get(low)
 
 
 def _plain(value: Fraction) -> int | float:
-    """Return a number as JSON has it."""
+    """Convert a fraction to an int if it is whole, or else to a float with four decimals."""
     return int(value) if value.denominator == 1 else round(float(value), 4)
 
 
@@ -123,7 +128,7 @@ _NOTES: Final = {
     "fiver": "5", "tenner": "10", "fünfer": "5", "zehner": "10", "zwanziger": "20",
     "fuffziger": "50", "tientje": "10", "vijfje": "5", "twintigje": "20",
 }  # fmt: skip
-"""What people call a note, in whole units of the home's currency."""
+"""Slang words for banknotes, with their values in whole units of the default currency."""
 _OF_COUNTRIES: Final = {
     "british": "GBP", "english": "GBP", "american": "USD", "us": "USD", "canadian": "CAD",
     "australian": "AUD", "swiss": "CHF", "schweizer": "CHF", "britische": "GBP",
@@ -131,7 +136,10 @@ _OF_COUNTRIES: Final = {
 
 
 def price(text: str, writing: Writing) -> SaidMeaning | None:
-    """Read a sum: "2 euro", "1.20", "a tenner", "two hundred and fifty", "nothing"."""
+    """Parse a price: "2 euro", "1.20", "a tenner", "two hundred and fifty", "nothing".
+
+    The `price` field is in minor units. Returns None if the text is not a price.
+    """
     plain = " ".join(_as_euro(word) for word in _in_digits(text).split())
     plain = re.sub(r"(?i)^half an? ", "0.5 ", plain)
     plain = re.sub(r"(?i)^an? (?=euro|pound|dollar)", "1 ", plain)
@@ -146,14 +154,15 @@ def price(text: str, writing: Writing) -> SaidMeaning | None:
 
 
 def _money(low: Sequence[str], writing: Writing) -> SaidMeaning | None:
-    """Return the sum that words name, and nothing else."""
+    """Parse words that consist of a sum of money and nothing else, or return None."""
     said = " ".join(low)
     number = re.search(DIGITS, said)
     mark = _mark(number[0], writing) if number else None
     try:
         try:
             found = parse_price(said, writing.currency, None, mark)
-        except UnclearCurrency as error:  # dollars in Europe are those of the USA
+        # fall back to the suggested currency, such as USD for "dollars"
+        except UnclearCurrency as error:
             found = parse_price(said, error.code, None, mark)
     except AmbiguousInput as error:
         return SaidMeaning({"price": 0}, error.message)
@@ -165,7 +174,11 @@ def _money(low: Sequence[str], writing: Writing) -> SaidMeaning | None:
 
 
 def per(text: str) -> SaidMeaning | None:
-    """Read what a price is for: "each", "a kilo", "per hour", "for 6", "for the lot"."""
+    """Parse the quantity that a price covers: "each", "a kilo", "for 6", "for the lot".
+
+    The `per` field is a number or "all". A measured unit, as in "per hour", goes into `per_unit`.
+    Returns None if the text is not such a quantity.
+    """
     low = [word.low for word in words_of(text)]
     plain = " ".join(low)
     if not low:
@@ -194,7 +207,7 @@ _THE: Final = words("the der die das den dem de het la le l el")
 
 
 def _one_unit(word: str) -> SaidMeaning | None:
-    """Return what a price is for one of: "hour", "kilo", "person", "glass"."""
+    """Parse the unit of a unit price: "hour", "kilo", "person", "glass"."""
     length = LENGTHS.get(word)
     if word in ("evening", "abend", "avond", "nuit", "noche") or length == "days":
         return SaidMeaning({"amount": 1, "unit": "day"})
@@ -210,9 +223,11 @@ def _one_unit(word: str) -> SaidMeaning | None:
 
 
 def change(text: str, writing: Writing, sentence: str) -> SaidMeaning | None:
-    """Read by how much a price changes: "2 euro cheaper", "half price", "10 % off".
+    """Parse a relative price change: "2 euro cheaper", "half price", "10 % off".
 
-    Where the words do not say whether it is up or down, the sentence does: "drop it by 5 euro".
+    The result has a signed `percent` or a signed `price_by` in minor units. If `text` does not give
+    the direction, it is taken from `sentence`, as in "drop it by 5 euro". Returns None if the
+    direction or the size is unknown.
     """
     said = words_of(text)
     sign = _sign(said) or _sign(words_of(sentence)) or int(bool(_PUT_ON.search(sentence)))
@@ -235,7 +250,7 @@ def _sign(said: list[TypedWord]) -> int:
 
 
 def _as_euro(word: str) -> str:
-    """Return "euro" for "eruo"."""
+    """Correct a misspelling of "euro", such as "eruo". Other words are returned unchanged."""
     low = word.casefold()
     is_one = low[:1] == "e" and len(low) == len("euro") and is_slip(low, "euro")
     return "euro" if is_one else word
@@ -249,7 +264,7 @@ _JOINED: Final = re.compile(rf"({DIGITS})(ml|cl|dl|l|gr?|kg|m|km|h|min)")
 
 
 def _much(low: Sequence[str]) -> SaidMeaning | None:
-    """Return the amount that words name: "2 kg", "half a dozen", "three jars", "12", "x4"."""
+    """Parse words that consist of an amount: "2 kg", "half a dozen", "three jars", "12", "x4"."""
     if many := re.fullmatch(r"[x×]?([0-9]{1,4})[x×]?", " ".join(low)):
         return SaidMeaning({"amount": int(many[1])})
     if len(low) == 1 and (joined := _JOINED.fullmatch(low[0])):
@@ -273,7 +288,7 @@ def _is_number(low: str) -> bool:
 
 
 def _whole(low: Sequence[str]) -> int | float | None:
-    """Return the number that words are, and nothing else."""
+    """Parse words that consist of a number and nothing else, or return None."""
     if len(low) == 1:
         number = _number(low[0])
         return None if number is None else _plain(number)
@@ -286,7 +301,11 @@ def _whole(low: Sequence[str]) -> int | float | None:
 
 
 def _measured(said: str, name: str) -> SaidMeaning | None:
-    """Return an amount in the unit of readings; time in days where days were said."""
+    """Parse an amount with a unit, where `name` is the unit as typed.
+
+    Weights are converted to grams and volumes to millilitres. A duration is in days if it was given
+    in days, and otherwise in hours.
+    """
     try:
         value, unit = parse_amount(said)
     except (AmbiguousMeasure, AmbiguousInput) as error:
@@ -304,7 +323,7 @@ def _measured(said: str, name: str) -> SaidMeaning | None:
 
 
 def amount(text: str) -> SaidMeaning | None:
-    """Read how many or how much: "three jars", "2 kg", "half a dozen", "both"."""
+    """Parse an amount such as "three jars", "2 kg", "half a dozen" or "both", or return None."""
     low = [word.low for word in words_of(text)]
     if low and low[0] in ("both", "beide", "allebei"):
         return SaidMeaning({"amount": 2})
@@ -313,18 +332,18 @@ def amount(text: str) -> SaidMeaning | None:
     if not low or (found := _much(low)):
         return found if low else None
     if not PARTS.keys().isdisjoint(part for word in low for part in word.split("-")):
-        return None  # half a bottle
+        return None  # "half a bottle"
     number = _number(low[0])
     is_named = len(low) <= _NAMED_MAX and not any(map(_number, low[1:]))
     return SaidMeaning({"amount": _plain(number)}) if is_named and number is not None else None
 
 
 _NAMED_MAX: Final = 3
-"""Words of an amount with what it counts: "3 big boxes"."""
+"""Maximum number of words in an amount that names what it counts: "3 big boxes"."""
 
 
 def more(text: str) -> SaidMeaning | None:
-    """Read how many more or fewer there are: "three more", "2 fewer", "-1"."""
+    """Parse a change of quantity ("three more", "2 fewer", "-1") into a signed `amount_by`."""
     said = words_of(text)
     sign = -1 if _sign(said) < 0 or text.startswith("-") else 1
     found = amount(" ".join(word.text.strip("+-") for word in said if word.low not in _DOWN | _UP))
@@ -340,7 +359,10 @@ def _unit(fields: dict[str, object]) -> dict[str, object]:
 
 
 def people(text: str) -> SaidMeaning | None:
-    """Count who sits in a car: "two", "me and my son", "two adults and a child"."""
+    """Count the passengers in text such as "me and my son" or "two adults and a child".
+
+    Returns None if a group has no number, as in "my kids".
+    """
     total = 0
     for part in filter(None, _AND.split(text)):
         said = words_of(part)
@@ -354,7 +376,7 @@ def people(text: str) -> SaidMeaning | None:
 
 
 def stars(text: str) -> SaidMeaning | None:
-    """Read how many stars somebody gets: "5 stars", "4/5", "three", "****"."""
+    """Parse a rating of 1 to 5 stars ("5 stars", "4/5", "three", "****"), or return None."""
     drawn = sum(text.count(one) for one in "*⭐★")
     for word in words_of(text):
         number = _number(word.low.split("/")[0].rstrip("*⭐★"))
@@ -364,10 +386,10 @@ def stars(text: str) -> SaidMeaning | None:
 
 
 def _in_digits(text: str) -> str:
-    """Return a text with spoken numbers as digits: "two hundred and fifty", "twenty-two"."""
+    """Replace spelled-out whole numbers with digits: "two hundred and fifty", "twenty-two"."""
     out: list[str] = []
     total = part = 0
-    is_open = False  # a number goes on
+    is_open = False  # whether a number is being accumulated
     for word in [*re.sub(r"(?<=ty)-(?=[a-z])", " ", text).split(), ""]:
         low = word.casefold().strip(",.")
         value = NUMBERS.get(low)

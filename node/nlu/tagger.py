@@ -1,8 +1,9 @@
-"""Tells what a sentence is about, and what each word of it stands for: a small trained network.
+"""A small neural network that predicts a sentence's intent and each token's slot label.
 
-`scripts/reader/train.py` makes its weights from the labelled sentences beside it. Each
-word is the mean of the vectors of its pieces, so that a new word is near those that it looks like.
-Two layers of gated recurrent units read the sentence in both directions.
+A token's embedding is the mean of the vectors of its hashed pieces (the whole token and its
+character n-grams), so an unseen word lands near similarly spelled words. A two-layer bidirectional
+GRU encodes the sentence. `scripts/reader/train.py` trains the weights on the labelled sentences in
+`scripts/reader/sentences/`.
 """
 
 from __future__ import annotations
@@ -24,29 +25,35 @@ if TYPE_CHECKING:
 
 TOKEN: Final = re.compile(rf"(?<!\w)(?i:{SURE_ID})|,--?(?!\w)|\d+(?:[.,:/]\d+)*|[^\W\d_]+|[^\w\s]")
 _WITHIN: Final = re.compile(r".?[^\W\d_]['’-][^\W\d_]$|[^\W\d_]['’-][^\W\d_]")
-"""The two letters before a token, the token and what follows it, where it is part of a word."""
+"""Matches the context of a token that continues a word across an apostrophe or a hyphen.
+
+It is applied to the two characters before the token, the token and the character after it.
+"""
 _QUIET: Final = ("", "why", "old")
-"""Labels of words that change nothing: it matters little which of them a word has."""
+"""Labels that fill no field. Their probabilities are pooled into one confidence."""
 PASSED_SURE: Final = 0.6
-"""How likely a word must be quiet to be passed over, if another label is nearly as likely."""
+"""Pooled probability below which a token's no-value label may be overridden.
+
+The best other label replaces it if that label's probability is at least `OTHER_SURE`.
+"""
 OTHER_SURE: Final = 0.4
 _ID: Final = re.compile(rf"{SURE_ID}|\d{{{SHOWN_DIGITS},}}")
-"""An id that stands alone; one in 43 of those that lists show has no letter."""
+"""Matches a token that is an id. About one displayed id in 43 consists only of digits."""
 TEXTS_REMEMBERED: Final = 64
-"""The parts of one sentence: each is read once for every step that it may mean."""
+"""Size of the prediction cache. A clause is parsed again for each candidate action."""
 PIECES: Final = 20
-"""Pieces of a word that count: a longer word is known by its first ones."""
+"""Maximum number of hashed pieces per token. Further pieces of a long word are ignored."""
 _ACCENTS: Final = str.maketrans("àáâäãåçèéêëìíîïñòóôöõùúûüýÿ’", "aaaaaaceeeeiiiinooooouuuuyy'")
 
 
 class Tagged(NamedTuple):
-    """Words of a sentence that stand for one thing.
+    """A span of consecutive tokens with one slot label.
 
     Args:
-        label: what they are, such as "price"; "" for words that belong to the deed.
-        start: the index of the first letter.
-        end: the index behind the last.
-        sure: how likely the label is right for the least sure of them, 0 to 1.
+        label: the slot, such as "price", or "" for words that fill no slot, such as the verb.
+        start: the index of the span's first character.
+        end: the index after its last character.
+        sure: the confidence in the label of its least certain word, from 0 to 1.
     """
 
     label: str
@@ -56,7 +63,7 @@ class Tagged(NamedTuple):
 
 
 class SentenceNetwork:
-    """The weights, and what they say of a sentence."""
+    """The trained intent classifier and slot tagger, evaluated with NumPy."""
 
     def __init__(self, stored: Any) -> None:
         self._w = {
@@ -72,7 +79,10 @@ class SentenceNetwork:
         self._remembered = lru_cache(TEXTS_REMEMBERED)(self._labelled)
 
     def labelled(self, text: str) -> tuple[dict[str, float], list[Tagged]]:
-        """Return how likely each deed is, and what the words are."""
+        """Return the probability of each intent and the labelled spans of `text`.
+
+        `text` must contain at least one token.
+        """
         deeds, tagged = self._remembered(text)
         return dict(deeds), list(tagged)
 
@@ -92,7 +102,10 @@ class SentenceNetwork:
         return likely, self._joined(text, tokens, tags)
 
     def _joined(self, text: str, tokens: list[re.Match[str]], tags: Vectors) -> list[Tagged]:
-        """Return the words with one label as one; "grandma's" and "left-handed" have one each."""
+        """Pick a label for each token and merge adjacent tokens with the same label into spans.
+
+        Words such as "grandma's" and "left-handed" take the label of their first token.
+        """
         found: list[Tagged] = []
         quiet = [at for at, label in enumerate(self.labels) if label in _QUIET]
         is_quiet = np.isin(np.arange(len(self.labels)), quiet)
@@ -115,10 +128,10 @@ class SentenceNetwork:
 
 
 def pieces(word: str, rows: int) -> list[int]:
-    """Return the rows of the table of vectors that make up a word."""
+    """Return the embedding rows of a token's hashed pieces, for a table with `rows` rows."""
     plain = word.casefold().translate(_ACCENTS)
     if _ID.fullmatch(plain):
-        parts = ["#id"]  # one is like another
+        parts = ["#id"]  # all ids share one embedding
     elif plain[:1].isdigit():
         plain = re.sub(r"\d", "0", plain) if len(plain) > 2 else plain
         parts = [f"={plain}", "#", f"#{len(plain)}"]
@@ -137,7 +150,7 @@ def _gru(x: Vectors, w: dict[str, Vectors], name: str) -> Vectors:
     size = len(kept)
     state = np.zeros(size, np.float32)
     states = []
-    for word in x:  # all at once would wake threads, which take longer than the sum
+    for word in x:  # one big matrix product would start threads, which cost more than they save
         one = word @ taken + first
         before = state @ kept + bias
         gates = 1 / (1 + np.exp(-(one + before)[: 2 * size]))
@@ -155,6 +168,6 @@ def _softmax(x: Vectors) -> Vectors:
 
 @cache
 def network() -> SentenceNetwork:
-    """Return the trained network."""
+    """Return the trained network, loading its weights on first use."""
     with (files("passby.node.nlu") / "data" / "network.npz").open("rb") as file:
         return SentenceNetwork(dict(np.load(file)))

@@ -1,7 +1,7 @@
-"""When something is: from all words of a sentence that tell it, typing errors and all.
+"""Converts the time words of a sentence to field values, tolerating typos.
 
-What a day, an hour or a length is, `formats` knows; here they become fields of a reading, in local
-time: `2026-12-25T18:30`, or `2026-12-25` where only the day was said.
+The grammar of days, hours and durations is in `passby.node.parsing`. Times are returned as ISO
+strings in local time: `2026-12-25T18:30`, or `2026-12-25` if only a day was named.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ if TYPE_CHECKING:
     from passby.node.nlu.tokenizer import TypedWord
     from passby.node.parsing.datetime_grammar import Now
 
-# --- the words -----------------------------------------------------------------------------
+# --- vocabulary ----------------------------------------------------------------------------
 
 _IDLE: Final = words("""
     already only preferably around about roughly please sharp exactly maybe probably anytime latest
@@ -71,7 +71,7 @@ _IDLE: Final = words("""
     right straight gegen etwa ungefähr bitte nur schon gerne spätestens jetzt nu dann pünktlich
     graag liefst ongeveer rond precies ergens uiterlijk dan erst pas immer altijd always
 """)
-"""Words of a time that change nothing."""
+"""Filler words that are dropped from a time expression."""
 _SHORT: Final = {
     "2mrw": "tomorrow", "tmr": "tomorrow", "tmrw": "tomorrow", "2nite": "tonight", "2day": "today",
     "tonite": "tonight", "morgenochtend": "morgen ochtend", "morgenavond": "morgen avond",
@@ -94,7 +94,7 @@ _SAID_SO: Final = {
     "(?:per|pro)(?= (?:day|week|month|tag|woche|monat|dag|maand))": "a",
     "another|longer|länger|langer": "",
     r"vor(?= [0-9:.]+ uhr)": "bis",
-    r"voor(?= (?:1[3-9]|2[0-4])(?:[:.][0-9]+)? uur)": "tot",  # "voor 2 uur" is two hours long
+    r"voor(?= (?:1[3-9]|2[0-4])(?:[:.][0-9]+)? uur)": "tot",  # "voor 2 uur" means "for two hours"
     r"by(?= (?:an?|\w+) (?:hours?|days?|weeks?))": "for",
     r"(half past|quarter (?:past|to)) (\w+) p\.?m\.?": r"\1 \2 in the afternoon",
     r"(?:(?:an?|eine?|\w+) (?:hours?|minutes|days?|stunden?|minuten|tage?) )?"
@@ -107,7 +107,7 @@ _SAID_SO: Final = {
     r"(?= \w+ (?:hour|day|week|stunde|tag|woche|uur|dag|weke))": "",
     r"(?<=\w )eve": "evening",
 }
-"""Expressions that are read in another form."""
+"""Regex rewrites that normalise a time expression before parsing, applied in order."""
 _SPOKEN_HOUR: Final = re.compile(
     r"\b(one|two|three|four|five|six|seven|eight|nine|ten|eleven|twelve) (fifteen|thirty)\b"
 )
@@ -115,23 +115,23 @@ _MIDNIGHT: Final = re.compile(r"midnight|mitternacht|middernacht|\b24 (?:uhr|uur
 _AHEAD: Final = words("""
     in within every each last next this since ago alle jede jeden innerhalb vor elke iedere binnen
 """)
-"""Before a length these make a moment of it, or a rhythm."""
+"""Words that turn a following duration into a point in time or a recurrence."""
 _FOR: Final = words("for lasting für voor pour por durante pendant")
 _SLIP_MIN: Final = 4
-"""Letters of a word in which an error is looked for."""
+"""Minimum length of a word for typo correction."""
 _LIKE: Final = 0.86
-"""How alike two words are of which one may be the other: "wensday"."""
+"""Minimum `difflib` similarity for correcting a misspelling such as "wensday"."""
 
 
 @cache
 def _timely_words() -> frozenset[str]:
-    """Return all words that may stand in a time."""
+    """Return all words that can occur in a time expression."""
     return timely_words() | EACH_WEEK | EACH_DAY | words("other end ende all long ganztags")
 
 
 @cache
 def _telling() -> frozenset[str]:
-    """Return the words that belong to a time wherever they stand, unlike "in" and "may"."""
+    """Return the words that indicate a time in any context, unlike "in" and "may"."""
     joining = frozenset().union(AT, FROM, TO, AFTER, THIS, FOR_SO_LONG, OVER, SHORT_WEEKDAYS)
     other = words("""
         a an s am in on of the das die het end ende all long other
@@ -141,7 +141,10 @@ def _telling() -> frozenset[str]:
 
 
 def tells_time(word: TypedWord) -> bool:
-    """Tell whether a word belongs to a time wherever it stands, unlike "in" and "the"."""
+    """Return whether a word starts with a digit or indicates a time in any context.
+
+    Words such as "in" and "the" do not.
+    """
     low = word.low.rstrip(".")
     parts = re.split("[-– ]", low)
     return low[:1].isdecimal() or low in _telling() or (len(parts) > 1 and parts[0] in WEEKDAYS)
@@ -149,7 +152,7 @@ def tells_time(word: TypedWord) -> bool:
 
 @cache
 def _spelled(word: str) -> str:
-    """Return a word of a time without its typing error."""
+    """Correct a misspelled time word. Returns the word unchanged if nothing is close."""
     known = _timely_words()
     if len(word) < _SLIP_MIN or not word.isalpha() or word in known or word in _IDLE:
         return word
@@ -158,11 +161,16 @@ def _spelled(word: str) -> str:
     return next(iter(near or get_close_matches(word, alike, 1, _LIKE)), word)
 
 
-# --- all of it -----------------------------------------------------------------------------
+# --- whole expressions ---------------------------------------------------------------------
 
 
 def when(text: str, now: Now) -> SaidMeaning | None:
-    """Read when, from when, until when, how long or how often; None where it tells no time."""
+    """Parse a time expression, or return None if `text` is not one.
+
+    The possible fields are `at`, `from` and `until` (local ISO times), `lasts` (hours), `every`
+    (days, or 0 together with `months`) and `day` (true for whole days). Text that consists only of
+    filler words yields no fields. An ambiguous or invalid time sets `doubt`.
+    """
     typed = (word.low.removesuffix("'s") for word in words_of(text))
     said = " ".join(_SHORT.get(word, "") or _spelled(word) for word in typed)
     low = set(said.split())
@@ -181,7 +189,7 @@ def _unclear(doubt: str) -> SaidMeaning:
 
 
 def _with_months(low: list[str], now: Now) -> tuple[str, ...]:
-    """Return a time with a month behind "the 27th" and "the end of the month"."""
+    """Add the implied month to "the 27th" and "the end of the month", and drop articles."""
     today = now.today()
     for at, word in enumerate(low):
         day = re.fullmatch(r"([0-3]?[0-9])(?:st|nd|rd|th|ste)", word)
@@ -200,7 +208,7 @@ _MONTH_NAMES: Final = tuple(
 
 
 def _at_midnight(found: SaidMeaning) -> SaidMeaning:
-    """Return a time whose last minute of the day is 0:00 of the next one."""
+    """Replace 23:59 in each field with 00:00 of the next day."""
     fields = dict(found.fields)
     for field, value in found.fields.items():
         if str(value).endswith("T23:59"):
@@ -209,7 +217,7 @@ def _at_midnight(found: SaidMeaning) -> SaidMeaning:
 
 
 def _parts(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
-    """Read a time whole, or as two that stand beside each other: "on saturday for two hours"."""
+    """Parse one time expression, or several adjacent ones: "on saturday for two hours"."""
     if found := _with_length(low, now) or _one(low, now):
         return found
     if low[:2] in (("every", "other"), ("every", "second")):
@@ -220,9 +228,9 @@ def _parts(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
         if day is None or "every" in day.fields:
             continue
         if low[cut - 1] in HOURS and low[cut] == "before" and low[-1] in {*WEEKDAYS, *HOLIDAYS}:
-            return None  # "the night before christmas" is no night of that day
+            return None  # "the night before christmas" is not on that day
         if found := _one((*low[cut:], *low[:cut]), now):
-            return found  # "tomorrow before ten" is "before ten tomorrow"
+            return found  # "tomorrow before ten" is parsed as "before ten tomorrow"
     for cut in range(len(low) - 1, 0, -1):
         first = _one(low[:cut], now)
         then = first and _parts(low[cut:], now)
@@ -232,12 +240,12 @@ def _parts(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
 
 
 def _with_length(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
-    """Read a time that also says how long: "tomorrow at five for two hours"."""
+    """Parse a time that also includes a duration: "tomorrow at five for two hours"."""
     for start in range(len(low)):
         for end in range(len(low), start, -1):
             rest = (*low[:start], *low[end:])
             is_ahead = start > 0 and low[start - 1] in _AHEAD
-            # "van 19 tot 23 uur" ends at an hour, "voor 2 uur" lasts so long
+            # "van 19 tot 23 uur" ends with a time of day, whereas "voor 2 uur" is a duration.
             is_hour = low[end - 1] in OCLOCK and low[start] not in _FOR
             length = None if is_ahead or is_hour or not rest else _length(low[start:end], now)
             if length is not None and (found := _parts(rest, now)):
@@ -245,11 +253,11 @@ def _with_length(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
     return None
 
 
-# --- one time ------------------------------------------------------------------------------
+# --- single expressions --------------------------------------------------------------------
 
 
 def _one(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
-    """Read one time, which may be a length, a rhythm, an end, a day or an hour."""
+    """Parse a single duration, recurrence, deadline, day or time of day, or return None."""
     if found := _length(low, now):
         return found
     low = tuple(_FRENCH_HOUR.sub(lambda at: f"{at[1]}:{at[2] or '00'}", " ".join(low)).split())
@@ -275,7 +283,7 @@ _ENGLISH: Final = words("one two three four five six seven eight nine ten eleven
 
 
 def _is_time(low: tuple[str, ...]) -> bool:
-    """Tell whether words may be a time by themselves, and not the number or the word of a thing."""
+    """Return whether the words look like a time, and not like part of an item name."""
     named = {word.rstrip(".") for word in low}
     days = frozenset().union(DAYS_ON, HOLIDAYS, HOURS, HOURS_TODAY, WEEKENDS, OFTEN, EACH_WEEK)
     days |= (
@@ -298,10 +306,10 @@ def _length(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
 
 
 def _hours(low: tuple[str, ...], now: Now) -> float | None:
-    """Return how many hours words last, None if they are no length."""
+    """Parse a duration and return it in hours, or None if the words are not a duration."""
     if not any(word in LENGTHS for word in low) or low[-1] not in LENGTHS.keys() | {"half", "halb"}:
         return None
-    is_price = low[1:2] in (("a",), ("an",)) and low[0] != "half"  # 12.50 a day
+    is_price = low[1:2] in (("a",), ("an",)) and low[0] != "half"  # "12.50 a day"
     if is_price or not (low[0][0].isdecimal() or low[0] in NUMBERS or low[0] in PARTS):
         return None
     end_ms = read_length(" ".join(low), now)
@@ -311,12 +319,13 @@ def _hours(low: tuple[str, ...], now: Now) -> float | None:
         return _HALF
     hours = round((end_ms - now.ms) / 3_600_000, 3)
     if LENGTHS.get(low[-1]) not in ("minutes", "hours", None):
-        hours = 24 * round(hours / 24)  # a day with another hour is a day
+        # round to whole days, because a daylight saving change adds or removes an hour
+        hours = 24 * round(hours / 24)
     return int(hours) if hours == int(hours) else hours
 
 
 def _again(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
-    """Read what comes again: "every sunday at nine", "weekly", "on tuesdays"."""
+    """Parse a recurrence such as "every sunday at nine", "weekly" or "on tuesdays"."""
     if low[0] in ("on", "op", "am") and low[1:2] and low[1] in EACH_WEEK:
         low = low[1:]
     if low[0] in OFTEN and len(low) == 1:
@@ -342,7 +351,7 @@ def _again(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
 
 
 def _until(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
-    """Read the end of something; what ends before a day ends with the one before."""
+    """Parse a deadline such as "until friday". "Before" a day means until the previous day."""
     ends = {*UNTIL, "to"}
     size = next((size for size in (3, 2, 1) if " ".join(low[:size]) in ends), 0)
     found = _point(low[size:], now) if 0 < size < len(low) else None
@@ -357,7 +366,7 @@ def _until(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
 
 
 def _begun(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
-    """Read a day, an hour, a span of them, or from when on something is."""
+    """Parse a relative time ("in two hours"), a start ("after six"), a day, a time or a range."""
     if low[0] in words("in over dans within en") and _hours(low[1:], now) is not None:
         end_ms = read_length(" ".join(low[1:]), now)
         is_short = any(LENGTHS.get(word) in ("minutes", "hours") for word in low)
@@ -376,7 +385,7 @@ def _begun(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
 
 
 def _point(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
-    """Read a day, an hour, or a span of them."""
+    """Parse a day, a time of day or a range of them, or return None."""
     plain = " ".join(low)
     if sum(word in WEEKDAYS or word in DAYS_ON for word in low) > 1 and OR.intersection(low):
         return _unclear(_('"{words}" may be either.', words=plain))
@@ -404,16 +413,21 @@ def _shown(at_ms: int, now: Now) -> str:
 
 _HALF: Final = 12
 _BARE_HOURS: Final = frozenset(range(6, 10))
-"""At these hours people meet in the morning and in the evening: "at seven" alone tells neither."""
+"""Hours that are ambiguous on a named day, as people meet both at 7 a.m. and at 7 p.m."""
 _CONTINENTAL: Final = words("om um naar uur uhr morgen vanavond vanmiddag vandaag heute")
-"""Beside these, "half 5" is 4:30."""
+"""German and Dutch words, next to which "half 5" means 4:30."""
 
 
 def _hour(when: When, clock: TimeOfDay, plain: str, now: Now) -> tuple[int, str]:
-    """Return the moment of an hour, and the doubt if it may be in the morning or in the evening."""
+    """Resolve a time of day to Unix milliseconds, with a question if it is ambiguous.
+
+    The question is "" unless a.m. or p.m. is unclear, or an expression such as "half seven" has two
+    meanings.
+    """
     at_ms = span_of(when, now).from_ms
     said = re.search(rf"(?<!\w)half ([0-9]+|{'|'.join(_ENGLISH)})(?!\w)", plain)
-    if said and _CONTINENTAL.isdisjoint(plain.split()):  # 6:30 for some, 7:30 for others
+    # "half seven" is 6:30 or 7:30, depending on the language
+    if said and _CONTINENTAL.isdisjoint(plain.split()):
         hour = int(NUMBERS.get(said[1]) or said[1]) % _HALF
         return at_ms, _(
             '"{words}" may be {first} or {second}.',
@@ -426,7 +440,7 @@ def _hour(when: When, clock: TimeOfDay, plain: str, now: Now) -> tuple[int, str]
     present, hour = from_ms(now.ms, now.tz), clock.at.hour
     both = [present.replace(hour=one % 24, minute=clock.at.minute) for one in (hour, hour + _HALF)]
     coming = [one for one in both if one > present]
-    if when.days is None and coming:  # the next time that a clock shows it
+    if when.days is None and coming:  # no day given: use the next occurrence
         return to_ms(coming[0]), ""
     is_today = when.days is None or when.days.first == now.today()
     if is_today and (len(coming) < 2 or hour not in _BARE_HOURS):
@@ -437,7 +451,7 @@ def _hour(when: When, clock: TimeOfDay, plain: str, now: Now) -> tuple[int, str]
     return to_ms(there.replace(hour=hour + _HALF * (hour < min(_BARE_HOURS)))), ""
 
 
-# --- the past ------------------------------------------------------------------------------
+# --- past periods --------------------------------------------------------------------------
 
 _SINCE: Final = re.compile(r"(?:since|from|seit|ab|sinds|vanaf|depuis|desde) (?:the )?(.+)")
 _ABOUT: Final = re.compile(
@@ -447,7 +461,11 @@ _THIS_WEEK: Final = re.compile(r"(?:this|diese|deze) (?:week|woche)")
 
 
 def past(text: str, now: Now) -> SaidMeaning | None:
-    """Read a stretch of the past: "october", "this month", "since the 1st of december"."""
+    """Parse a past period: "october", "this month", "since the 1st of december".
+
+    The result has a `from` date and, unless the period is open-ended, an inclusive `until` date.
+    Returns None if the text is not a period.
+    """
     plain = " ".join(word.low for word in words_of(text))
     today = now.today()
     since = _SINCE.fullmatch(plain)

@@ -1,7 +1,7 @@
-"""The command line that does what a reading says, with its values and nothing else.
+"""Converts a parsed sentence to the command line that carries it out.
 
-Whoever shows a reading runs this line: each value stands in it in one clear form, so that the
-command cannot read it in another way.
+Values are written in an unambiguous form, so that the command interprets them as the parser did. A
+sentence with a field that its command cannot express generally yields no command.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ from passby.node.parsing.table_loader import words
 from passby.protocol.i18n import gettext as _
 
 _UNITS: Final = {"hour": "hours", "day": "days", "seat": "seats", "piece": "pieces"}
-"""How amounts are typed where the unit of a reading is no sign; pieces are the rule."""
+"""Maps the parser's unit names to the plurals that commands take. "g" or "ml" need none."""
 _BORROWING: Final = words("borrow leihe leihen leen lenen emprunte emprunter presto")
 _ENDING: Final = words("delete remove unlist close")
-"""Who says this does not only tell that something is gone."""
+"""Verbs that explicitly close a listing, as opposed to reporting that the item is gone."""
 _TIMES: Final = ("at", "from", "until", "lasts")
 _TAKING: Final = words("buy take get order nehme nimm kaufe koop neem achete compro")
 _THEIRS: Final = words("""
@@ -32,7 +32,7 @@ _A: Final = words("a an one ein eine einen eins een une un una")
 
 
 class _Values(dict[str, Any]):
-    """The fields of a reading; `left` are those that no line has taken up."""
+    """The fields of a parsed sentence. `left` tracks the keys that have not been read yet."""
 
     def __init__(self, values: dict[str, Any]) -> None:
         super().__init__(values)
@@ -43,18 +43,21 @@ class _Values(dict[str, Any]):
         return super().__getitem__(field)
 
     def get(self, field: str, default: Any = None) -> Any:
-        """Return a field, which a line has taken up then."""
+        """Return a field's value, or `default`, and mark the field as consumed."""
         self.left.discard(field)
         return super().get(field, default)
 
 
 def line_of(found: ReadSentence, text: str = "") -> list[str] | None:
-    """Return the words of the command line behind `passby`; None if no command does all of that.
+    """Return the arguments after `passby` that carry out a parsed sentence.
+
+    Returns None if there is no command for the intent, or if the command would drop a field that
+    matters.
 
     Args:
-        found: what was said.
-        text: the sentence. Who says "borrow a drill" takes what is there to borrow, and of a
-            complaint the other person reads all.
+        found: the parsed sentence.
+        text: the original sentence. Its first word can select the command: "borrow a drill" takes
+            an existing offer. Some commands, such as a complaint, forward the whole text.
     """
     values = _Values(found.values)
     line = _line(found._replace(values=values), values.left, text)
@@ -63,14 +66,15 @@ def line_of(found: ReadSentence, text: str = "") -> list[str] | None:
 
 
 def _line(found: ReadSentence, left: set[str], text: str) -> list[str] | None:
-    """Return the line; what it has no place for stays in `left`."""
+    """Build the command line. Fields that it does not use remain in `left`."""
     first = text.casefold().split()[:1]
     if found.do == "dispute" and found.values.keys() & {"thing", "who"}:
-        left.clear()  # all of them are in the text
+        left.clear()  # the forwarded text contains all fields
         return ["dispute", " ".join(_about(found)).strip(), text]
     named = found.words.get("thing", "").casefold().split()
     is_theirs = "who" in found.values or (named and named[0] in _THEIRS)
-    is_order = _BORROWING.issuperset(first) and "price" not in found.values  # a limit is asked for
+    # with a price limit, it is a request
+    is_order = _BORROWING.issuperset(first) and "price" not in found.values
     if found.do == "borrow" and (is_order or is_theirs):
         return ["buy", "--lent", *_about(found), *_how_much(found), *_told_when(found, _TIMES)]
     if found.do == "close" and _ENDING.issuperset(first) and first and "amount" not in found.values:
@@ -80,7 +84,7 @@ def _line(found: ReadSentence, left: set[str], text: str) -> list[str] | None:
         return ["buy", *_about(found), *price, *_how_much(found), *_told_when(found)]
     if found.do in _OFFERS and found.values.keys() - CARRIED:
         left.clear()
-        typed = text.split()  # a price that falls is read from the words themselves
+        typed = text.split()  # the command parses a falling price from the original words
         return [_OFFERS[found.do], *(typed[1:] if found.unused[:1] == (typed[0],) else typed)]
     make = _LINES.get(found.do)
     line = make(found) if make else None
@@ -90,31 +94,34 @@ def _line(found: ReadSentence, left: set[str], text: str) -> list[str] | None:
 
 
 _LOOKING: Final = words("find totals owed status")
-"""Deeds that only show something: more than was asked for is no harm."""
+"""Read-only intents. They may ignore fields, because showing too much is harmless."""
 _BESIDE: Final = {"decline": words("price currency per per_unit"), "pause": words("lasts")}
-"""What changes nothing of a deed: who says no to 5 euro says no, and a pause has its end."""
+"""Fields that an intent may leave unused.
+
+Declining 5 euro is simply declining, and the duration of a pause has already become its end time.
+"""
 _WITH_REASON: Final = {"later": "--text", "cancel": "--reason"}
-"""Steps before which people say why; the other person reads all of it."""
+"""Intents that often come with a reason, and the option that forwards the whole sentence."""
 
 
 # --- values --------------------------------------------------------------------------------
 
 
 def amount_typed(value: Any, unit: str | None) -> str:
-    """Return an amount as commands take it: "1500 g", "1.5 hours", "2 pieces"."""
+    """Format an amount for a command line: "1500 g", "1.5 hours", "2 pieces"."""
     name = _UNITS.get(unit or "piece", unit or "")
     return f"{value} {name.removesuffix('s') if value == 1 else name}"
 
 
 def _price(values: dict[str, Any], field: str = "price") -> str:
-    """Return a price with what it is for: "2.00 EUR per 6 pieces"."""
+    """Format a price and the quantity that it covers: "2.00 EUR per 6 pieces"."""
     if values[field] == 0:
         return "free"
     currency = values.get("currency", "EUR")
     digits = DECIMALS.get(currency, 2)
     money = f"{values[field] / 10**digits:.{digits}f} {currency}"
     if values.get("per_unit") == "weekend":
-        return money  # a length that no command knows: `per` is left
+        return money  # no command supports this unit, so leave `per` unconsumed
     per, unit = values.get("per"), values.get("per_unit")
     if per is None:
         return money
@@ -122,17 +129,17 @@ def _price(values: dict[str, Any], field: str = "price") -> str:
 
 
 def _thing(values: dict[str, Any]) -> list[str]:
-    """Return the name of a thing, without the jars in which it is counted."""
+    """Return the words of the item's name, without a container such as "jars of"."""
     return counted(str(values["thing"]))[1].split() if "thing" in values else []
 
 
 def _about(found: ReadSentence) -> list[str]:
-    """Return what says which trade or offer is meant: the thing, the other person, or both."""
+    """Return the arguments that identify a trade or offer: the item, the person or both."""
     return [*_thing(found.values), str(found.values.get("who", ""))]
 
 
 def _how_much(found: ReadSentence) -> list[str]:
-    """Return the amount as an option; who says "a muffin" wants one."""
+    """Return an `--amount` option, or [] if there is no amount. "A muffin" counts as one."""
     values = found.values
     if "amount" in values:
         return ["--amount", amount_typed(values["amount"], values.get("unit"))]
@@ -141,7 +148,10 @@ def _how_much(found: ReadSentence) -> list[str]:
 
 
 def _told_when(found: ReadSentence, fields: tuple[str, ...] = ("at",)) -> list[str]:
-    """Return the time that the other person reads, in the words of who asks."""
+    """Return a `--text` option with the user's own words for the time, and any remarks.
+
+    Returns [] if the sentence has none of the time fields in `fields`.
+    """
     said = [key for key in fields if key in found.words and key in found.values]
     told = dict.fromkeys(found.words[key] for key in said)
     for key in fields if told else ():
@@ -151,7 +161,7 @@ def _told_when(found: ReadSentence, fields: tuple[str, ...] = ("at",)) -> list[s
 
 
 def _when(values: dict[str, Any]) -> str:
-    """Return the time that a reading names, in the form of a clock."""
+    """Format the sentence's time or time range as "2026-12-25 18:00", or "" if it has none."""
     if "from" in values and "until" in values:
         return f"{_clock(values['from'])} - {_clock(values['until'])}"
     return _clock(next((values[key] for key in ("at", "from", "until") if key in values), ""))
@@ -161,11 +171,14 @@ def _clock(moment: Any) -> str:
     return str(moment).replace("T", " ")
 
 
-# --- lines ---------------------------------------------------------------------------------
+# --- command builders ----------------------------------------------------------------------
 
 
 def _offer(found: ReadSentence) -> list[str] | None:
-    """Return the offer or the request; a deposit has no place in it but its text."""
+    """Build the command that publishes an offer or a request.
+
+    Listings have no deposit field, so a deposit goes into the description.
+    """
     values = found.values
     if not values.keys() & {"thing", "place"}:
         return None
@@ -179,7 +192,7 @@ def _offer(found: ReadSentence) -> list[str] | None:
 
 
 _NAMED: Final = re.compile(r'"[^"]+"')
-"""A name and nothing else, which needs no quotes."""
+"""Matches a description that is only a quoted name, which then needs no quotes."""
 _OFFERS: Final = {
     "sell": "offer",
     "give": "give",
@@ -200,7 +213,7 @@ def _swap(found: ReadSentence) -> list[str]:
 
 
 def _counted(values: dict[str, Any], field: str, unit: str) -> list[str]:
-    """Return a number, with its unit where it counts no pieces: "3", "2000 g"."""
+    """Return the arguments for an amount, with its unit unless it is pieces: "3", "2000 g"."""
     name = values.get(unit, "piece")
     if field not in values:
         return []
@@ -212,7 +225,10 @@ def _seats(found: ReadSentence) -> list[str]:
 
 
 def _remind(found: ReadSentence) -> list[str]:
-    """Return the reminder for oneself; without words and one moment, a phrase knows more."""
+    """Build a `reminder add` command, or return [] if the text or the time is missing.
+
+    A phrase pattern may still handle such a sentence.
+    """
     if not found.values.keys() >= {"text", "at"}:
         return []
     return ["reminder", "add", str(found.values["text"]), f"--when={_clock(found.values['at'])}"]
@@ -227,7 +243,10 @@ def _bid(found: ReadSentence) -> list[str]:
 
 
 def _later(found: ReadSentence) -> list[str]:
-    """Return the line for another time; an hour alone is one on the day that was agreed."""
+    """Build a `later` command that proposes another time for a trade.
+
+    If the user named only an hour, the date is omitted, so that the command keeps the agreed day.
+    """
     when = _when(found.values).split()
     said = found.words.get("at", "")
     is_whole = len(when) != _DAY_AND_HOUR or has_day(said) or not said
@@ -238,7 +257,7 @@ _DAY_AND_HOUR: Final = 2
 
 
 def has_day(time: str) -> bool:
-    """Tell whether the words of a time name a day, and not only an hour."""
+    """Return whether a time expression names a day, and not only a time of day."""
     named = WEEKDAYS.keys() | MONTHS.keys() | DAYS_ON.keys() | HOLIDAYS.keys() | set(HOURS_TODAY)
     return any(
         word.low.rstrip(".") in named or {"-", "/"} & set(word.low) for word in words_of(time)
@@ -246,7 +265,10 @@ def has_day(time: str) -> bool:
 
 
 def _accept(found: ReadSentence) -> list[str]:
-    """Return the yes; at a price that was said it holds for that price, and for no other."""
+    """Build an `accept` command, or a `quote` if the sentence names an item and a price.
+
+    The quote limits the acceptance to that price.
+    """
     values = found.values
     if "price" in values and "thing" in values:
         who = ["--to", str(values["who"])] if "who" in values else []
@@ -259,7 +281,10 @@ def _quote(found: ReadSentence) -> list[str]:
 
 
 def _edit(found: ReadSentence) -> list[str]:
-    """Return the change in the words that `edit` takes, since it knows how the offer is now."""
+    """Build an `edit` command that describes the changes in words.
+
+    Relative changes are left to the command, because it knows the offer's current values.
+    """
     values, changes = found.values, []
     if "name" in values:
         return ["edit", str(values["thing"]), "--name", str(values["name"])]
@@ -287,7 +312,7 @@ def _edit(found: ReadSentence) -> list[str]:
 
 
 def _pause(found: ReadSentence) -> list[str]:
-    """Return the line for one offer, or for all; a time without an offer is for all."""
+    """Build a `pause` command for the named offer, or for all offers if none is named."""
     thing, when = _thing(found.values), _when(found.values).split()
     if when and "from" not in found.values:
         when = ["until", *when]
@@ -319,7 +344,7 @@ def _wish(found: ReadSentence) -> list[str]:
 
 
 def _rule(found: ReadSentence) -> list[str] | None:
-    """Return the wish that buys by itself; no sentence makes another rule yet."""
+    """Build a saved search that buys automatically. Returns None for any other kind of rule."""
     values = found.values
     if values["then"] != "buy" or "thing" not in values:
         return None
@@ -338,11 +363,11 @@ def _rule(found: ReadSentence) -> list[str] | None:
 
 
 _BELOW: Final = words("under below less cheaper unter weniger billiger onder minder moins menos")
-"""What makes a price one that is not to be reached."""
+"""Words such as "under" that make a price limit exclusive."""
 
 
 def _said(command: str) -> Callable[[ReadSentence], list[str]]:
-    """Return what makes the line of words for another person: about what or to whom, and them."""
+    """Return a builder for a messaging command, which takes a target and the message text."""
 
     def make(found: ReadSentence) -> list[str]:
         about = _about(found) if command == "ask" else [str(found.values.get("who", ""))]
@@ -353,7 +378,10 @@ def _said(command: str) -> Callable[[ReadSentence], list[str]]:
 
 
 def _close(found: ReadSentence) -> list[str]:
-    """Return the line for what is gone: "a chair" of several leaves the others on offer."""
+    """Build the command for an item that is gone: `close`, or `edit` if there is an amount.
+
+    Selling "a chair" out of several leaves the others on offer.
+    """
     much = _how_much(found)[1:]
     if much:
         return ["edit", *_thing(found.values), *much[0].removesuffix(" pieces").split(), "gone"]

@@ -1,4 +1,4 @@
-"""A sentence as its words, each with the punctuation behind it."""
+"""Splits a sentence into words with normalised forms, offsets and trailing punctuation."""
 
 from __future__ import annotations
 
@@ -17,19 +17,19 @@ _HOUR: Final = re.compile(r"[0-9]$|^[ap]\.?m\.?$|^uhr$|^uur$", re.IGNORECASE)
 _HOLIDAY: Final = re.compile(
     r"(?<!\w)(new year'?s (?:day|eve)|boxing day|(?:christmas|xmas) (?:eve|day)|second hand)(?!\w)"
 )
-"""Days whose names are several words."""
+"""Matches holiday names of several words, and "second hand", which become one token."""
 
 
 class TypedWord(NamedTuple):
-    """One word of a sentence.
+    """One word of a sentence, with its normalised forms and its position.
 
     Args:
-        text: as it was typed, without what stands around it.
-        low: the same in lower case; amounts, prices and times are read from it.
-        bare: the same without accents; phrases are held against it.
-        mark: the punctuation behind it, or nothing.
-        start: the index of its first letter in the sentence.
-        end: the index behind its last letter.
+        text: the word as typed, without surrounding punctuation.
+        low: the lower-case, normalised form, from which amounts, prices and times are parsed.
+        bare: `low` without accents, for matching against word lists.
+        mark: the punctuation after the word, or "".
+        start: the index of its first character in the sentence.
+        end: the index after its last character.
     """
 
     text: str
@@ -46,14 +46,18 @@ def bare(word: str) -> str:
 
 
 def words_of(text: str) -> list[TypedWord]:
-    """Return the words of a sentence; punctuation that stands alone belongs to the word before."""
+    """Split a sentence into words.
+
+    Free-standing punctuation is recorded as a mark on the previous word, except for the dash in a
+    time range.
+    """
     found: list[TypedWord] = []
     for match in re.finditer(r"\S+", text):
         plain = match[0].lstrip(_OPENING)
         start = match.end() - len(plain)
         word = plain.rstrip(_CLOSING)
         if plain[len(word) :].startswith(".") and _ABBREVIATED.fullmatch(f"{word}."):
-            word += "."  # 24. Dezember
+            word += "."  # an abbreviation or an ordinal: "24. Dezember"
         mark = plain[len(word) :].strip("\"'“”»")
         if not re.search(r"[\w€$£¥%&½¼¾⅓⅔]", word):
             if (
@@ -63,23 +67,23 @@ def words_of(text: str) -> list[TypedWord]:
             ):
                 found.append(
                     TypedWord("-", "-", "-", "", match.start(), match.end())
-                )  # 10 am - 3 pm
+                )  # "10 am - 3 pm"
             elif found:
                 found[-1] = found[-1]._replace(mark=found[-1].mark or ",")
             continue
         low = word.casefold().replace("’", "'")
         if low.endswith(".") and (not low[:-1].isdecimal()):
             low = low if low in ("a.m.", "p.m.") else low[:-1]
-        if low.endswith(",-"):  # 25,-
+        if low.endswith(",-"):  # a price such as "25,-"
             is_named = found and found[-1].low in ("€", "eur", "euro")
             low = low[:-2] + ("" if is_named or not low[0].isdecimal() else "€")
-        low = normalise_day_phrases(low)  # "samstagabend" is two words to those who read times
+        low = normalise_day_phrases(low)  # the time grammar expects "samstagabend" as two words
         found.append(TypedWord(word, low, bare(low), mark, start, start + len(word)))
     return _with_holidays(found)
 
 
 def _with_holidays(words: list[TypedWord]) -> list[TypedWord]:
-    """Return the words with "new year's day" as one."""
+    """Merge each multi-word name such as "new year's day" into a single token."""
     text = text_of(words, 0, len(words))
     for found in reversed(list(_HOLIDAY.finditer(text))):
         first = text[: found.start()].count(" ")
@@ -93,14 +97,15 @@ def _with_holidays(words: list[TypedWord]) -> list[TypedWord]:
 
 
 def text_of(words: list[TypedWord], start: int, end: int) -> str:
-    """Return the words from `start` to `end` in lower case, for what reads a text."""
+    """Join the lower-case forms of `words[start:end]` with spaces."""
     return " ".join(word.low for word in words[start:end])
 
 
 def is_slip(word: str, known: str) -> bool:
-    """Tell whether one letter is missing, wrong or too many, or two have changed places.
+    """Return whether `word` equals `known` or differs from it by a single typo.
 
-    Which letters are doubled does not count.
+    A typo is one missing, wrong or extra letter, or two adjacent letters swapped. Doubled letters
+    count as single letters.
     """
     one, other = _undoubled(word), _undoubled(known)
     if one == other:
