@@ -43,7 +43,7 @@ ARTICLES: Final = words("""
     de het een mijn jouw je ons onze
     le la les un une des mon ma mes el los las una mi mis
 """)
-_OPEN: Final = words("""
+_TRAILING_WORDS: Final = words("""
     from of for with up in at to and or the a my
     von für mit aus und der die das ein eine van voor met en de het een
 """)
@@ -58,11 +58,11 @@ _UP: Final = words("""
     teurer mehr hoch weitere noch duurder meer erbij hoger
 """)
 _PUT_ON: Final = re.compile(r"(?i)\bput\b.+\bon\b")
-_SPARED: Final = words("no free nothing zero kein keine geen gratis")
+_FREE_WORDS: Final = words("no free nothing zero kein keine geen gratis")
 _ALL: Final = words("""
     all lot set both total together bundle batch package everything alle alles zusammen samen tout
 """)
-_ROUND: Final = words("""
+_AMOUNT_FILLER: Final = words("""
     about the all last only up to for exactly my just die de alle nur noch nog ongeveer etwa
 """)
 """Words that are ignored at the start of an amount, such as "about" and "only"."""
@@ -73,12 +73,12 @@ _STARS_MAX: Final = 5
 
 def name(text: str) -> str:
     """Return a name without leading articles, trailing joining words or outer punctuation."""
-    said = text.split()
-    while len(said) > 1 and said[0].casefold() in ARTICLES:
-        said = said[1:]
-    while len(said) > 1 and said[-1].casefold() in _OPEN:
-        said = said[:-1]
-    return " ".join(said).strip(" ,;:.\"'“”")
+    tokens = text.split()
+    while len(tokens) > 1 and tokens[0].casefold() in ARTICLES:
+        tokens = tokens[1:]
+    while len(tokens) > 1 and tokens[-1].casefold() in _TRAILING_WORDS:
+        tokens = tokens[:-1]
+    return " ".join(tokens).strip(" ,;:.\"'“”")
 
 
 class Writing(NamedTuple):
@@ -98,7 +98,7 @@ class Writing(NamedTuple):
 # --- numbers -------------------------------------------------------------------------------
 
 
-def _mark(number: str, writing: Writing) -> Mark | None:
+def _decimal_mark(number: str, writing: Writing) -> Mark | None:
     """Return the decimal separator to use for a number, or None if it is unknown.
 
     If none is configured and the number looks like 1.250, the language decides: its usual thousands
@@ -106,14 +106,14 @@ def _mark(number: str, writing: Writing) -> Mark | None:
     """
     if writing.mark or not re.fullmatch(r"[1-9][0-9]{0,2}[.,][0-9]{3}", number):
         return writing.mark
-    parting = "," if writing.language == "en" else "."
-    return ("." if parting == "," else ",") if parting in number else None
+    thousands = "," if writing.language == "en" else "."
+    return ("." if thousands == "," else ",") if thousands in number else None
 
 
 def _number(low: str) -> Fraction | None:
     """Parse a word as a number. Returns None for other words, including "a" and "an"."""
     if re.fullmatch(DIGITS, low):
-        return parse_number(low, _mark(low, Writing()) or ("." if "." in low else ","))
+        return parse_number(low, _decimal_mark(low, Writing()) or ("." if "." in low else ","))
     return None if low in ("a", "an") else NUMBERS.get(low)
 
 
@@ -124,12 +124,12 @@ def _plain(value: Fraction) -> int | float:
 
 # --- money ---------------------------------------------------------------------------------
 
-_NOTES: Final = {
+_BANKNOTES: Final = {
     "fiver": "5", "tenner": "10", "fünfer": "5", "zehner": "10", "zwanziger": "20",
     "fuffziger": "50", "tientje": "10", "vijfje": "5", "twintigje": "20",
 }  # fmt: skip
 """Slang words for banknotes, with their values in whole units of the default currency."""
-_OF_COUNTRIES: Final = {
+_CURRENCY_BY_COUNTRY: Final = {
     "british": "GBP", "english": "GBP", "american": "USD", "us": "USD", "canadian": "CAD",
     "australian": "AUD", "swiss": "CHF", "schweizer": "CHF", "britische": "GBP",
 }  # fmt: skip
@@ -140,37 +140,37 @@ def price(text: str, writing: Writing) -> SaidMeaning | None:
 
     The `price` field is in minor units. Returns None if the text is not a price.
     """
-    plain = " ".join(_as_euro(word) for word in _in_digits(text).split())
-    plain = re.sub(r"(?i)^half an? ", "0.5 ", plain)
-    plain = re.sub(r"(?i)^an? (?=euro|pound|dollar)", "1 ", plain)
-    low = [_NOTES.get(word.low, word.low) for word in words_of(plain)]
-    if not low:
+    normalised = " ".join(_as_euro(word) for word in _in_digits(text).split())
+    normalised = re.sub(r"(?i)^half an? ", "0.5 ", normalised)
+    normalised = re.sub(r"(?i)^an? (?=euro|pound|dollar)", "1 ", normalised)
+    tokens = [_BANKNOTES.get(word.low, word.low) for word in words_of(normalised)]
+    if not tokens:
         return None
-    if plain.casefold() in GIFTS or low[0] in _SPARED:
+    if normalised.casefold() in GIFTS or tokens[0] in _FREE_WORDS:
         return SaidMeaning({"price": 0})
-    if low[-1] in CURRENCIES and low[-2:-1] and low[-2] in _OF_COUNTRIES:
-        low[-2:] = [_OF_COUNTRIES[low[-2]]]
-    return _money(low, writing) or _money(low[1:], writing)
+    if tokens[-1] in CURRENCIES and tokens[-2:-1] and tokens[-2] in _CURRENCY_BY_COUNTRY:
+        tokens[-2:] = [_CURRENCY_BY_COUNTRY[tokens[-2]]]
+    return _money(tokens, writing) or _money(tokens[1:], writing)
 
 
-def _money(low: Sequence[str], writing: Writing) -> SaidMeaning | None:
+def _money(tokens: Sequence[str], writing: Writing) -> SaidMeaning | None:
     """Parse words that consist of a sum of money and nothing else, or return None."""
-    said = " ".join(low)
-    number = re.search(DIGITS, said)
-    mark = _mark(number[0], writing) if number else None
+    text = " ".join(tokens)
+    number = re.search(DIGITS, text)
+    mark = _decimal_mark(number[0], writing) if number else None
     try:
         try:
-            found = parse_price(said, writing.currency, None, mark)
+            parsed = parse_price(text, writing.currency, None, mark)
         # fall back to the suggested currency, such as USD for "dollars"
         except UnclearCurrency as error:
-            found = parse_price(said, error.code, None, mark)
+            parsed = parse_price(text, error.code, None, mark)
     except AmbiguousInput as error:
         return SaidMeaning({"price": 0}, error.message)
     except UsageError:
         return None
-    if found.per is not None:
+    if parsed.per is not None:
         return None
-    return SaidMeaning({"price": found.minor, "currency": found.currency})
+    return SaidMeaning({"price": parsed.minor, "currency": parsed.currency})
 
 
 def per(text: str) -> SaidMeaning | None:
@@ -179,27 +179,29 @@ def per(text: str) -> SaidMeaning | None:
     The `per` field is a number or "all". A measured unit, as in "per hour", goes into `per_unit`.
     Returns None if the text is not such a quantity.
     """
-    low = [word.low for word in words_of(text)]
-    plain = " ".join(low)
-    if not low:
+    tokens = [word.low for word in words_of(text)]
+    normalised = " ".join(tokens)
+    if not tokens:
         return None
-    if plain in EACH or plain in ("elk", "a head", "pp", "p.p"):
+    if normalised in EACH or normalised in ("elk", "a head", "pp", "p.p"):
         return SaidMeaning({"per": 1})
-    is_whole = plain.startswith("for the ") and low[-1] in CONTAINERS  # "5 euro for the bag"
-    if plain in WHOLE or is_whole or _ALL.intersection(low):
+    is_whole = (
+        normalised.startswith("for the ") and tokens[-1] in CONTAINERS
+    )  # "5 euro for the bag"
+    if normalised in WHOLE or is_whole or _ALL.intersection(tokens):
         return SaidMeaning({"per": "all"})
-    if low[0][0] == "/":
-        low[:1] = ["/", low[0][1:]]
-    joining, *rest = low if low[0] in _PER | FOR else ["per", *low]
-    found = _much(rest) if rest else None
-    if found is None and len(rest) == 1 and joining in _PER:
+    if tokens[0][0] == "/":
+        tokens[:1] = ["/", tokens[0][1:]]
+    joining, *rest = tokens if tokens[0] in _PER | FOR else ["per", *tokens]
+    parsed = _parse_amount_words(rest) if rest else None
+    if parsed is None and len(rest) == 1 and joining in _PER:
         is_named = joining not in _THE or rest[0] in UNITS or rest[0] in CONTAINERS
-        found = _one_unit(rest[0]) if is_named else None
-    if found is None or found.doubt:
-        return found
-    unit = found.fields.get("unit")
-    counted = {} if unit in (None, "seat", "piece") else {"per_unit": unit}
-    return SaidMeaning({"per": found.fields["amount"], **counted})
+        parsed = _one_unit(rest[0]) if is_named else None
+    if parsed is None or parsed.doubt:
+        return parsed
+    unit = parsed.fields.get("unit")
+    unit_field = {} if unit in (None, "seat", "piece") else {"per_unit": unit}
+    return SaidMeaning({"per": parsed.fields["amount"], **unit_field})
 
 
 _PER: Final = PER - {"im"} | {"/"}
@@ -212,12 +214,12 @@ def _one_unit(word: str) -> SaidMeaning | None:
     if word in ("evening", "abend", "avond", "nuit", "noche") or length == "days":
         return SaidMeaning({"amount": 1, "unit": "day"})
     if length in ("weeks", "weekends"):
-        many, unit = (7, "day") if length == "weeks" else (1, "weekend")
-        return SaidMeaning({"amount": many, "unit": unit})
+        count, unit = (7, "day") if length == "weeks" else (1, "weekend")
+        return SaidMeaning({"amount": count, "unit": unit})
     if word in OTHER_MEASURES or length in ("months", "years"):
         return None
     if word in UNITS:
-        return _measured(f"1 {word}", word)
+        return _parse_measure(f"1 {word}", word)
     is_thing = word.isalpha() and len(word) > 2 and word not in NUMBERS
     return SaidMeaning({"amount": 1}) if is_thing else None
 
@@ -229,31 +231,33 @@ def change(text: str, writing: Writing, sentence: str) -> SaidMeaning | None:
     the direction, it is taken from `sentence`, as in "drop it by 5 euro". Returns None if the
     direction or the size is unknown.
     """
-    said = words_of(text)
-    sign = _sign(said) or _sign(words_of(sentence)) or int(bool(_PUT_ON.search(sentence)))
+    tokens = words_of(text)
+    sign = _sign(tokens) or _sign(words_of(sentence)) or int(bool(_PUT_ON.search(sentence)))
     if re.match(r"(?i)half|halb|halve", text) and not re.search(r"\d", text):
         return SaidMeaning({"percent": -50})
     percent = re.search(r"(?i)(\d+) ?(?:%|percent|prozent|procent|pct)", text)
     if percent and sign:
         return SaidMeaning({"percent": sign * int(percent[1])})
-    kept = " ".join(word.text for word in said if word.low not in _DOWN | _UP | {"by", "um", "met"})
-    found = price(kept, writing) if sign else None
-    if found is None:
+    price_text = " ".join(
+        word.text for word in tokens if word.low not in _DOWN | _UP | {"by", "um", "met"}
+    )
+    parsed = price(price_text, writing) if sign else None
+    if parsed is None:
         return None
-    by = {"price_by": sign * found.fields.pop("price")}
-    return SaidMeaning(found.fields | by, found.doubt)
+    delta = {"price_by": sign * parsed.fields.pop("price")}
+    return SaidMeaning(parsed.fields | delta, parsed.doubt)
 
 
-def _sign(said: list[TypedWord]) -> int:
-    low = {word.low for word in said}
+def _sign(tokens: list[TypedWord]) -> int:
+    low = {word.low for word in tokens}
     return -1 if low & _DOWN else int(bool(low & _UP))
 
 
 def _as_euro(word: str) -> str:
     """Correct a misspelling of "euro", such as "eruo". Other words are returned unchanged."""
     low = word.casefold()
-    is_one = low[:1] == "e" and len(low) == len("euro") and is_slip(low, "euro")
-    return "euro" if is_one else word
+    is_euro = low[:1] == "e" and len(low) == len("euro") and is_slip(low, "euro")
+    return "euro" if is_euro else word
 
 
 # --- amounts -------------------------------------------------------------------------------
@@ -263,23 +267,23 @@ _MEASURED: Final = {Unit.GRAM: "g", Unit.MILLILITRE: "ml", Unit.METRE: "m"}
 _JOINED: Final = re.compile(rf"({DIGITS})(ml|cl|dl|l|gr?|kg|m|km|h|min)")
 
 
-def _much(low: Sequence[str]) -> SaidMeaning | None:
+def _parse_amount_words(tokens: Sequence[str]) -> SaidMeaning | None:
     """Parse words that consist of an amount: "2 kg", "half a dozen", "three jars", "12", "x4"."""
-    if many := re.fullmatch(r"[x×]?([0-9]{1,4})[x×]?", " ".join(low)):
-        return SaidMeaning({"amount": int(many[1])})
-    if len(low) == 1 and (joined := _JOINED.fullmatch(low[0])):
-        low = joined.groups()
-    *numbers, last = low
+    if count := re.fullmatch(r"[x×]?([0-9]{1,4})[x×]?", " ".join(tokens)):
+        return SaidMeaning({"amount": int(count[1])})
+    if len(tokens) == 1 and (joined := _JOINED.fullmatch(tokens[0])):
+        tokens = joined.groups()
+    *numbers, last = tokens
     if last in CONTAINERS or UNITS.get(last) == "PR":
-        number = 1 if len(numbers) == 1 and numbers[0] in ONES else _whole(numbers)
+        number = 1 if len(numbers) == 1 and numbers[0] in ONES else _parse_number_words(numbers)
         return None if number is None else SaidMeaning({"amount": number, "container": last})
-    unit = next((word for word in low if word in UNITS), None)
+    unit = next((word for word in tokens if word in UNITS), None)
     if unit is None:
-        number = _whole(low)
+        number = _parse_number_words(tokens)
         return None if number is None else SaidMeaning({"amount": number})
-    is_whole = all(_is_number(word) or word in AND | OF or word == unit for word in low)
-    is_whole = is_whole and (last == unit or last in PARTS)  # unlike "een stuk of acht"
-    return _measured(" ".join(low), unit) if is_whole else None
+    is_complete = all(_is_number(word) or word in AND | OF or word == unit for word in tokens)
+    is_complete = is_complete and (last == unit or last in PARTS)  # unlike "een stuk of acht"
+    return _parse_measure(" ".join(tokens), unit) if is_complete else None
 
 
 def _is_number(low: str) -> bool:
@@ -287,27 +291,27 @@ def _is_number(low: str) -> bool:
     return is_written or low in NUMBERS or low in PARTS
 
 
-def _whole(low: Sequence[str]) -> int | float | None:
+def _parse_number_words(tokens: Sequence[str]) -> int | float | None:
     """Parse words that consist of a number and nothing else, or return None."""
-    if len(low) == 1:
-        number = _number(low[0])
+    if len(tokens) == 1:
+        number = _number(tokens[0])
         return None if number is None else _plain(number)
-    if not low or low[-1] in ("a", "an") or not all(map(_is_number, low)):
+    if not tokens or tokens[-1] in ("a", "an") or not all(map(_is_number, tokens)):
         return None
     try:
-        return parse_amount(" ".join(low)).value
+        return parse_amount(" ".join(tokens)).value
     except UsageError:
         return None
 
 
-def _measured(said: str, name: str) -> SaidMeaning | None:
+def _parse_measure(text: str, name: str) -> SaidMeaning | None:
     """Parse an amount with a unit, where `name` is the unit as typed.
 
     Weights are converted to grams and volumes to millilitres. A duration is in days if it was given
     in days, and otherwise in hours.
     """
     try:
-        value, unit = parse_amount(said)
+        value, unit = parse_amount(text)
     except (AmbiguousMeasure, AmbiguousInput) as error:
         return SaidMeaning({"amount": 0}, error.message)
     except UsageError:
@@ -315,8 +319,8 @@ def _measured(said: str, name: str) -> SaidMeaning | None:
     if unit is Unit.MINUTE:
         name, minutes = ("day", 1440) if LENGTHS.get(name) == "days" else ("hour", 60)
         return SaidMeaning({"amount": _plain(Fraction(value, minutes)), "unit": name})
-    has_part = re.search(r"\d[.,]\d?[1-9]0?\b", said) or PARTS.keys() & set(said.split())
-    if UNITS[name] == "MTR" and has_part:
+    has_fraction = re.search(r"\d[.,]\d?[1-9]0?\b", text) or PARTS.keys() & set(text.split())
+    if UNITS[name] == "MTR" and has_fraction:
         return SaidMeaning({"amount": 0}, _("Lengths are counted in whole metres. How many?"))
     name = _MEASURED.get(unit, "seat" if unit is Unit.SEAT else "piece")
     return SaidMeaning({"amount": value, "unit": name})
@@ -324,37 +328,39 @@ def _measured(said: str, name: str) -> SaidMeaning | None:
 
 def amount(text: str) -> SaidMeaning | None:
     """Parse an amount such as "three jars", "2 kg", "half a dozen" or "both", or return None."""
-    low = [word.low for word in words_of(text)]
-    if low and low[0] in ("both", "beide", "allebei"):
+    tokens = [word.low for word in words_of(text)]
+    if tokens and tokens[0] in ("both", "beide", "allebei"):
         return SaidMeaning({"amount": 2})
-    while low and low[0] in _ROUND:
-        low = low[1:]
-    if not low or (found := _much(low)):
-        return found if low else None
-    if not PARTS.keys().isdisjoint(part for word in low for part in word.split("-")):
+    while tokens and tokens[0] in _AMOUNT_FILLER:
+        tokens = tokens[1:]
+    if not tokens or (parsed := _parse_amount_words(tokens)):
+        return parsed if tokens else None
+    if not PARTS.keys().isdisjoint(part for word in tokens for part in word.split("-")):
         return None  # "half a bottle"
-    number = _number(low[0])
-    is_named = len(low) <= _NAMED_MAX and not any(map(_number, low[1:]))
+    number = _number(tokens[0])
+    is_named = len(tokens) <= _AMOUNT_WORDS_MAX and not any(map(_number, tokens[1:]))
     return SaidMeaning({"amount": _plain(number)}) if is_named and number is not None else None
 
 
-_NAMED_MAX: Final = 3
+_AMOUNT_WORDS_MAX: Final = 3
 """Maximum number of words in an amount that names what it counts: "3 big boxes"."""
 
 
 def more(text: str) -> SaidMeaning | None:
     """Parse a change of quantity ("three more", "2 fewer", "-1") into a signed `amount_by`."""
-    said = words_of(text)
-    sign = -1 if _sign(said) < 0 or text.startswith("-") else 1
-    found = amount(" ".join(word.text.strip("+-") for word in said if word.low not in _DOWN | _UP))
-    if found is None:
+    tokens = words_of(text)
+    sign = -1 if _sign(tokens) < 0 or text.startswith("-") else 1
+    parsed = amount(
+        " ".join(word.text.strip("+-") for word in tokens if word.low not in _DOWN | _UP)
+    )
+    if parsed is None:
         return None
     return SaidMeaning(
-        {"amount_by": sign * found.fields["amount"]} | _unit(found.fields), found.doubt
+        {"amount_by": sign * parsed.fields["amount"]} | _unit_field(parsed.fields), parsed.doubt
     )
 
 
-def _unit(fields: dict[str, object]) -> dict[str, object]:
+def _unit_field(fields: dict[str, object]) -> dict[str, object]:
     return {"unit": fields["unit"]} if "unit" in fields else {}
 
 
@@ -365,11 +371,13 @@ def people(text: str) -> SaidMeaning | None:
     """
     total = 0
     for part in filter(None, _AND.split(text)):
-        said = words_of(part)
-        numbers = (_number(word.low) for word in said)
-        number = next((one for one in numbers if one is not None), None)
-        is_many = said and said[-1].low not in _ALONE and said[-1].low.endswith(("s", "kinder"))
-        if number is None and is_many:
+        tokens = words_of(part)
+        numbers = (_number(word.low) for word in tokens)
+        number = next((value for value in numbers if value is not None), None)
+        is_plural = (
+            tokens and tokens[-1].low not in _ALONE and tokens[-1].low.endswith(("s", "kinder"))
+        )
+        if number is None and is_plural:
             return None  # "my kids"
         total += int(number or 1)
     return SaidMeaning({"amount": total}) if total else None
@@ -377,33 +385,33 @@ def people(text: str) -> SaidMeaning | None:
 
 def stars(text: str) -> SaidMeaning | None:
     """Parse a rating of 1 to 5 stars ("5 stars", "4/5", "three", "****"), or return None."""
-    drawn = sum(text.count(one) for one in "*⭐★")
+    symbol_count = sum(text.count(symbol) for symbol in "*⭐★")
     for word in words_of(text):
         number = _number(word.low.split("/")[0].rstrip("*⭐★"))
         if number is not None and number in range(1, _STARS_MAX + 1):
             return SaidMeaning({"stars": int(number)})
-    return SaidMeaning({"stars": drawn}) if 1 <= drawn <= _STARS_MAX else None
+    return SaidMeaning({"stars": symbol_count}) if 1 <= symbol_count <= _STARS_MAX else None
 
 
 def _in_digits(text: str) -> str:
     """Replace spelled-out whole numbers with digits: "two hundred and fifty", "twenty-two"."""
-    out: list[str] = []
+    output: list[str] = []
     total = part = 0
-    is_open = False  # whether a number is being accumulated
+    in_number = False  # whether a number is being accumulated
     for word in [*re.sub(r"(?<=ty)-(?=[a-z])", " ", text).split(), ""]:
         low = word.casefold().strip(",.")
         value = NUMBERS.get(low)
         if low == "hundred":
-            if not is_open and out and out[-1].casefold() == "a":
-                out.pop()
-            part, is_open = (part or 1) * 100, True
+            if not in_number and output and output[-1].casefold() == "a":
+                output.pop()
+            part, in_number = (part or 1) * 100, True
         elif low == "thousand":
-            total, part, is_open = total + (part or 1) * 1000, 0, True
+            total, part, in_number = total + (part or 1) * 1000, 0, True
         elif value is not None and value.denominator == 1 and low not in ("a", "an"):
-            part, is_open = part + int(value), True
-        elif not (low == "and" and is_open):
-            if is_open:
-                out.append(str(total + part))
-                total, part, is_open = 0, 0, False
-            out.append(word)
-    return " ".join(out).strip()
+            part, in_number = part + int(value), True
+        elif not (low == "and" and in_number):
+            if in_number:
+                output.append(str(total + part))
+                total, part, in_number = 0, 0, False
+            output.append(word)
+    return " ".join(output).strip()

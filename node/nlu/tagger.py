@@ -24,12 +24,12 @@ if TYPE_CHECKING:
     Vectors = NDArray[np.float32]
 
 TOKEN: Final = re.compile(rf"(?<!\w)(?i:{SURE_ID})|,--?(?!\w)|\d+(?:[.,:/]\d+)*|[^\W\d_]+|[^\w\s]")
-_WITHIN: Final = re.compile(r".?[^\W\d_]['’-][^\W\d_]$|[^\W\d_]['’-][^\W\d_]")
+_INSIDE_WORD: Final = re.compile(r".?[^\W\d_]['’-][^\W\d_]$|[^\W\d_]['’-][^\W\d_]")
 """Matches the context of a token that continues a word across an apostrophe or a hyphen.
 
 It is applied to the two characters before the token, the token and the character after it.
 """
-_QUIET: Final = ("", "why", "old")
+_NO_VALUE_LABELS: Final = ("", "why", "old")
 """Labels that fill no field. Their probabilities are pooled into one confidence."""
 PASSED_SURE: Final = 0.6
 """Pooled probability below which a token's no-value label may be overridden.
@@ -67,103 +67,109 @@ class SentenceNetwork:
 
     def __init__(self, stored: Any) -> None:
         self._w = {
-            name: np.asarray(one, np.float32)
+            name: np.asarray(array, np.float32)
             * np.asarray(stored.get(f"{name}.scale", 1), np.float32)
-            for name, one in stored.items()
-            if one.dtype.kind in "if" and not name.startswith("emb") and not name.endswith(".scale")
+            for name, array in stored.items()
+            if array.dtype.kind in "if"
+            and not name.startswith("emb")
+            and not name.endswith(".scale")
         }
-        self._emb, self._sizes = stored["emb"], np.asarray(stored["emb.scale"], np.float32)
+        self._emb, self._emb_scales = stored["emb"], np.asarray(stored["emb.scale"], np.float32)
         self.idle = frozenset(str(stored["idle"]).split("\n"))
-        self.deeds = [str(one) for one in stored["deeds"]]
-        self.labels = [str(one) for one in stored["labels"]]
-        self._remembered = lru_cache(TEXTS_REMEMBERED)(self._labelled)
+        self.deeds = [str(intent) for intent in stored["deeds"]]
+        self.labels = [str(label) for label in stored["labels"]]
+        self._predict_cached = lru_cache(TEXTS_REMEMBERED)(self._labelled)
 
     def labelled(self, text: str) -> tuple[dict[str, float], list[Tagged]]:
         """Return the probability of each intent and the labelled spans of `text`.
 
         `text` must contain at least one token.
         """
-        deeds, tagged = self._remembered(text)
-        return dict(deeds), list(tagged)
+        intents, tagged = self._predict_cached(text)
+        return dict(intents), list(tagged)
 
     def _labelled(self, text: str) -> tuple[dict[str, float], list[Tagged]]:
         tokens = list(TOKEN.finditer(text))
         w = self._w
-        rows = [pieces(one[0], len(self._emb)) for one in tokens]
-        x = np.stack([(self._emb[some] * self._sizes[some]).mean(0) for some in rows])
+        rows = [pieces(token[0], len(self._emb)) for token in tokens]
+        x = np.stack(
+            [(self._emb[token_rows] * self._emb_scales[token_rows]).mean(0) for token_rows in rows]
+        )
         for layer in (0, 1):
-            ahead, back = _gru(x, w, f"l{layer}"), _gru(x[::-1], w, f"l{layer}_reverse")[::-1]
-            x = np.concatenate([ahead, back], 1)
-        weight = _softmax((x @ w["pool.weight"].T + w["pool.bias"])[:, 0])
-        whole = np.concatenate([weight @ x, x.max(0)])
-        deeds = _softmax(whole @ w["deed.weight"].T + w["deed.bias"])
+            forward, backward = _gru(x, w, f"l{layer}"), _gru(x[::-1], w, f"l{layer}_reverse")[::-1]
+            x = np.concatenate([forward, backward], 1)
+        attention = _softmax((x @ w["pool.weight"].T + w["pool.bias"])[:, 0])
+        pooled = np.concatenate([attention @ x, x.max(0)])
+        intents = _softmax(pooled @ w["deed.weight"].T + w["deed.bias"])
         tags = _softmax(x @ w["tag.weight"].T + w["tag.bias"])
-        likely = dict(zip(self.deeds, deeds.tolist(), strict=True))
-        return likely, self._joined(text, tokens, tags)
+        probabilities = dict(zip(self.deeds, intents.tolist(), strict=True))
+        return probabilities, self._merge_spans(text, tokens, tags)
 
-    def _joined(self, text: str, tokens: list[re.Match[str]], tags: Vectors) -> list[Tagged]:
+    def _merge_spans(self, text: str, tokens: list[re.Match[str]], tags: Vectors) -> list[Tagged]:
         """Pick a label for each token and merge adjacent tokens with the same label into spans.
 
         Words such as "grandma's" and "left-handed" take the label of their first token.
         """
-        found: list[Tagged] = []
-        quiet = [at for at, label in enumerate(self.labels) if label in _QUIET]
+        spans: list[Tagged] = []
+        quiet = [index for index, label in enumerate(self.labels) if label in _NO_VALUE_LABELS]
         is_quiet = np.isin(np.arange(len(self.labels)), quiet)
-        for at, token in enumerate(tokens):
-            label, sure = self.labels[int(tags[at].argmax())], float(tags[at].max())
-            if label in _QUIET:
-                sure = float(tags[at][quiet].sum())
-                rest = np.where(is_quiet, 0, tags[at])
-                if sure < PASSED_SURE and rest.max() >= OTHER_SURE:
-                    label, sure = self.labels[int(rest.argmax())], float(rest.max())
-            last = found[-1] if found else None
-            before = text[max(token.start() - 2, 0) : token.end() + 1]
-            is_within = last is not None and _WITHIN.match(before) is not None
+        for index, token in enumerate(tokens):
+            label, confidence = self.labels[int(tags[index].argmax())], float(tags[index].max())
+            if label in _NO_VALUE_LABELS:
+                confidence = float(tags[index][quiet].sum())
+                rest = np.where(is_quiet, 0, tags[index])
+                if confidence < PASSED_SURE and rest.max() >= OTHER_SURE:
+                    label, confidence = self.labels[int(rest.argmax())], float(rest.max())
+            last = spans[-1] if spans else None
+            context = text[max(token.start() - 2, 0) : token.end() + 1]
+            is_within = last is not None and _INSIDE_WORD.match(context) is not None
             if last is not None and (last.label == label or is_within):
-                sure = last.sure if is_within else min(last.sure, sure)
-                found[-1] = Tagged(last.label, last.start, token.end(), sure)
+                confidence = last.sure if is_within else min(last.sure, confidence)
+                spans[-1] = Tagged(last.label, last.start, token.end(), confidence)
             else:
-                found.append(Tagged(label, token.start(), token.end(), sure))
-        return found
+                spans.append(Tagged(label, token.start(), token.end(), confidence))
+        return spans
 
 
 def pieces(word: str, rows: int) -> list[int]:
     """Return the embedding rows of a token's hashed pieces, for a table with `rows` rows."""
-    plain = word.casefold().translate(_ACCENTS)
-    if _ID.fullmatch(plain):
+    normalised = word.casefold().translate(_ACCENTS)
+    if _ID.fullmatch(normalised):
         parts = ["#id"]  # all ids share one embedding
-    elif plain[:1].isdigit():
-        plain = re.sub(r"\d", "0", plain) if len(plain) > 2 else plain
-        parts = [f"={plain}", "#", f"#{len(plain)}"]
+    elif normalised[:1].isdigit():
+        normalised = re.sub(r"\d", "0", normalised) if len(normalised) > 2 else normalised
+        parts = [f"={normalised}", "#", f"#{len(normalised)}"]
     else:
-        around = f"<{plain}>"
-        parts = [f"={plain}"] + [
-            around[at : at + size] for size in (3, 4, 5) for at in range(len(around) - size + 1)
+        padded = f"<{normalised}>"
+        parts = [f"={normalised}"] + [
+            padded[offset : offset + size]
+            for size in (3, 4, 5)
+            for offset in range(len(padded) - size + 1)
         ]
-    typed = (part.encode("utf-8", "surrogatepass") for part in parts[:PIECES])
-    return [1 + zlib.crc32(part) % (rows - 1) for part in typed]
+    encoded = (part.encode("utf-8", "surrogatepass") for part in parts[:PIECES])
+    return [1 + zlib.crc32(part) % (rows - 1) for part in encoded]
 
 
 def _gru(x: Vectors, w: dict[str, Vectors], name: str) -> Vectors:
-    taken, kept = w[f"rnn.weight_ih_{name}"].T, w[f"rnn.weight_hh_{name}"].T
-    first, bias = w[f"rnn.bias_ih_{name}"], w[f"rnn.bias_hh_{name}"]
-    size = len(kept)
+    input_weights, hidden_weights = w[f"rnn.weight_ih_{name}"].T, w[f"rnn.weight_hh_{name}"].T
+    input_bias, hidden_bias = w[f"rnn.bias_ih_{name}"], w[f"rnn.bias_hh_{name}"]
+    size = len(hidden_weights)
     state = np.zeros(size, np.float32)
     states = []
     for word in x:  # one big matrix product would start threads, which cost more than they save
-        one = word @ taken + first
-        before = state @ kept + bias
-        gates = 1 / (1 + np.exp(-(one + before)[: 2 * size]))
-        new = np.tanh(one[2 * size :] + gates[:size] * before[2 * size :])
-        state = new + gates[size:] * (state - new)
+        from_input = word @ input_weights + input_bias
+        from_state = state @ hidden_weights + hidden_bias
+        gates = 1 / (1 + np.exp(-(from_input + from_state)[: 2 * size]))
+        candidate = np.tanh(from_input[2 * size :] + gates[:size] * from_state[2 * size :])
+        state = candidate + gates[size:] * (state - candidate)
         states.append(state)
     return np.stack(states)
 
 
 def _softmax(x: Vectors) -> Vectors:
-    high = np.exp(x - x.max(-1, keepdims=True))
-    shares: Vectors = high / high.sum(-1, keepdims=True)
-    return shares
+    exponentials = np.exp(x - x.max(-1, keepdims=True))
+    probabilities: Vectors = exponentials / exponentials.sum(-1, keepdims=True)
+    return probabilities
 
 
 @cache

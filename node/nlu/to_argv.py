@@ -21,17 +21,17 @@ from passby.protocol.i18n import gettext as _
 _UNITS: Final = {"hour": "hours", "day": "days", "seat": "seats", "piece": "pieces"}
 """Maps the parser's unit names to the plurals that commands take. "g" or "ml" need none."""
 _BORROWING: Final = words("borrow leihe leihen leen lenen emprunte emprunter presto")
-_ENDING: Final = words("delete remove unlist close")
+_CLOSING_VERBS: Final = words("delete remove unlist close")
 """Verbs that explicitly close a listing, as opposed to reporting that the item is gone."""
 _TIMES: Final = ("at", "from", "until", "lasts")
-_TAKING: Final = words("buy take get order nehme nimm kaufe koop neem achete compro")
-_THEIRS: Final = words("""
+_BUYING_VERBS: Final = words("buy take get order nehme nimm kaufe koop neem achete compro")
+_DEFINITE_WORDS: Final = words("""
     your the dein deine deinen euer eure euren der die das den jouw je de het ton ta tes le la tu el
 """)
-_A: Final = words("a an one ein eine einen eins een une un una")
+_INDEFINITE_WORDS: Final = words("a an one ein eine einen eins een une un una")
 
 
-class _Values(dict[str, Any]):
+class _TrackedValues(dict[str, Any]):
     """The fields of a parsed sentence. `left` tracks the keys that have not been read yet."""
 
     def __init__(self, values: dict[str, Any]) -> None:
@@ -59,48 +59,73 @@ def line_of(found: ReadSentence, text: str = "") -> list[str] | None:
         text: the original sentence. Its first word can select the command: "borrow a drill" takes
             an existing offer. Some commands, such as a complaint, forward the whole text.
     """
-    values = _Values(found.values)
+    values = _TrackedValues(found.values)
     line = _line(found._replace(values=values), values.left, text)
-    is_whole = values.left <= _BESIDE.get(found.do, frozenset()) or found.do in _LOOKING
-    return [word for word in line if word] if line and is_whole else None
+    is_complete = (
+        values.left <= _IGNORABLE_FIELDS.get(found.do, frozenset()) or found.do in _READ_ONLY
+    )
+    return [word for word in line if word] if line and is_complete else None
 
 
-def _line(found: ReadSentence, left: set[str], text: str) -> list[str] | None:
+def _line(parsed: ReadSentence, unconsumed: set[str], text: str) -> list[str] | None:
     """Build the command line. Fields that it does not use remain in `left`."""
     first = text.casefold().split()[:1]
-    if found.do == "dispute" and found.values.keys() & {"thing", "who"}:
-        left.clear()  # the forwarded text contains all fields
-        return ["dispute", " ".join(_about(found)).strip(), text]
-    named = found.words.get("thing", "").casefold().split()
-    is_theirs = "who" in found.values or (named and named[0] in _THEIRS)
+    if parsed.do == "dispute" and parsed.values.keys() & {"thing", "who"}:
+        unconsumed.clear()  # the forwarded text contains all fields
+        return ["dispute", " ".join(_target_args(parsed)).strip(), text]
+    item_words = parsed.words.get("thing", "").casefold().split()
+    is_theirs = "who" in parsed.values or (item_words and item_words[0] in _DEFINITE_WORDS)
     # with a price limit, it is a request
-    is_order = _BORROWING.issuperset(first) and "price" not in found.values
-    if found.do == "borrow" and (is_order or is_theirs):
-        return ["buy", "--lent", *_about(found), *_how_much(found), *_told_when(found, _TIMES)]
-    if found.do == "close" and _ENDING.issuperset(first) and first and "amount" not in found.values:
-        return ["close", *_thing(found.values)]
-    if found.do == "bid" and _TAKING.issuperset(first) and first:
-        price = ["for", *_price(found.values).split()]
-        return ["buy", *_about(found), *price, *_how_much(found), *_told_when(found)]
-    if found.do in _OFFERS and found.values.keys() - CARRIED:
-        left.clear()
+    is_order = _BORROWING.issuperset(first) and "price" not in parsed.values
+    if parsed.do == "borrow" and (is_order or is_theirs):
+        return [
+            "buy",
+            "--lent",
+            *_target_args(parsed),
+            *_amount_option(parsed),
+            *_time_text_option(parsed, _TIMES),
+        ]
+    if (
+        parsed.do == "close"
+        and _CLOSING_VERBS.issuperset(first)
+        and first
+        and "amount" not in parsed.values
+    ):
+        return ["close", *_thing(parsed.values)]
+    if parsed.do == "bid" and _BUYING_VERBS.issuperset(first) and first:
+        price = ["for", *_price(parsed.values).split()]
+        return [
+            "buy",
+            *_target_args(parsed),
+            *price,
+            *_amount_option(parsed),
+            *_time_text_option(parsed),
+        ]
+    if parsed.do in _LISTING_COMMANDS and parsed.values.keys() - CARRIED:
+        unconsumed.clear()
         typed = text.split()  # the command parses a falling price from the original words
-        return [_OFFERS[found.do], *(typed[1:] if found.unused[:1] == (typed[0],) else typed)]
-    make = _LINES.get(found.do)
-    line = make(found) if make else None
-    if line and found.do in _WITH_REASON and re.search(r"[,;.!] \w", text):
-        line.append(f"{_WITH_REASON[found.do]}={text}")
+        return [
+            _LISTING_COMMANDS[parsed.do],
+            *(typed[1:] if parsed.unused[:1] == (typed[0],) else typed),
+        ]
+    builder = _BUILDERS.get(parsed.do)
+    line = builder(parsed) if builder else None
+    if line and parsed.do in _REASON_OPTIONS and re.search(r"[,;.!] \w", text):
+        line.append(f"{_REASON_OPTIONS[parsed.do]}={text}")
     return line
 
 
-_LOOKING: Final = words("find totals owed status")
+_READ_ONLY: Final = words("find totals owed status")
 """Read-only intents. They may ignore fields, because showing too much is harmless."""
-_BESIDE: Final = {"decline": words("price currency per per_unit"), "pause": words("lasts")}
+_IGNORABLE_FIELDS: Final = {
+    "decline": words("price currency per per_unit"),
+    "pause": words("lasts"),
+}
 """Fields that an intent may leave unused.
 
 Declining 5 euro is simply declining, and the duration of a pause has already become its end time.
 """
-_WITH_REASON: Final = {"later": "--text", "cancel": "--reason"}
+_REASON_OPTIONS: Final = {"later": "--text", "cancel": "--reason"}
 """Intents that often come with a reason, and the option that forwards the whole sentence."""
 
 
@@ -133,34 +158,34 @@ def _thing(values: dict[str, Any]) -> list[str]:
     return counted(str(values["thing"]))[1].split() if "thing" in values else []
 
 
-def _about(found: ReadSentence) -> list[str]:
+def _target_args(parsed: ReadSentence) -> list[str]:
     """Return the arguments that identify a trade or offer: the item, the person or both."""
-    return [*_thing(found.values), str(found.values.get("who", ""))]
+    return [*_thing(parsed.values), str(parsed.values.get("who", ""))]
 
 
-def _how_much(found: ReadSentence) -> list[str]:
+def _amount_option(parsed: ReadSentence) -> list[str]:
     """Return an `--amount` option, or [] if there is no amount. "A muffin" counts as one."""
-    values = found.values
+    values = parsed.values
     if "amount" in values:
         return ["--amount", amount_typed(values["amount"], values.get("unit"))]
-    first = found.words.get("thing", "").casefold().split()[:1]
-    return ["--amount", amount_typed(1, None)] if first and first[0] in _A else []
+    first = parsed.words.get("thing", "").casefold().split()[:1]
+    return ["--amount", amount_typed(1, None)] if first and first[0] in _INDEFINITE_WORDS else []
 
 
-def _told_when(found: ReadSentence, fields: tuple[str, ...] = ("at",)) -> list[str]:
+def _time_text_option(parsed: ReadSentence, fields: tuple[str, ...] = ("at",)) -> list[str]:
     """Return a `--text` option with the user's own words for the time, and any remarks.
 
     Returns [] if the sentence has none of the time fields in `fields`.
     """
-    said = [key for key in fields if key in found.words and key in found.values]
-    told = dict.fromkeys(found.words[key] for key in said)
-    for key in fields if told else ():
-        found.values.get(key)
-    text = ", ".join(filter(None, (" ".join(told), *(found.because if told else ()))))
+    present = [key for key in fields if key in parsed.words and key in parsed.values]
+    phrases = dict.fromkeys(parsed.words[key] for key in present)
+    for key in fields if phrases else ():
+        parsed.values.get(key)
+    text = ", ".join(filter(None, (" ".join(phrases), *(parsed.because if phrases else ()))))
     return ["--text", text] if text else []
 
 
-def _when(values: dict[str, Any]) -> str:
+def _format_time(values: dict[str, Any]) -> str:
     """Format the sentence's time or time range as "2026-12-25 18:00", or "" if it has none."""
     if "from" in values and "until" in values:
         return f"{_clock(values['from'])} - {_clock(values['until'])}"
@@ -174,26 +199,29 @@ def _clock(moment: Any) -> str:
 # --- command builders ----------------------------------------------------------------------
 
 
-def _offer(found: ReadSentence) -> list[str] | None:
+def _offer(parsed: ReadSentence) -> list[str] | None:
     """Build the command that publishes an offer or a request.
 
     Listings have no deposit field, so a deposit goes into the description.
     """
-    values = found.values
+    values = parsed.values
     if not values.keys() & {"thing", "place"}:
         return None
-    said = offer_text(found)
-    line = [_OFFERS[found.do], *(said[1:-1] if _NAMED.fullmatch(said) else said).split()]
-    told = list(found.because)
+    description = offer_text(parsed)
+    line = [
+        _LISTING_COMMANDS[parsed.do],
+        *(description[1:-1] if _QUOTED_NAME.fullmatch(description) else description).split(),
+    ]
+    remarks = list(parsed.because)
     if deposit := values.get("deposit"):
         money = _price({"price": deposit, "currency": values.get("currency", "EUR")})
-        told.append(_("Deposit: {money}", money=money))
-    return [*line, *(["--text", ". ".join(told)] if told else [])]
+        remarks.append(_("Deposit: {money}", money=money))
+    return [*line, *(["--text", ". ".join(remarks)] if remarks else [])]
 
 
-_NAMED: Final = re.compile(r'"[^"]+"')
+_QUOTED_NAME: Final = re.compile(r'"[^"]+"')
 """Matches a description that is only a quoted name, which then needs no quotes."""
-_OFFERS: Final = {
+_LISTING_COMMANDS: Final = {
     "sell": "offer",
     "give": "give",
     "lend": "lend",
@@ -203,8 +231,8 @@ _OFFERS: Final = {
 }
 
 
-def _swap(found: ReadSentence) -> list[str]:
-    values = found.values
+def _swap(parsed: ReadSentence) -> list[str]:
+    values = parsed.values
     mine = [*_counted(values, "amount", "unit"), *_thing(values)]
     theirs = [*_counted(values, "for_amount", "for_unit"), *str(values["for"]).split()]
     if who := values.get("who"):
@@ -220,37 +248,42 @@ def _counted(values: dict[str, Any], field: str, unit: str) -> list[str]:
     return [str(values[field])] if name == "piece" else amount_typed(values[field], name).split()
 
 
-def _seats(found: ReadSentence) -> list[str]:
-    return ["ride", *offer_text(found).removeprefix("ride ").split()]
+def _seats(parsed: ReadSentence) -> list[str]:
+    return ["ride", *offer_text(parsed).removeprefix("ride ").split()]
 
 
-def _remind(found: ReadSentence) -> list[str]:
+def _remind(parsed: ReadSentence) -> list[str]:
     """Build a `reminder add` command, or return [] if the text or the time is missing.
 
     A phrase pattern may still handle such a sentence.
     """
-    if not found.values.keys() >= {"text", "at"}:
+    if not parsed.values.keys() >= {"text", "at"}:
         return []
-    return ["reminder", "add", str(found.values["text"]), f"--when={_clock(found.values['at'])}"]
+    return ["reminder", "add", str(parsed.values["text"]), f"--when={_clock(parsed.values['at'])}"]
 
 
-def _buy(found: ReadSentence) -> list[str]:
-    return ["buy", *_about(found), *_how_much(found), *_told_when(found, _TIMES)]
+def _buy(parsed: ReadSentence) -> list[str]:
+    return [
+        "buy",
+        *_target_args(parsed),
+        *_amount_option(parsed),
+        *_time_text_option(parsed, _TIMES),
+    ]
 
 
-def _bid(found: ReadSentence) -> list[str]:
-    return ["bid", *_about(found), "--price", _price(found.values), *_how_much(found)]
+def _bid(parsed: ReadSentence) -> list[str]:
+    return ["bid", *_target_args(parsed), "--price", _price(parsed.values), *_amount_option(parsed)]
 
 
-def _later(found: ReadSentence) -> list[str]:
+def _later(parsed: ReadSentence) -> list[str]:
     """Build a `later` command that proposes another time for a trade.
 
     If the user named only an hour, the date is omitted, so that the command keeps the agreed day.
     """
-    when = _when(found.values).split()
-    said = found.words.get("at", "")
-    is_whole = len(when) != _DAY_AND_HOUR or has_day(said) or not said
-    return ["later", *_about(found), *(when if is_whole else when[1:])]
+    when = _format_time(parsed.values).split()
+    time_text = parsed.words.get("at", "")
+    keeps_date = len(when) != _DAY_AND_HOUR or has_day(time_text) or not time_text
+    return ["later", *_target_args(parsed), *(when if keeps_date else when[1:])]
 
 
 _DAY_AND_HOUR: Final = 2
@@ -264,99 +297,99 @@ def has_day(time: str) -> bool:
     )
 
 
-def _accept(found: ReadSentence) -> list[str]:
+def _accept(parsed: ReadSentence) -> list[str]:
     """Build an `accept` command, or a `quote` if the sentence names an item and a price.
 
     The quote limits the acceptance to that price.
     """
-    values = found.values
+    values = parsed.values
     if "price" in values and "thing" in values:
-        who = ["--to", str(values["who"])] if "who" in values else []
-        return ["quote", *_thing(values), "--price", _price(values), *who]
-    return ["accept", *_about(found)]
+        recipient = ["--to", str(values["who"])] if "who" in values else []
+        return ["quote", *_thing(values), "--price", _price(values), *recipient]
+    return ["accept", *_target_args(parsed)]
 
 
-def _quote(found: ReadSentence) -> list[str]:
-    return ["quote", *_about(found), "--price", _price(found.values)]
+def _quote(parsed: ReadSentence) -> list[str]:
+    return ["quote", *_target_args(parsed), "--price", _price(parsed.values)]
 
 
-def _edit(found: ReadSentence) -> list[str]:
+def _edit(parsed: ReadSentence) -> list[str]:
     """Build an `edit` command that describes the changes in words.
 
     Relative changes are left to the command, because it knows the offer's current values.
     """
-    values, changes = found.values, []
+    values, changes = parsed.values, []
     if "name" in values:
         return ["edit", str(values["thing"]), "--name", str(values["name"])]
     if "price" in values:
         changes.append(f"to {_price(values)}")
     if "price_by" in values:
-        by = values["price_by"]
-        money = _price({"price": abs(by), "currency": values.get("currency", "EUR")})
-        changes.append(f"{money} {'cheaper' if by < 0 else 'dearer'}")
+        delta = values["price_by"]
+        money = _price({"price": abs(delta), "currency": values.get("currency", "EUR")})
+        changes.append(f"{money} {'cheaper' if delta < 0 else 'dearer'}")
     if "percent" in values:
-        by = values["percent"]
-        changes.append(f"{abs(by)}% {'cheaper' if by < 0 else 'dearer'}")
+        delta = values["percent"]
+        changes.append(f"{abs(delta)}% {'cheaper' if delta < 0 else 'dearer'}")
     if "amount" in values:
         changes.append(f"only {amount_typed(values['amount'], values.get('unit'))} left")
     if "amount_by" in values:
-        by = values["amount_by"]
-        much = _counted({**values, "amount_by": abs(by)}, "amount_by", "unit")
+        delta = values["amount_by"]
+        quantity = _counted({**values, "amount_by": abs(delta)}, "amount_by", "unit")
         values.get("unit")
-        changes.append(" ".join([*much, "gone" if by < 0 else "more"]))
+        changes.append(" ".join([*quantity, "gone" if delta < 0 else "more"]))
     if "lasts" in values:
         changes.append(f"{values['lasts'] / 24:g} days longer")
-    if when := _when(values):
+    if when := _format_time(values):
         changes.append(f"until {when}")
     return ["edit", *_thing(values), *", ".join(changes).split()]
 
 
-def _pause(found: ReadSentence) -> list[str]:
+def _pause(parsed: ReadSentence) -> list[str]:
     """Build a `pause` command for the named offer, or for all offers if none is named."""
-    thing, when = _thing(found.values), _when(found.values).split()
-    if when and "from" not in found.values:
+    thing, when = _thing(parsed.values), _format_time(parsed.values).split()
+    if when and "from" not in parsed.values:
         when = ["until", *when]
     return ["pause", *thing, *when] if thing or when else ["pause", "--all"]
 
 
-def _repeat(found: ReadSentence) -> list[str]:
-    if every := found.values.get("every"):
-        return ["repeat", *_thing(found.values), "--every", f"{every} days"]
-    return ["resume", *_thing(found.values)]
+def _repeat(parsed: ReadSentence) -> list[str]:
+    if every := parsed.values.get("every"):
+        return ["repeat", *_thing(parsed.values), "--every", f"{every} days"]
+    return ["resume", *_thing(parsed.values)]
 
 
-def _got_paid(found: ReadSentence) -> list[str]:
-    price = ["--paid", _price(found.values)] if "price" in found.values else []
-    return ["receive", "--money", *_about(found), *price]
+def _got_paid(parsed: ReadSentence) -> list[str]:
+    price = ["--paid", _price(parsed.values)] if "price" in parsed.values else []
+    return ["receive", "--money", *_target_args(parsed), *price]
 
 
 def _with_price(command: str) -> Callable[[ReadSentence], list[str]]:
-    def make(found: ReadSentence) -> list[str]:
-        price = _price(found.values).split() if "price" in found.values else []
-        return [command, *_about(found), *price]
+    def build(parsed: ReadSentence) -> list[str]:
+        price = _price(parsed.values).split() if "price" in parsed.values else []
+        return [command, *_target_args(parsed), *price]
 
-    return make
-
-
-def _wish(found: ReadSentence) -> list[str]:
-    price = ["--price", _price(found.values)] if "price" in found.values else []
-    return ["wish", "save", *_thing(found.values), *price]
+    return build
 
 
-def _rule(found: ReadSentence) -> list[str] | None:
+def _wish(parsed: ReadSentence) -> list[str]:
+    price = ["--price", _price(parsed.values)] if "price" in parsed.values else []
+    return ["wish", "save", *_thing(parsed.values), *price]
+
+
+def _rule(parsed: ReadSentence) -> list[str] | None:
     """Build a saved search that buys automatically. Returns None for any other kind of rule."""
-    values = found.values
+    values = parsed.values
     if values["then"] != "buy" or "thing" not in values:
         return None
     line = ["wish", "save", *_thing(values), "--buy"]
-    much = next((key for key in ("at_most", "amount") if key in values), "")
-    if much:
-        line += ["--amount", amount_typed(values[much], values.get("unit"))]
+    amount_field = next((key for key in ("at_most", "amount") if key in values), "")
+    if amount_field:
+        line += ["--amount", amount_typed(values[amount_field], values.get("unit"))]
     if "every" in values:
         line += ["--every", str(values["every"])]
     if "price" in values:
-        most = values["price"] - (not _BELOW.isdisjoint(map(str.casefold, found.unused)))
-        money = _price({"price": most, "currency": values.get("currency", "EUR")})
+        limit_minor = values["price"] - (not _BELOW.isdisjoint(map(str.casefold, parsed.unused)))
+        money = _price({"price": limit_minor, "currency": values.get("currency", "EUR")})
         each = " each" if values.get("per") == 1 else ""
         line += ["--price", money + each]
     return line
@@ -369,38 +402,40 @@ _BELOW: Final = words("under below less cheaper unter weniger billiger onder min
 def _said(command: str) -> Callable[[ReadSentence], list[str]]:
     """Return a builder for a messaging command, which takes a target and the message text."""
 
-    def make(found: ReadSentence) -> list[str]:
-        about = _about(found) if command == "ask" else [str(found.values.get("who", ""))]
-        named = " ".join(one for one in about if one) or " ".join(_thing(found.values))
-        return [command, named, str(found.values.get("text", ""))]
+    def build(parsed: ReadSentence) -> list[str]:
+        target_words = (
+            _target_args(parsed) if command == "ask" else [str(parsed.values.get("who", ""))]
+        )
+        target = " ".join(word for word in target_words if word) or " ".join(_thing(parsed.values))
+        return [command, target, str(parsed.values.get("text", ""))]
 
-    return make
+    return build
 
 
-def _close(found: ReadSentence) -> list[str]:
+def _close(parsed: ReadSentence) -> list[str]:
     """Build the command for an item that is gone: `close`, or `edit` if there is an amount.
 
     Selling "a chair" out of several leaves the others on offer.
     """
-    much = _how_much(found)[1:]
-    if much:
-        return ["edit", *_thing(found.values), *much[0].removesuffix(" pieces").split(), "gone"]
-    return ["close", "--ask", *_thing(found.values)]
+    amount = _amount_option(parsed)[1:]
+    if amount:
+        return ["edit", *_thing(parsed.values), *amount[0].removesuffix(" pieces").split(), "gone"]
+    return ["close", "--ask", *_thing(parsed.values)]
 
 
-def _find(found: ReadSentence) -> list[str]:
-    if "who" in found.values and "thing" not in found.values:
-        return ["book", f"--of={found.values['who']}"]
-    return ["book", *_about(found)]
+def _find(parsed: ReadSentence) -> list[str]:
+    if "who" in parsed.values and "thing" not in parsed.values:
+        return ["book", f"--of={parsed.values['who']}"]
+    return ["book", *_target_args(parsed)]
 
 
 def _step(*command: str, behind: tuple[str, ...] = ()) -> Callable[[ReadSentence], list[str]]:
-    return lambda found: [*command, *_about(found), *behind]
+    return lambda parsed: [*command, *_target_args(parsed), *behind]
 
 
 _IN: Final = re.compile(r"(?i)^(?:in|for|im|over|during|en) ")
-_LINES: Final[dict[str, Callable[[ReadSentence], list[str] | None]]] = {
-    **dict.fromkeys(_OFFERS, _offer),
+_BUILDERS: Final[dict[str, Callable[[ReadSentence], list[str] | None]]] = {
+    **dict.fromkeys(_LISTING_COMMANDS, _offer),
     "swap": _swap,
     "seats": _seats,
     "buy": _buy,
@@ -422,8 +457,8 @@ _LINES: Final[dict[str, Callable[[ReadSentence], list[str] | None]]] = {
     "nobody_came": _step("cancel", behind=("nobody", "came")),
     "handover": lambda found: [
         "handover",
-        *_about(found),
-        *(_how_much(found) if "amount" in found.values else ()),
+        *_target_args(found),
+        *(_amount_option(found) if "amount" in found.values else ()),
     ],
     "receive": _step("receive"),
     "return": _step("return"),
@@ -432,7 +467,7 @@ _LINES: Final[dict[str, Callable[[ReadSentence], list[str] | None]]] = {
     "refund": _with_price("refund"),
     "rate": lambda found: [
         "rate",
-        " ".join(_about(found)).strip(),
+        " ".join(_target_args(found)).strip(),
         *(str(found.values.get(key, "")) for key in ("stars", "text")),
     ],
     "find": _find,

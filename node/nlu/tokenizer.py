@@ -7,7 +7,9 @@ from typing import Final, NamedTuple
 
 from passby.node.parsing.day_phrases import normalise_day_phrases
 
-_BARE: Final = str.maketrans("àáâäãåçèéêëìíîïñòóôöõùúûüýÿ’", "aaaaaaceeeeiiiinooooouuuuyy'")
+_STRIP_ACCENTS: Final = str.maketrans(
+    "àáâäãåçèéêëìíîïñòóôöõùúûüýÿ’", "aaaaaaceeeeiiiinooooouuuuyy'"
+)
 _OPENING: Final = "\"'“„«([¿¡"
 _CLOSING: Final = '"“”»)],;:!?.'
 _ABBREVIATED: Final = re.compile(r"[a-z]{1,4}\.|[ap]\.m\.|[0-9]{1,2}\.", re.IGNORECASE)
@@ -42,7 +44,7 @@ class TypedWord(NamedTuple):
 
 def bare(word: str) -> str:
     """Return a word in lower case and without accents."""
-    return word.casefold().translate(_BARE)
+    return word.casefold().translate(_STRIP_ACCENTS)
 
 
 def words_of(text: str) -> list[TypedWord]:
@@ -51,46 +53,46 @@ def words_of(text: str) -> list[TypedWord]:
     Free-standing punctuation is recorded as a mark on the previous word, except for the dash in a
     time range.
     """
-    found: list[TypedWord] = []
+    tokens: list[TypedWord] = []
     for match in re.finditer(r"\S+", text):
-        plain = match[0].lstrip(_OPENING)
-        start = match.end() - len(plain)
-        word = plain.rstrip(_CLOSING)
-        if plain[len(word) :].startswith(".") and _ABBREVIATED.fullmatch(f"{word}."):
+        stripped = match[0].lstrip(_OPENING)
+        start = match.end() - len(stripped)
+        word = stripped.rstrip(_CLOSING)
+        if stripped[len(word) :].startswith(".") and _ABBREVIATED.fullmatch(f"{word}."):
             word += "."  # an abbreviation or an ordinal: "24. Dezember"
-        mark = plain[len(word) :].strip("\"'“”»")
+        mark = stripped[len(word) :].strip("\"'“”»")
         if not re.search(r"[\w€$£¥%&½¼¾⅓⅔]", word):
             if (
                 re.match(r"[-–—]\s+[0-9]", text[match.start() :])
-                and found
-                and _HOUR.search(found[-1].text)
+                and tokens
+                and _HOUR.search(tokens[-1].text)
             ):
-                found.append(
+                tokens.append(
                     TypedWord("-", "-", "-", "", match.start(), match.end())
                 )  # "10 am - 3 pm"
-            elif found:
-                found[-1] = found[-1]._replace(mark=found[-1].mark or ",")
+            elif tokens:
+                tokens[-1] = tokens[-1]._replace(mark=tokens[-1].mark or ",")
             continue
         low = word.casefold().replace("’", "'")
         if low.endswith(".") and (not low[:-1].isdecimal()):
             low = low if low in ("a.m.", "p.m.") else low[:-1]
         if low.endswith(",-"):  # a price such as "25,-"
-            is_named = found and found[-1].low in ("€", "eur", "euro")
-            low = low[:-2] + ("" if is_named or not low[0].isdecimal() else "€")
+            has_currency = tokens and tokens[-1].low in ("€", "eur", "euro")
+            low = low[:-2] + ("" if has_currency or not low[0].isdecimal() else "€")
         low = normalise_day_phrases(low)  # the time grammar expects "samstagabend" as two words
-        found.append(TypedWord(word, low, bare(low), mark, start, start + len(word)))
-    return _with_holidays(found)
+        tokens.append(TypedWord(word, low, bare(low), mark, start, start + len(word)))
+    return _with_holidays(tokens)
 
 
 def _with_holidays(words: list[TypedWord]) -> list[TypedWord]:
     """Merge each multi-word name such as "new year's day" into a single token."""
     text = text_of(words, 0, len(words))
-    for found in reversed(list(_HOLIDAY.finditer(text))):
-        first = text[: found.start()].count(" ")
-        last = first + found[0].count(" ")
-        name = found[0].replace(" ", "-").replace("'", "").replace("xmas", "christmas")
+    for match in reversed(list(_HOLIDAY.finditer(text))):
+        first = text[: match.start()].count(" ")
+        last = first + match[0].count(" ")
+        name = match[0].replace(" ", "-").replace("'", "").replace("xmas", "christmas")
         joined = words[first]._replace(
-            text=found[0], low=name, bare=name, mark=words[last].mark, end=words[last].end
+            text=match[0], low=name, bare=name, mark=words[last].mark, end=words[last].end
         )
         words[first : last + 1] = [joined]
     return words
@@ -107,20 +109,23 @@ def is_slip(word: str, known: str) -> bool:
     A typo is one missing, wrong or extra letter, or two adjacent letters swapped. Doubled letters
     count as single letters.
     """
-    one, other = _undoubled(word), _undoubled(known)
-    if one == other:
+    typed, expected = _undoubled(word), _undoubled(known)
+    if typed == expected:
         return True
-    if abs(len(one) - len(other)) > 1:
+    if abs(len(typed) - len(expected)) > 1:
         return False
-    at = next(
-        (at for at, (a, b) in enumerate(zip(one, other, strict=False)) if a != b),
-        min(len(one), len(other)),
+    index = next(
+        (index for index, (a, b) in enumerate(zip(typed, expected, strict=False)) if a != b),
+        min(len(typed), len(expected)),
     )
     return (
-        one[at + 1 :] == other[at + 1 :]
-        or one[at + 1 :] == other[at:]
-        or one[at:] == other[at + 1 :]
-        or (one[at : at + 2] == other[at : at + 2][::-1] and one[at + 2 :] == other[at + 2 :])
+        typed[index + 1 :] == expected[index + 1 :]
+        or typed[index + 1 :] == expected[index:]
+        or typed[index:] == expected[index + 1 :]
+        or (
+            typed[index : index + 2] == expected[index : index + 2][::-1]
+            and typed[index + 2 :] == expected[index + 2 :]
+        )
     )
 
 
