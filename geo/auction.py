@@ -324,7 +324,7 @@ class Auctioneer:
         self._answer_ms = answer_ms
         self._takers_max = takers_max
         self._amounts = amounts
-        self._asked: dict[bytes, int] = {}
+        self._bid_amounts: dict[bytes, int] = {}
         """The quantity of each bidder's latest bid, least recent first for eviction."""
 
     @property
@@ -350,12 +350,14 @@ class Auctioneer:
             return [self.promised[who]]
         if self._closes_ms is None:
             self._closes_ms = now_ms + self._reopens_ms
-        self._asked.pop(who, None)
-        self._asked[who] = amount
+        self._bid_amounts.pop(who, None)
+        self._bid_amounts[who] = amount
         beaten = self.queue.bid(who, amount, worth)
         winners = {bid.who for bid in self.queue.held}
-        while len(self._asked) > self._takers_max:
-            del self._asked[next(bidder for bidder in self._asked if bidder not in winners)]
+        while len(self._bid_amounts) > self._takers_max:
+            del self._bid_amounts[
+                next(bidder for bidder in self._bid_amounts if bidder not in winners)
+            ]
         return self._status_messages([who, *(loser for loser in beaten if loser != who)])
 
     def left(self, who: bytes, now_ms: int) -> list[QueueAnswer]:
@@ -372,7 +374,7 @@ class Auctioneer:
         winners = {bid.who for bid in self.queue.held}
         if len(winners) == winner_count:
             return []
-        return self._status_messages(sorted(self._asked.keys() - winners - {who}))
+        return self._status_messages(sorted(self._bid_amounts.keys() - winners - {who}))
 
     def taken(self, who: bytes) -> Invited | None:
         """Remove and return the invitation of a winner who has now proposed a trade.
@@ -412,7 +414,9 @@ class Auctioneer:
             return []
         if self._closes_ms is None:
             self._closes_ms = now_ms + self._reopens_ms
-        return self._status_messages(sorted(self._asked.keys() - self.promised.keys()), amount)
+        return self._status_messages(
+            sorted(self._bid_amounts.keys() - self.promised.keys()), amount
+        )
 
     def holds(self, remaining: int, now_ms: int) -> list[QueueAnswer]:
         """Adjust the auction to the offer's `remaining` stock according to the ledger.
@@ -445,7 +449,7 @@ class Auctioneer:
         is larger.
         """
         winners = {bid.who for bid in self.queue.held}
-        max_amounts = [max(self._asked.get(taker, 0), least) for taker in takers]
+        max_amounts = [max(self._bid_amounts.get(taker, 0), least) for taker in takers]
         amounts_per_taker = [
             self._amounts(min(max_amount, self.queue.amount)) for max_amount in max_amounts
         ]

@@ -439,7 +439,7 @@ class ChainAudit:
             return
         # The link is broken. The signatures determine which of the two entries is intact.
         self._settle()
-        self._note(Severity.CORRUPT, f"entry {seq} does not name the one before it", seq)
+        self._add_finding(Severity.CORRUPT, f"entry {seq} does not name the one before it", seq)
         self._damaged_to = max(self._damaged_to, seq - 1)
 
     def _record_derived(self, seq: int, entry: Entry) -> None:
@@ -465,16 +465,20 @@ class ChainAudit:
                 self.report.unsent += 1
             return
         if body.payload_hash is None:
-            self._note(Severity.CORRUPT, f"entry {seq} has a payload it does not name", seq)
+            self._add_finding(Severity.CORRUPT, f"entry {seq} has a payload it does not name", seq)
             return
         if seq in self._erased:
-            self._note(Severity.CORRUPT, f"the payload of entry {seq} was erased, and is here", seq)
+            self._add_finding(
+                Severity.CORRUPT, f"the payload of entry {seq} was erased, and is here", seq
+            )
         if (
             type(carried) is not bytes
             or len(carried) != SALT_BYTES + body.payload_len
             or carried_hash(carried) != body.payload_hash
         ):
-            self._note(Severity.CORRUPT, f"the payload of entry {seq} is not the one it names", seq)
+            self._add_finding(
+                Severity.CORRUPT, f"the payload of entry {seq} is not the one it names", seq
+            )
         elif body.type in _PAYLOAD_TYPES:
             self._check_payload_content(seq, carried, entry)
 
@@ -495,7 +499,7 @@ class ChainAudit:
         if statement is not None:
             self.statements[entry.seq] = statement
         else:
-            self._note(Severity.NOTED, "what it carries is no root statement", entry.seq)
+            self._add_finding(Severity.NOTED, "what it carries is no root statement", entry.seq)
 
     def _apply_stock(self, lot_seq: int, reserve_seq: int, entry: Entry) -> None:
         if lot_seq in self._broken_lots:
@@ -522,7 +526,7 @@ class ChainAudit:
             self.report.verified += len(self._pending)
             self._pending.clear()
         else:
-            self._note(
+            self._add_finding(
                 Severity.CORRUPT, f"the signature of entry {last.seq} does not hold", last.seq
             )
 
@@ -545,7 +549,7 @@ class ChainAudit:
             self.report.unverified += 1
             self._unverified_seqs.add(seq)
             self._damaged_to = max(self._damaged_to, seq)
-            self._note(Severity.CORRUPT, f"no signature vouches for entry {seq}", seq)
+            self._add_finding(Severity.CORRUPT, f"no signature vouches for entry {seq}", seq)
             seq -= 1
         self.report.verified += len(pending)
 
@@ -554,7 +558,7 @@ class ChainAudit:
         self.report.unverified += 1
         self._unverified_seqs.add(seq)
         self._damaged_to = seq
-        self._note(Severity.CORRUPT, text, seq)
+        self._add_finding(Severity.CORRUPT, text, seq)
 
     def _record_missing(self, from_seq: int, to_seq: int) -> None:
         self._settle()
@@ -573,15 +577,15 @@ class ChainAudit:
                 if from_seq == to_seq
                 else f"entries {from_seq} to {to_seq} are"
             )
-            self._note(Severity.INCOMPLETE, f"{subject} missing", from_seq)
+            self._add_finding(Severity.INCOMPLETE, f"{subject} missing", from_seq)
 
-    def _note(self, severity: Severity, text: str, *seqs: int) -> None:
+    def _add_finding(self, severity: Severity, text: str, *seqs: int) -> None:
         self.report.add(Finding(severity, text, self.author, seqs))
 
     def _report_breaches(self) -> None:
         for rule, accused in self._accusations:
             if not self._unverified_seqs.intersection(accused):
-                self._note(Severity.PROVEN, rule, *accused)
+                self._add_finding(Severity.PROVEN, rule, *accused)
 
     # --- comparison with the store's derived data --------------------------------------
 
@@ -591,13 +595,13 @@ class ChainAudit:
         if last is not None and (last.seq >= head.seq or self.whole):
             replayed_head = Head(last.seq, last.id, last.at_ms)
             if head != replayed_head:
-                self._note(Severity.CORRUPT, "the stored head is not the chain's", head.seq)
+                self._add_finding(Severity.CORRUPT, "the stored head is not the chain's", head.seq)
         if not self.whole:
             return
         try:
             derived = source.derived(self.author)
         except DamagedError as error:
-            self._note(Severity.CORRUPT, error.message)
+            self._add_finding(Severity.CORRUPT, error.message)
             return
         until_ms = derived.until_ms
         if self.skipped:
@@ -635,7 +639,7 @@ class ChainAudit:
             for seq in sorted(replayed.keys() | stored.keys())
             if replayed.get(seq) != stored.get(seq)
         ]
-        self._note(
+        self._add_finding(
             Severity.CORRUPT,
             f"what is stored of its {label} is not what its entries say",
             *differing_seqs[:SEQS_SHOWN],

@@ -244,7 +244,7 @@ class RequestTracker:
         self._events = events
         self._proving = proving
         self._finishing = False
-        self._asked: dict[bytes, Range] = {}
+        self._requested_ranges: dict[bytes, Range] = {}
         self._unsent_wants: list[Want] = []
         self._unsent_awaits: dict[bytes, Want] = {}
         self._bisections: dict[bytes, Bisection] = {}
@@ -344,20 +344,20 @@ class RequestTracker:
 
     def is_asking(self, author: bytes) -> bool:
         """Return whether a request or a fork bisection for this chain is open with the peer."""
-        return author in self._asked or author in self._bisections
+        return author in self._requested_ranges or author in self._bisections
 
     def awaits(self, author: bytes) -> bool:
-        request = self._asked.get(author)
+        request = self._requested_ranges.get(author)
         return request is not None and request.waits
 
     def asked_to(self, author: bytes) -> int:
-        request = self._asked.get(author)
+        request = self._requested_ranges.get(author)
         return request.to_seq if request is not None else 0
 
     @property
     def can_ask(self) -> bool:
         """Whether another range may be requested from the peer."""
-        return len(self._asked) < WANTS_OPEN_MAX and not self._finishing
+        return len(self._requested_ranges) < WANTS_OPEN_MAX and not self._finishing
 
     @property
     def can_await(self) -> bool:
@@ -365,28 +365,28 @@ class RequestTracker:
 
         An AWAIT stays open while its author is idle, so AWAITs must not take all the slots.
         """
-        return len(self._asked) < WANTS_OPEN_MAX // 2
+        return len(self._requested_ranges) < WANTS_OPEN_MAX // 2
 
     def want(self, author: bytes, from_seq: int, to_seq: int, *, waits: bool = False) -> None:
         if self.is_asking(author) or not 1 <= from_seq <= to_seq <= SEQ_MAX:
             raise ValueError("a range is open for this author, or this is none")
-        if len(self._asked) >= WANTS_OPEN_MAX:
+        if len(self._requested_ranges) >= WANTS_OPEN_MAX:
             raise ValueError(f"{WANTS_OPEN_MAX} ranges are open with one peer")
         if self._finishing:
             return
         if waits:
-            self._asked[author] = Range(from_seq, to_seq, waits=True)
+            self._requested_ranges[author] = Range(from_seq, to_seq, waits=True)
             self._unsent_awaits[author] = Want(author, from_seq, to_seq)
         else:
-            self._ask(author, from_seq, to_seq)
+            self._request_range(author, from_seq, to_seq)
 
-    def _ask(self, author: bytes, from_seq: int, to_seq: int) -> None:
-        self._asked[author] = Range(from_seq, to_seq)
+    def _request_range(self, author: bytes, from_seq: int, to_seq: int) -> None:
+        self._requested_ranges[author] = Range(from_seq, to_seq)
         self._unsent_wants.append(Want(author, from_seq, to_seq))
 
     def stop(self, author: bytes) -> None:
         self._to_bisect.pop(author, None)
-        request = self._asked.get(author)
+        request = self._requested_ranges.get(author)
         if request is None:
             self._bisections.pop(author, None)
         elif not request.stopping:
@@ -396,12 +396,12 @@ class RequestTracker:
     def bisect(self, author: bytes, seq: int) -> None:
         if author in self._bisections or self._finishing:
             return
-        if author in self._asked:
+        if author in self._requested_ranges:
             self.stop(author)
             self._to_bisect[author] = seq
             return
         search = Bisection(seq)
-        self._ask(author, search.ask, search.ask)
+        self._request_range(author, search.ask, search.ask)
         self._bisections[author] = search
 
     def compared(self, compare: Compare, own_id: bytes) -> bool:
@@ -424,7 +424,7 @@ class RequestTracker:
             del self._bisections[author]
             self._events.append(Diverged(author, first_difference))
         else:
-            self._ask(author, search.ask, search.ask)
+            self._request_range(author, search.ask, search.ask)
 
     def consumed(self, size: int) -> None:
         self._to_grant += size
@@ -460,7 +460,7 @@ class RequestTracker:
 
     def give_up(self) -> None:
         """Abandon all open requests and bisections, because no response will arrive."""
-        self._asked.clear()
+        self._requested_ranges.clear()
         self._bisections.clear()
         self._to_bisect.clear()
 
@@ -475,13 +475,13 @@ class RequestTracker:
         later_events: list[SyncEvent] = []
         for place in entries.places:
             author, seq = place.author, place.seq
-            request = self._asked.get(author)
+            request = self._requested_ranges.get(author)
             if request is None or seq != request.next_seq:
                 raise RemoteError(Code.OUT_OF_ORDER, "an entry nobody asked for")
             request.next_seq += 1
             complete = seq == request.to_seq
             if complete:
-                del self._asked[author]
+                del self._requested_ranges[author]
                 if request.stopping:
                     # Drop the unsent cancellation, which would now cancel the next request.
                     self._unsent_wants = [
@@ -505,7 +505,7 @@ class RequestTracker:
         self._events.extend(later_events)
 
     def take_end(self, end: End) -> None:
-        request = self._asked.pop(end.author, None)
+        request = self._requested_ranges.pop(end.author, None)
         if request is None or end.next_seq != request.next_seq:
             raise RemoteError(Code.OUT_OF_ORDER, "END of what was not open")
         search = self._bisections.get(end.author)

@@ -55,7 +55,7 @@ class PendingRequestKey:
 
     def key_of(self, said: bytes) -> str:
         """Return the saved idempotency key of the serialised request `said`, or a new key."""
-        return self._kept(said) or os.urandom(16).hex()
+        return self._stored_key(said) or os.urandom(16).hex()
 
     def keep(self, said: bytes, key: str) -> None:
         """Save the idempotency key of a request that got no response. Ignores disk errors."""
@@ -66,11 +66,11 @@ class PendingRequestKey:
 
     def forget(self, said: bytes) -> None:
         """Delete the saved idempotency key if it belongs to the serialised request `said`."""
-        if self._kept(said):
+        if self._stored_key(said):
             with suppress(OSError):
                 self._path.unlink(missing_ok=True)
 
-    def _kept(self, said: bytes) -> str | None:
+    def _stored_key(self, said: bytes) -> str | None:
         with suppress(OSError, ValueError):
             if time.time() - self._path.stat().st_mtime < MEANT_AGAIN_S:
                 digest, key = self._path.read_text("ascii").split()

@@ -101,15 +101,19 @@ class LocalApi:
                 example until another of the user's devices is online.
         """
         hashed_key = sha256(f"{path} {key}".encode("utf-8", "replace")).hexdigest() if key else ""
-        response = await self._ask("POST", path, "", msgspec.json.encode(body or {}), hashed_key)
+        response = await self._send_request(
+            "POST", path, "", msgspec.json.encode(body or {}), hashed_key
+        )
         result: Json = msgspec.json.decode(response)
         return result
 
     async def _json(self, method: str, path: str, query: str, body: bytes) -> Json:
-        result: Json = msgspec.json.decode(await self._ask(method, path, query, body))
+        result: Json = msgspec.json.decode(await self._send_request(method, path, query, body))
         return result
 
-    async def _ask(self, method: str, path: str, query: str, body: bytes, key: str = "") -> bytes:
+    async def _send_request(
+        self, method: str, path: str, query: str, body: bytes, key: str = ""
+    ) -> bytes:
         if not path.isascii():
             raise LocalError(_("There is no such page here."), exit_code=Exit.USAGE)
         status, response = await answer_of(

@@ -373,7 +373,9 @@ class ThreadsApi(ApiComponent):
         messages = [self._messages_api.shown(stored) for stored in thread.messages]
         subjects = {stored.message.about for stored in thread.messages} | {thread.trade}
         messages += [
-            proposal for trade in subjects if trade and (proposal := self._asked(thread, trade))
+            proposal
+            for trade in subjects
+            if trade and (proposal := self._proposal_message(thread, trade))
         ]
         messages.sort(key=lambda message: int(message["at_ms"]))
         return {**self._thread_json(thread), "messages": messages}
@@ -386,7 +388,7 @@ class ThreadsApi(ApiComponent):
             raise RefusedError(
                 "This is your own.", "`passby messages` shows who has asked; answer them there."
             )
-        return await self._say(entry.author, entry.id, text)
+        return await self._send_text(entry.author, entry.id, text)
 
     @route("POST /v1/threads/{id}/say")
     async def say(self, id: str, text: str) -> Json:
@@ -399,7 +401,7 @@ class ThreadsApi(ApiComponent):
         ]
         newest = thread.trade or next(reversed(received_subjects), None)
         about = newest or self._node.own_offers.newest(thread.lot)
-        return await self._say(thread.other, about, text)
+        return await self._send_text(thread.other, about, text)
 
     @route("POST /v1/threads/{id}/read")
     async def read(self, id: str) -> Json:
@@ -413,7 +415,7 @@ class ThreadsApi(ApiComponent):
             await self._notices.see_about(thread.other.hex(), thread.lot.hex())
         return self.one(thread.id)
 
-    async def _say(self, other: bytes, about: bytes, text: str) -> Json:
+    async def _send_text(self, other: bytes, about: bytes, text: str) -> Json:
         cleaned = plain_text(text)
         if not cleaned:
             raise UsageError("There is nothing to say.", 'passby ask ladder "how wide is it?"')
@@ -473,7 +475,7 @@ class ThreadsApi(ApiComponent):
         blocking, other = self._node.blocking, thread.other
         return 0 if blocking.has(other) and not blocking.is_needed(other) else thread.unread
 
-    def _asked(self, thread: Thread, trade: bytes) -> Json | None:
+    def _proposal_message(self, thread: Thread, trade: bytes) -> Json | None:
         """Return the text of a trade's proposal as a JSON message, or None if it has no text."""
         node, record = self._node, self._node.chains.reader.record(trade)
         if record is None or not self._threads.is_trade(trade):

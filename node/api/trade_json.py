@@ -173,7 +173,7 @@ class _TradeJson:
         """Key of the user's other device that is a party, or None if there is none or this one is.
         """
         self._party = self._other_device or node.chains.author
-        self._kept = kept_money(trade, refunds_of(node.messenger, trade))
+        self._retained_money = kept_money(trade, refunds_of(node.messenger, trade))
         self._agreed_ms = node.another_day.agreed_until_ms(trade)
         self._postponed_until_ms = self._agreed_ms if node.another_day.is_to_come(trade) else None
 
@@ -326,7 +326,8 @@ class _TradeJson:
             "handed_amount": amount_in(leg.handover),
             "received_amount": amount_in(leg.goods_receipt),
             "paid_minor": amount_in(leg.money_receipt),
-            "refunded_minor": (amount_in(leg.money_receipt) or 0) - self._kept[leg.number],
+            "refunded_minor": (amount_in(leg.money_receipt) or 0)
+            - self._retained_money[leg.number],
             "disputed": leg.disputed,
             "lent_s": lent_s(self._chains, leg),
             "back_by_ms": self._node.another_day.back_by_ms(self._trade, leg),

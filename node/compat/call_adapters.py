@@ -108,7 +108,7 @@ def tell_of_stop(node: Participant, stop: Any) -> None:
 
 def see_wish(news: NotificationProducer, wish: Wish, match: Any) -> None:
     parts: Any = SimpleNamespace(_node=news._node, _language=news._language, _notices=news._book)
-    WishParts._tell_person(parts, wish, match)
+    WishParts._notify_user(parts, wish, match)
 
 
 def see_draft(news: NotificationProducer, draft: Any) -> None:
@@ -126,7 +126,7 @@ def fault(told: PushSender) -> str:
 
 
 def close(contact: MakerContact) -> None:
-    contact._kept.close()
+    contact._persistent_maps.close()
 
 
 def take_answer(answers: Answers, mail: Any, came_from: str) -> Any:

@@ -38,11 +38,13 @@ class FormerLocalApi(LocalApi):
 
     async def photo(self, picture: str, *, is_small: bool) -> bytes:
         """Return the JPEG data of a photo, in the small or the large size."""
-        return await self._ask("GET", f"/v1/pictures/{picture}", "size=small" * is_small, b"")
+        return await self._send_request(
+            "GET", f"/v1/pictures/{picture}", "size=small" * is_small, b""
+        )
 
     async def backup(self) -> bytes:
         """Return a backup of the data directory, which only the recovery phrase can decrypt."""
-        return await self._ask("GET", "/v1/backup", "", b"")
+        return await self._send_request("GET", "/v1/backup", "", b"")
 
 
 async def notices_about(visit: RequestContext, thing: str) -> list[dict[str, Any]]:

@@ -403,16 +403,16 @@ class PrivateList(Generic[N]):
     ) -> None:
         self._read = read
         self._write = write
-        self._most = most
+        self._max_items = most
         self._plural_noun = what
         self._remove_command = drop
         self._list_command = show
 
     def check_room(self) -> None:
         """Raise `RefusedError` if the list is full."""
-        if len(self._read()) >= self._most:
+        if len(self._read()) >= self._max_items:
             raise RefusedError(
-                _("{most} {what} are kept already.", most=self._most, what=self._plural_noun),
+                _("{most} {what} are kept already.", most=self._max_items, what=self._plural_noun),
                 _("Drop one: `{drop} ID`.", drop=self._remove_command),
             )
 

@@ -127,7 +127,7 @@ class Market:
         self.changed = ChangedLots()
         """Notifies subscribers when a listing in a book changes its quantity or is removed."""
         chains.on_records(self._on_records)
-        chains.on_bulk(self._see_to_bulk)
+        chains.on_bulk(self._on_bulk_ingest)
         chains.on_frozen(self._remove_author)
         chains.on_freed(self._restore_offers)
         chains.on_erased(self._erase)
@@ -236,7 +236,7 @@ class Market:
         if not self._backlog.try_defer(records):
             self._apply_records(records)
 
-    async def _see_to_bulk(self, places: AffectedRecords) -> None:
+    async def _on_bulk_ingest(self, places: AffectedRecords) -> None:
         await self._backlog.add(places, STALE_MAX)
 
     def _apply_backlog_batch(self, batch: BacklogSlice) -> None:

@@ -311,7 +311,7 @@ class BackgroundClassifier:
         self._meanings = meanings
         self._chains = chains
         self._is_inline = is_alone
-        self._tell = tell
+        self._notify = tell
         self._is_ready = is_alone
         """Whether the lexicon has been loaded, which takes up to a second."""
         self._load_lock = trio.Lock()
@@ -368,7 +368,7 @@ class BackgroundClassifier:
         if self._is_inline:
             while batch := self._next_batch(books):
                 for lot_id, kind in self._classify_batch(self._chains.reader, ids=batch):
-                    self._note(books, lot_id, kind)
+                    self._record_kind(books, lot_id, kind)
 
     @property
     def is_behind(self) -> bool:
@@ -400,7 +400,7 @@ class BackgroundClassifier:
                     log.warning("names of lots cannot be read now: %s", error)
                     break
                 for lot_id, kind in classified:
-                    self._note(books(), lot_id, kind)
+                    self._record_kind(books(), lot_id, kind)
                 # Leave at least half of the time to other tasks, and most of it during a bulk sync.
                 pause_factor = NAMES_RESTS_BEHIND if self._chains.pace.is_behind else 1
                 await trio.sleep(max(BULK_PAUSE_S, pause_factor * (trio.current_time() - began_s)))
@@ -425,14 +425,14 @@ class BackgroundClassifier:
             for lot_id, payload in payloads
         ]
 
-    def _note(self, books: Sequence[Book], lot_id: bytes, kind: str) -> None:
+    def _record_kind(self, books: Sequence[Book], lot_id: bytes, kind: str) -> None:
         for book in books:
             lot = book.get(lot_id)
             if lot is not None and lot.kind != kind:
                 classified = structs.replace(lot, kind=kind)
                 book.insert(classified)
                 if lot_id in self._pending_notifications:
-                    self._tell(classified)
+                    self._notify(classified)
         self._pending_notifications.discard(lot_id)
 
 

@@ -110,7 +110,7 @@ class BackupKeeper:
             try:
                 match request:
                     case KeepBackup():
-                        await self._take(stream, request, scope)
+                        await self._receive_upload(stream, request, scope)
                     case FetchBackup():
                         await self._send_backup(stream, request, scope)
             except LocalError as error:
@@ -127,7 +127,9 @@ class BackupKeeper:
         finally:
             self._active_transfers -= 1
 
-    async def _take(self, stream: Stream, asked: KeepBackup, scope: trio.CancelScope) -> None:
+    async def _receive_upload(
+        self, stream: Stream, asked: KeepBackup, scope: trio.CancelScope
+    ) -> None:
         status = self._check_upload(asked)
         if status is not KeepStatus.SEND:
             await _send_status(stream, status)

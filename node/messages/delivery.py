@@ -118,7 +118,7 @@ class Delivery:
         clock: Clock,
         retry_s: float,
     ) -> None:
-        self._kept = kept
+        self._store = kept
         self._network = network
         self._sealing = sealing
         self._random_bytes = draw
@@ -173,7 +173,7 @@ class Delivery:
             async with trio.open_nursery() as nursery:
                 for recipient in {message.to for message in self._undelivered()}:
                     nursery.start_soon(self._deliver_to, recipient, limiter)
-            await self._kept.try_save()
+            await self._store.try_save()
             with trio.move_on_after(self._next_delay_s(retry_delay_s)) as timeout:
                 await self._wakeup.wait()
             retry_delay_s = (
@@ -202,7 +202,7 @@ class Delivery:
 
     def _next_delay_s(self, retry_delay_s: float) -> float:
         """Return the seconds until the next delivery round, or infinity if nothing is pending."""
-        states = {stored.state for stored in self._kept}
+        states = {stored.state for stored in self._store}
         connected = set(self._claimed_authors.values())
         # A connected recipient that has not accepted a message may first need an entry from sync.
         if states & {"waiting", "unsaid"} or any(
@@ -213,7 +213,7 @@ class Delivery:
 
     def _undelivered(self) -> Iterator[Message]:
         """Yield the outgoing messages in the states waiting, held and unsaid, oldest first."""
-        for stored in sorted(self._kept, key=lambda stored: stored.message.at_ms):
+        for stored in sorted(self._store, key=lambda stored: stored.message.at_ms):
             if stored.state in _UNDELIVERED:
                 yield stored.message
 
@@ -223,9 +223,9 @@ class Delivery:
             self._set_state(message, "refused")
 
     def _set_state(self, message: Message, state: MessageState) -> None:
-        if self._kept.get(message.id) is None:  # a newer message has replaced it
+        if self._store.get(message.id) is None:  # a newer message has replaced it
             return
-        self._kept.keep(message, state)
+        self._store.keep(message, state)
         for callback in self.on_refused if state == "refused" else ():
             callback(message)
 
@@ -237,9 +237,9 @@ class Delivery:
             peers = list(self._network.peers())
             peers.sort(key=lambda peer: peer != self._last_peer_of.get(recipient))
             for message in [pending for pending in self._undelivered() if pending.to == recipient]:
-                if not await self._kept.try_save():
+                if not await self._store.try_save():
                     return
-                stored = self._kept.get(message.id)
+                stored = self._store.get(message.id)
                 if stored is None:
                     continue
                 if stored.state == "unsaid":
@@ -298,9 +298,9 @@ class Delivery:
             case _, MailStatus.REFUSED:
                 self._set_state(message, "refused")
             case MailboxOperation.TAKE_BACK, _:
-                stored = self._kept.get(message.id)
+                stored = self._store.get(message.id)
                 if status in _ERASED and stored is not None:
-                    self._kept.drop([stored])
+                    self._store.drop([stored])
             case MailboxOperation.LEAVE, MailStatus.HELD:
                 self._set_state(message, "held")
             case MailboxOperation.ASK, _ if status is not MailStatus.HELD:

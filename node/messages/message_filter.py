@@ -77,7 +77,7 @@ class MessageFilter:
         is_blocked: Callable[[bytes], bool],
     ) -> None:
         self._chains = chains
-        self._kept = kept
+        self._store = kept
         self._is_known = is_known
         self._is_blocked = is_blocked
         self.has_queue: Callable[[bytes, bytes], bool] = lambda _lot, _author: False
@@ -109,7 +109,7 @@ class MessageFilter:
         author = message.author
         if self.is_own_device(author):
             return Status.TAKEN  # RPC messages about one listing add up over the years
-        received = [stored for stored in self._kept if stored.state == "in"]
+        received = [stored for stored in self._store if stored.state == "in"]
         same_subject = sum(
             (stored.message.author, stored.message.about) == (author, message.about)
             for stored in received
@@ -128,7 +128,7 @@ class MessageFilter:
                 if count_by_author[author] >= highest_count:
                     return Status.NOT_NOW
                 # Evict by order of arrival, because authors choose the dates of their messages.
-                self._kept.drop(
+                self._store.drop(
                     [
                         next(
                             stored
@@ -142,7 +142,7 @@ class MessageFilter:
     def _unanswered_count(self, author: bytes) -> int:
         """Return the number of chat messages from `author` since this device last wrote to them."""
         count = 0
-        for stored in self._kept:  # in order of arrival: authors choose the dates
+        for stored in self._store:  # in order of arrival: authors choose the dates
             if stored.message.to == author:
                 count = 0
             elif stored.message.author == author and stored.message.kind is MessageKind.SAY:
@@ -200,7 +200,7 @@ class MessageFilter:
             )
             return Status.TAKEN if within_limit else Status.NOT_NOW
         # An unsolicited message from the listing's author would be advertising.
-        written_to = {stored.message.to for stored in self._kept if stored.state != "in"}
+        written_to = {stored.message.to for stored in self._store if stored.state != "in"}
         return _VERDICT[
             speaks_for(chains, author, {listing.author}) and speaks_for(chains, author, written_to)
         ]
@@ -218,7 +218,7 @@ class MessageFilter:
         return any(
             bid.to == message.author and bid.about == message.about
             for kind in (MessageKind.BID, MessageKind.SEEK)
-            for bid in self._kept.said(kind)
+            for bid in self._store.said(kind)
         )
 
     def _check_trade_party(self, message: Message) -> Status:

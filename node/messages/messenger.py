@@ -91,15 +91,15 @@ class Messenger:
     ) -> None:
         self.has_guests = False
         """Whether this node forwards messages from guest nodes on the same machine."""
-        self._kept = MessageStore(path)
+        self._store = MessageStore(path)
         self._network = network
         self._chains = chains
         self._encryption = sealing
         self._key = key
         self._box = box
         self._clock = clock
-        self._filter = MessageFilter(chains, self._kept, is_known, is_refused)
-        self._delivery = Delivery(self._kept, network, sealing, chains.draw, clock, TALK_RETRY_S)
+        self._filter = MessageFilter(chains, self._store, is_known, is_refused)
+        self._delivery = Delivery(self._store, network, sealing, chains.draw, clock, TALK_RETRY_S)
         self._buckets = Buckets[PeerId](
             TALK_PEER_RATE_PER_S, TALK_PEER_BURST, TALK_PEERS_METERED_MAX
         )
@@ -155,7 +155,7 @@ class Messenger:
         finally:
             # Save messages queued just before shutdown, so they are delivered after the next start.
             with trio.CancelScope(shield=True):
-                await self._kept.try_save()
+                await self._store.try_save()
 
     def look(self) -> None:
         """Trigger a delivery round now, because a message was queued or a peer has connected."""
@@ -165,30 +165,30 @@ class Messenger:
 
     def about(self, subject: bytes) -> list[StoredMessage]:
         """Return the stored messages about the trade or listing `subject`, oldest first."""
-        matches = [stored for stored in self._kept if stored.message.about == subject]
+        matches = [stored for stored in self._store if stored.message.about == subject]
         return sorted(matches, key=lambda stored: stored.message.at_ms)
 
     def every(self) -> Iterator[StoredMessage]:
         """Iterate over all stored messages, both sent and received."""
-        return iter(self._kept)
+        return iter(self._store)
 
     def mark_read(self, messages: Iterable[Message]) -> None:
         """Mark received messages as seen by the user."""
         for message in messages:
-            stored = self._kept.get(message.id)
+            stored = self._store.get(message.id)
             if stored is not None and stored.unread:
-                self._kept.keep(message, stored.state)
+                self._store.keep(message, stored.state)
 
     def heard(self, kind: MessageKind) -> Iterator[Message]:
         """Yield the received messages of the given kind, except RPC requests already executed."""
-        return self._kept.heard(kind)
+        return self._store.heard(kind)
 
     def said(self, kind: MessageKind) -> Iterator[Message]:
         """Yield this device's outgoing messages of the given kind, delivered or not.
 
         Withdrawn messages are left out.
         """
-        return self._kept.said(kind)
+        return self._store.said(kind)
 
     async def begin(self, message: Message, own_seq: int) -> int | None:
         """Durably record that execution of the RPC request in `message` is starting.
@@ -203,10 +203,10 @@ class Messenger:
         Raises:
             LocalError: the write failed. The caller must not execute the request.
         """
-        stored = self._kept.get(message.id)
+        stored = self._store.get(message.id)
         earlier_seq = None if stored is None else stored.begun_at
-        self._kept.keep(message, "in", begun_at=own_seq if earlier_seq is None else earlier_seq)
-        await self._kept.save()
+        self._store.keep(message, "in", begun_at=own_seq if earlier_seq is None else earlier_seq)
+        await self._store.save()
         return earlier_seq
 
     def carried_out(self, message: Message) -> None:
@@ -214,7 +214,7 @@ class Messenger:
 
         The message stays stored so that a duplicate is recognised, but `heard` no longer yields it.
         """
-        self._kept.keep(message, "done")
+        self._store.keep(message, "done")
 
     def find(self, text: str) -> Message:
         """Return the stored message whose hex id starts with `text`.
@@ -222,7 +222,7 @@ class Messenger:
         Raises:
             RefusedError: no message matches, or more than one does.
         """
-        messages = (stored.message for stored in self._kept)
+        messages = (stored.message for stored in self._store)
         matches = [message for message in messages if message.id.hex().startswith(text)]
         if len(matches) != 1:
             raise RefusedError(
@@ -255,14 +255,14 @@ class Messenger:
                     to=to.hex()[:12],
                 )
             )
-        if sum(stored.state == "waiting" for stored in self._kept) >= TALK_WAITING_MAX:
+        if sum(stored.state == "waiting" for stored in self._store) >= TALK_WAITING_MAX:
             raise RefusedError(
                 "Too many messages wait for neighbours who are away.", "Try again later."
             )
         receipt, now_ms = self._chains.draw(RECEIPT_BYTES), self._clock()
         try:
             message = compose(self._key, to, now_ms, receipt, kind, about, body)
-            replaced = self._kept.instead_of(message)
+            replaced = self._store.instead_of(message)
             if replaced is not None and replaced.message.at_ms >= now_ms:
                 # The replacement needs a later timestamp, or the recipient would keep the older
                 # message.
@@ -272,14 +272,14 @@ class Messenger:
             raise UsageError(
                 _("This cannot be sent: {detail}.", detail=error.detail), "Shorten it."
             ) from None
-        self._kept.keep(message, "waiting")
+        self._store.keep(message, "waiting")
         self.look()
         return message
 
     def _awaits_chain(self, author: bytes) -> bool:
         """Return whether `author` has written to us but its first entry has not arrived yet."""
         return self._chains.reader.record_at(author, 1) is None and any(
-            stored.message.author == author for stored in self._kept
+            stored.message.author == author for stored in self._store
         )
 
     def take_back(self, kind: MessageKind, about: bytes) -> None:
@@ -288,19 +288,19 @@ class Messenger:
         A message that is already in the recipient's mailbox is erased there, unless it is fetched
         first.
         """
-        for stored in self._kept:
+        for stored in self._store:
             if (stored.message.kind, stored.message.about) != (kind, about):
                 continue
             if stored.state == "waiting":
-                self._kept.drop([stored])
+                self._store.drop([stored])
                 self.look()
             elif stored.state == "held":
-                self._kept.keep(stored.message, "unsaid")
+                self._store.keep(stored.message, "unsaid")
                 self.look()
 
     async def try_save(self) -> bool:
         """Call `save` and return whether it succeeded. A failure is logged instead of raised."""
-        return await self._kept.try_save()
+        return await self._store.try_save()
 
     async def save(self) -> None:
         """Write the messages sent and received so far to disk, except transient ones (`PASSING`).
@@ -308,7 +308,7 @@ class Messenger:
         Raises:
             LocalError: the write failed.
         """
-        await self._kept.save()
+        await self._store.save()
 
     # --- receiving -------------------------------------------------------------------
 
@@ -349,21 +349,21 @@ class Messenger:
         message = open_message(sealed, self._box)
         if message is None:
             return Status.NOT_MINE, b""
-        status = self._take(message)
-        if status is Status.TAKEN and not await self._kept.try_save():
+        status = self._accept_message(message)
+        if status is Status.TAKEN and not await self._store.try_save():
             return Status.NOT_NOW, b""
         return status, message.receipt if status in (Status.TAKEN, Status.REFUSED) else b""
 
-    def _take(self, message: Message) -> Status:
-        if self._kept.get(message.id) is not None:
+    def _accept_message(self, message: Message) -> Status:
+        if self._store.get(message.id) is not None:
             return Status.TAKEN
         status = self._filter.judge(message, self._clock())
         if status is not Status.TAKEN:
             return status
-        newest = self._kept.instead_of(message)
+        newest = self._store.instead_of(message)
         if newest is not None and newest.message.at_ms >= message.at_ms:
             return Status.TAKEN
-        self._kept.keep(message, "in", unread=not is_between_devices(message))
+        self._store.keep(message, "in", unread=not is_between_devices(message))
         for callback in self.on_heard:
             callback(message)
         return Status.TAKEN

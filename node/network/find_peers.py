@@ -175,7 +175,7 @@ class PeerFinder:
         self._reach = reach
         self._clock = clock
         self._rng = dice or random.Random()  # noqa: S311 - peer selection, not a secret
-        self._asked_s: dict[PeerId, float] = {}
+        self._last_exchange_s: dict[PeerId, float] = {}
         self._wakeup = trio.Event()
         network.gate.on_opened(self._wake)
         network.gate.anchor(anchor.peer for anchor in known.anchors)
@@ -199,7 +199,7 @@ class PeerFinder:
                     await self._wakeup.wait()
                 self._wakeup = trio.Event()
         finally:
-            self._note(self._network.peers())
+            self._record_outbound_peers(self._network.peers())
             self._known.save()
 
     async def look(self) -> None:
@@ -209,7 +209,7 @@ class PeerFinder:
         due, and dials one candidate if more peers are needed.
         """
         connected = self._network.peers()
-        self._note(connected)
+        self._record_outbound_peers(connected)
         await self._exchange_with_one_peer(connected)
         await self._reach.look()
         connected = self._network.peers()
@@ -246,17 +246,17 @@ class PeerFinder:
     async def _exchange_with_one_peer(self, connected: Mapping[PeerId, PeerConnection]) -> None:
         """Request addresses from the peer that was asked least recently, if one is due."""
         now_s = trio.current_time()
-        for disconnected in self._asked_s.keys() - connected.keys():
-            del self._asked_s[disconnected]
+        for disconnected in self._last_exchange_s.keys() - connected.keys():
+            del self._last_exchange_s[disconnected]
         due = [
             peer
             for peer in connected
-            if now_s - self._asked_s.get(peer, -EXCHANGE_EVERY_S) >= EXCHANGE_EVERY_S
+            if now_s - self._last_exchange_s.get(peer, -EXCHANGE_EVERY_S) >= EXCHANGE_EVERY_S
         ]
         if not due:
             return
-        peer = min(due, key=lambda candidate: self._asked_s.get(candidate, float("-inf")))
-        self._asked_s[peer] = now_s
+        peer = min(due, key=lambda candidate: self._last_exchange_s.get(candidate, float("-inf")))
+        self._last_exchange_s[peer] = now_s
         try:
             await self._exchange.ask(peer)
         except RemoteError as error:
@@ -264,7 +264,7 @@ class PeerFinder:
             if error.penalty:
                 self._network.penalise(peer, error.penalty)
 
-    def _note(self, connected: Mapping[PeerId, PeerConnection]) -> None:
+    def _record_outbound_peers(self, connected: Mapping[PeerId, PeerConnection]) -> None:
         """Record the addresses of the outbound peers, and update the anchors.
 
         Relayed and hole-punched connections are skipped.

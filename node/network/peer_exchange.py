@@ -90,13 +90,13 @@ class PeerExchange:
         with trio.move_on_after(ASK_WITHIN_S):
             request = parse_peers_asked(await read_framed(stream, EXCHANGE_MAX))
             cell = request.cell if _is_topic(request.cell) else 0
-            self._note(stream.peer, cell, request.own)
+            self._store_addresses(stream.peer, cell, request.own)
             allowed = self._request_buckets.take(stream.peer, trio.current_time())
             addresses = self._addresses_for(stream.peer, cell) if allowed else []
             packed = encode_peers_told(addresses)
             await stream.send_all(encode_uvarint(len(packed)) + packed)
 
-    def _note(self, peer: PeerId, cell: int, addresses: Sequence[str]) -> None:
+    def _store_addresses(self, peer: PeerId, cell: int, addresses: Sequence[str]) -> None:
         """Store the shareable addresses from a peer's request, replacing its earlier ones."""
         self._shareable.pop(peer, None)
         peer_ip = ip_of(self._network, peer)

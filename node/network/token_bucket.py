@@ -36,19 +36,19 @@ class Buckets(Generic[K]):
     At the limit, the oldest bucket is evicted, and its key starts again with a full one.
     """
 
-    __slots__ = ("_burst", "_most", "_of", "_rate_per_s")
+    __slots__ = ("_burst", "_max_keys", "_of", "_rate_per_s")
 
     def __init__(self, rate_per_s: float, burst: float, most: int) -> None:
         self._rate_per_s = rate_per_s
         self._burst = burst
-        self._most = most
+        self._max_keys = most
         self._of: OrderedDict[K, Bucket] = OrderedDict()
 
     def take(self, key: K, now_s: float, count: float = 1) -> bool:
         """Take `count` tokens from the key's bucket. Returns False if there are not enough."""
         bucket = self._of.get(key)
         if bucket is None:
-            if len(self._of) >= self._most:
+            if len(self._of) >= self._max_keys:
                 self._of.popitem(last=False)
             bucket = self._of[key] = Bucket(self._rate_per_s, self._burst, now_s)
         return bucket.take(now_s, count)

@@ -63,7 +63,7 @@ class PictureStore:
     def __init__(self, path: Path, clock: Clock) -> None:
         self._path = path
         self._clock = clock
-        self._kept: OrderedDict[_Key, _StoredFile] = OrderedDict()
+        self._stored_files: OrderedDict[_Key, _StoredFile] = OrderedDict()
         """The index of stored files, least recently used first."""
         self._total_bytes = 0
         self._write_lock = trio.Lock()
@@ -79,13 +79,13 @@ class PictureStore:
         for name, status in files:
             picture, size, *own = name.split(".")
             key = bytes.fromhex(picture), PictureSize[size.upper()]
-            self._kept[key] = _StoredFile(
+            self._stored_files[key] = _StoredFile(
                 status.st_size, status.st_mtime_ns // 1_000_000, bool(own)
             )
-        self._total_bytes = sum(kept.size for kept in self._kept.values())
+        self._total_bytes = sum(kept.size for kept in self._stored_files.values())
 
     def __contains__(self, key: _Key) -> bool:
-        return key in self._kept
+        return key in self._stored_files
 
     @property
     def size(self) -> int:
@@ -101,10 +101,10 @@ class PictureStore:
         Returns None if the photo is not stored. A corrupt file is deleted and treated as missing.
         """
         key = picture, size
-        stored = self._kept.get(key)
+        stored = self._stored_files.get(key)
         if stored is None:
             return None
-        self._kept.move_to_end(key)
+        self._stored_files.move_to_end(key)
         try:
             response = await trio.to_thread.run_sync(
                 self._file(key, is_own=stored.is_own).read_bytes
@@ -132,7 +132,7 @@ class PictureStore:
         """
         key = picture, size
         async with self._write_lock:
-            if key in self._kept and (self._kept[key].is_own or not is_own):
+            if key in self._stored_files and (self._stored_files[key].is_own or not is_own):
                 self.keep_until(picture, until_ms)
                 return
             await self._delete([key])
@@ -142,7 +142,7 @@ class PictureStore:
                 await in_thread(self._write, self._file(key, is_own=is_own), answer, stored)
             except OSError as error:
                 raise unwritable(self._path, error, "Make room on the disk.") from error
-            self._kept[key] = stored
+            self._stored_files[key] = stored
             self._total_bytes += stored.size
 
     def _write(self, file: Path, response: bytes, stored: _StoredFile) -> None:
@@ -159,7 +159,7 @@ class PictureStore:
         """Return the photos to evict so that `more` additional bytes fit in the store."""
         free, victims = PICTURES_BYTES_MAX - self._total_bytes, list[_Key]()
         pinned = self.stay() if free < needed_bytes else ()
-        for key, stored in self._kept.items():
+        for key, stored in self._stored_files.items():
             if free >= needed_bytes:
                 break
             if not stored.is_own and key[0] not in pinned:
@@ -177,7 +177,7 @@ class PictureStore:
     def keep_until(self, picture: bytes, until_ms: int) -> None:
         """Extend the expiry time of both sizes of a photo to at least `until_ms`."""
         for size in PictureSize:
-            stored = self._kept.get((picture, size))
+            stored = self._stored_files.get((picture, size))
             if stored is not None and stored.until_ms < until_ms:
                 stored.until_ms = until_ms
                 try:
@@ -195,7 +195,9 @@ class PictureStore:
         """Delete all expired photos that are not pinned."""
         now_ms = self._clock()
         async with self._write_lock:
-            expired = [key for key, stored in self._kept.items() if stored.until_ms < now_ms]
+            expired = [
+                key for key, stored in self._stored_files.items() if stored.until_ms < now_ms
+            ]
             pinned = self.stay() if expired else ()
             await self._delete([key for key in expired if key[0] not in pinned])
 
@@ -203,7 +205,7 @@ class PictureStore:
         """Delete a photo unless it is pinned or expires later than `until_ms`."""
         async with self._write_lock:
             keys = [(picture, size) for size in PictureSize]
-            stored_files = [self._kept[key] for key in keys if key in self._kept]
+            stored_files = [self._stored_files[key] for key in keys if key in self._stored_files]
             if (
                 all(stored.until_ms <= until_ms for stored in stored_files)
                 and picture not in self.stay()
@@ -218,7 +220,7 @@ class PictureStore:
     async def _delete(self, keys: list[_Key]) -> None:
         files = list[Path]()
         for key in keys:
-            if (stored := self._kept.pop(key, None)) is not None:
+            if (stored := self._stored_files.pop(key, None)) is not None:
                 self._total_bytes -= stored.size
                 files.append(self._file(key, is_own=stored.is_own))
         if files:

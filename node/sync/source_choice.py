@@ -187,9 +187,9 @@ class SourceChoice:
         if source is None or source not in self._links:
             self._fetch(link, author)
         elif source != link.peer:
-            self._note_announcement(link, author)
+            self._record_announcement(link, author)
 
-    def _note_announcement(self, link: SourceNeighbour, author: bytes) -> None:
+    def _record_announcement(self, link: SourceNeighbour, author: bytes) -> None:
         now_s = trio.current_time()
         lagging = self._lagging.get(author)
         if lagging is None:

@@ -165,7 +165,7 @@ class LoweredPriceAcceptor:
             for message in list(self._messenger.heard(MessageKind.QUOTE)):
                 try:
                     if isinstance(message.body, Quote) and message.body.text is None:
-                        await self._take(message, message.body)
+                        await self._accept_quote(message, message.body)
                 except LocalError as error:
                     log.info("a lower price waits for a person: %s", error)
                 except Exception:  # logged with its traceback
@@ -173,7 +173,7 @@ class LoweredPriceAcceptor:
                     log.exception("a bug in a yes at a lower price")
             await self._wakeup.wait()
 
-    async def _take(self, message: Message, quote: Quote) -> None:
+    async def _accept_quote(self, message: Message, quote: Quote) -> None:
         proposal = self._chains.reader.record(message.about)
         if proposal is None or proposal.entry.body.type != EntryType.PROPOSE:
             return

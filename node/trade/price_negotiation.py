@@ -247,7 +247,9 @@ class Quotes:
         ]
         # Scan the trades once for all quotes, because peers can send any number of quotes.
         since_ms = min((message.at_ms for message, _ in quotes), default=0)
-        reservations = self._kept({body.lot for _, body in quotes}, since_ms, self._chains.author)
+        reservations = self._buyer_reservations(
+            {body.lot for _, body in quotes}, since_ms, self._chains.author
+        )
         return [
             message for message, body in quotes if not self._is_used(body, message, reservations)
         ]
@@ -330,7 +332,9 @@ class Quotes:
             and self._uses_quoted_price(trade, body)
             and not self._is_answered(message)
             and not self._is_used(
-                body, message, self._kept({body.lot}, message.at_ms, trade.taker, trade.id)
+                body,
+                message,
+                self._buyer_reservations({body.lot}, message.at_ms, trade.taker, trade.id),
             )
         }
 
@@ -341,7 +345,7 @@ class Quotes:
             lot.lot == body.lot and lot.total_minor == body.total_minor for lot in terms.lots
         )
 
-    def _kept(
+    def _buyer_reservations(
         self, lots: set[bytes], since_ms: int, taker: bytes, besides: bytes | None = None
     ) -> list[tuple[Trade, Leg]]:
         """Return the buyer's standing, completed and cancelled reservations of `lots`.

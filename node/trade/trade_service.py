@@ -529,7 +529,7 @@ class TradeService:
             if step.party != self.me or self._must_wait(trade, step):
                 continue
             if step.automatic:
-                await self._take(trade, step)
+                await self._perform_step(trade, step)
                 return True
             if step.type == EntryType.RESERVE and trade.taker == self.me:
                 if await self._reserve_swap_goods(trade):
@@ -612,7 +612,7 @@ class TradeService:
         """Return whether `step` accepts that less of our gift arrived than was handed over."""
         return is_smaller_gift(self._chains, trade, step)
 
-    async def _take(self, trade: Trade, step: Step) -> None:
+    async def _perform_step(self, trade: Trade, step: Step) -> None:
         match step.type:
             case EntryType.CONFIRM:
                 hashes = await self._codes.hashes(trade, TAKER)

@@ -143,7 +143,7 @@ class NeighbourWitnesses:
     async def _run_query(self, author: bytes, least: int) -> None:
         neighbours, seen = self._trusted_peers(author), SeenChain(0, {}, 0)
         try:
-            seen = await self._ask(author, least, neighbours)
+            seen = await self._query_neighbours(author, least, neighbours)
         except PassbyError as error:
             log.info("nobody can say who has seen %s: %s", author.hex()[:12], error)
         except Exception:  # logged in full; viewing an offer must not crash the node
@@ -175,7 +175,9 @@ class NeighbourWitnesses:
                 selected[peer] = neighbour
         return dict(list(selected.items())[:NEIGHBOURS_ASKED_MAX])
 
-    async def _ask(self, author: bytes, least: int, neighbours: dict[PeerId, bytes]) -> SeenChain:
+    async def _query_neighbours(
+        self, author: bytes, least: int, neighbours: dict[PeerId, bytes]
+    ) -> SeenChain:
         if not neighbours:
             return SeenChain(0, {}, 0)
         # Include the author's own node if it is connected, as it has the newest checkpoint.

@@ -302,7 +302,7 @@ class Quorum:
         for _ in range(2):
             if checkpoint is None:
                 break
-            self._take_up(author, checkpoint)
+            self._store_checkpoint(author, checkpoint)
             ahead = await self._collect(author, since_s)
             if not ahead or self._cover(author, seq, entry_id, since_s).reached:
                 break
@@ -314,7 +314,7 @@ class Quorum:
             await self._chains.keep_checkpoint(collected)
         return self._cover(author, seq, entry_id, since_s).reached
 
-    def _take_up(self, author: bytes, note: SignedCheckpoint) -> None:
+    def _store_checkpoint(self, author: bytes, note: SignedCheckpoint) -> None:
         previous = self._notes.pop(author, None)
         note = sifted(note, self.policy.witnesses.values())
         while len(self._notes) >= QUORUM_CHAINS_MAX:

@@ -160,7 +160,7 @@ class OwnWitness:
             del self._served_s[stranger]
         return True
 
-    def _note_served(self, author: bytes) -> None:
+    def _record_served(self, author: bytes) -> None:
         if author != self._chains.author:
             self._served_s.pop(author, None)
             self._served_s[author] = trio.current_time()
@@ -179,7 +179,7 @@ class OwnWitness:
                     if await self._chains.swap_witnessed(
                         origin, stored, new_tree, self._on_cosigned
                     ):
-                        self._note_served(author_of(origin))
+                        self._record_served(author_of(origin))
                         return Cosigned((cosignature(new_tree, self._key),))
                 case Forked(proof=proof, reply=reply):
                     await self._chains.accuse(proof)

@@ -76,11 +76,11 @@ class LiveUpdates:
                 async for event in events:
                     kind = KINDS.get(event["kind"])
                     if kind is not None:
-                        self._tell(kind)
+                        self._emit_change(kind)
             for kind in sorted(set(KINDS.values())):
-                self._tell(kind)
+                self._emit_change(kind)
 
-    def _tell(self, kind: str) -> None:
+    def _emit_change(self, kind: str) -> None:
         self._number += 1
         self._last.append((self._number, kind))
         self.wake_streams()

@@ -105,7 +105,7 @@ class SetupWizard:
         self._first_token = ""
         self.invite = ""
         """The invite link entered during setup, which the new node will redeem, or ""."""
-        self._note = ""
+        self._location_note = ""
         """A note on how the entered location was interpreted, or "" if none is needed."""
         self._created, self._browser_ready = trio.Event(), trio.Event()
         self._restored_summary: dict[str, str] = {}
@@ -212,7 +212,7 @@ class SetupWizard:
 
     def _starting_page(self, home: Home, request: Request) -> Response:
         """Render the "node is starting" page, and give a signed-in browser a session token."""
-        response = self._page("moving_in", path="/", note=self._note)
+        response = self._page("moving_in", path="/", note=self._location_note)
         if self._is_signed_in(request):
             if self._restored_summary and request.url.path == RESTORE:
                 response = self._page("restored", back=self._restored_summary)
@@ -255,7 +255,7 @@ class SetupWizard:
             entropy=self._entropy,
             later=form["written"] == "later",
         )
-        self.invite, self._note = invite, location.note
+        self.invite, self._location_note = invite, location.note
         return home
 
     def _render_form(self, form: Mapping[str, str], error: LocalError | None = None) -> Response:

@@ -223,7 +223,7 @@ async def test_a_heal_by_somebody_else_frees_nobody() -> None:
         forged = ForkResolution.issue(mallory.root, anna.author, 3, kept, anna.clock())
         with pytest.raises(RefusedError, match="no device of yours"):
             await mallory.participant.replication.heals.heal(forged)
-        mallory.participant.replication._tell_heals([forged.raw])
+        mallory.participant.replication._send_fork_resolutions([forged.raw])
         fence = await mallory.list(name="Fence")
         await eventually(lambda: bo.has_lot(fence))
         assert bo.participant.chains.is_frozen(anna.author)
@@ -278,7 +278,7 @@ async def test_a_statement_that_its_root_did_not_sign_costs_its_sender() -> None
     async with street(MemoryMaker()) as lane:
         anna, (bo, mallory), kept = await forked(lane, "bo", "mallory")
         heal = ForkResolution.issue(anna.root, anna.author, 3, kept, anna.clock())
-        mallory.participant.replication._tell_heals([heal.raw[:-1] + b"\x00"])
+        mallory.participant.replication._send_fork_resolutions([heal.raw[:-1] + b"\x00"])
         await eventually(lambda: bo.network.peers()[mallory.network.peer_id].score < 0)
         assert bo.participant.chains.is_frozen(anna.author)
 

@@ -11,7 +11,7 @@ from tests.attacks.village import village
 from tests.node.networks import Libp2pMaker, MemoryMaker, eventually
 from tests.node.street import BRAKE_FLUID, Household, Street, street
 
-from passby.node.daemon.main import _take_books
+from passby.node.daemon.main import _load_order_books
 from passby.node.home.data_directory import Home
 from passby.node.market import book_snapshot
 from passby.node.network.blocklist import Block
@@ -72,7 +72,7 @@ async def test_books_put_away_before_a_block_show_nothing_of_who_is_blocked(
     home, market = Home(tmp_path), ann.participant.market
     await book_snapshot.save_snapshot(home.books_path, (market.offers, market.requests))
     block(ann, bea)
-    _take_books(home, ann.participant)
+    _load_order_books(home, ann.participant)
     assert not ann.has_lot(lot)
 
 

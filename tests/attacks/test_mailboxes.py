@@ -258,7 +258,7 @@ async def test_a_mailbox_that_is_none_is_dialled_seldom_and_only_where_it_was_na
 
     async def name(*at: str) -> None:
         posted = Posted("victim", at)
-        await ann.participant.mailbox_client._say(encode_payload(posted))
+        await ann.participant.mailbox_client._append_mailbox_entry(encode_payload(posted))
         head = ann.participant.chains.head_seq(ann.author)
         await eventually(lambda: ben.participant.chains.head_seq(ann.author) == head)
 
@@ -290,9 +290,9 @@ async def test_an_author_that_names_ever_new_mailboxes_makes_nobody_look_for_eve
     (ann,) = await lane.settle("ann")
     using = ann.participant.mailbox_client
     for number in range(3):
-        await using._say(encode_payload(Posted(f"peer {number}", ())))
+        await using._append_mailbox_entry(encode_payload(Posted(f"peer {number}", ())))
     with pytest.raises(RefusedError, match="look no further"):
-        await using._say(encode_payload(Posted("one more", ())))
+        await using._append_mailbox_entry(encode_payload(Posted("one more", ())))
     assert using.named_by(ann.author) == Posted("peer 2", ())
     # One who breaks the rule is not followed beyond it.
     last = using._last(ann.author)
@@ -329,7 +329,7 @@ async def test_a_holder_that_hands_over_rubbish_without_end_is_left(lane: Street
     await ann.join(hal)
     await eventually(lambda: "no mail" in ann.participant.mailbox_client.fetched.said)
     assert handed <= MAIL_BOX_MAX + 1
-    assert list(ann.participant.messenger._kept) == []
+    assert list(ann.participant.messenger._store) == []
 
 
 async def test_nobody_but_who_has_a_message_learns_of_it_or_takes_it_back(lane: Street) -> None:

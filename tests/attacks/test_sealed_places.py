@@ -85,7 +85,7 @@ async def test_only_the_passer_by_who_asked_reads_where_exactly_a_lot_is(
             assert not any(told in data for data in sent)
         assert all(not _opens(data, eve) for data in sent)
         # What was signed for Ben is nothing for Eve, even if Ben hands it on.
-        assert eve.participant.messenger._take(quote) is Status.REFUSED
+        assert eve.participant.messenger._accept_message(quote) is Status.REFUSED
 
 
 async def test_a_place_that_nobody_asked_for_is_not_taken() -> None:
@@ -101,7 +101,7 @@ async def test_a_place_that_nobody_asked_for_is_not_taken() -> None:
         unasked = compose(
             key, ben.author, ann.clock(), bytes(16), MessageKind.QUOTE, lot, quote.body
         )
-        assert ben.participant.messenger._take(unasked) is Status.REFUSED
+        assert ben.participant.messenger._accept_message(unasked) is Status.REFUSED
         assert ben.participant.quotes.places() == {}
 
 

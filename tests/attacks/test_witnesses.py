@@ -386,7 +386,7 @@ async def test_false_lines_below_a_checkpoint_do_not_spoil_the_true_ones(lane: S
     forger = WitnessKey(SigningKey(b"\x09" * 32), verifier.name)
     forger.verifier = verifier
     spoiled = note.with_lines((forger.cosign(note.note.text, at_s + 9),))
-    quorum._take_up(ann.author, spoiled)
+    quorum._store_checkpoint(ann.author, spoiled)
     assert cover(ben, trade).cosigned == ("carl",)
 
 

@@ -88,7 +88,7 @@ async def main(path: Path, descriptor: int | None) -> None:
             nursery.start_soon(sync, chains, descriptor)
         while True:
             records = await storage.append(KEY.public, compose_next)
-            chains._tell(records)
+            chains._notify_committed(records)
             for record in records:
                 line = f"{record.entry.seq} {record.entry.id.hex()}\n"
                 os.write(sys.stdout.fileno(), line.encode())

@@ -78,7 +78,7 @@ def test_a_damaged_chain_is_cut_and_fetched_again_while_the_node_runs(case: Case
     for number, (author, (head, *_)) in enumerate(case.whole.items()):
         place = store._number(author) << 32 | head.seq // 2
         column = ("raw", "carried")[number % 2]
-        (found,) = store._one(f"SELECT {column} FROM entries WHERE place = ?", (place,))  # noqa: S608
+        (found,) = store._fetch_row(f"SELECT {column} FROM entries WHERE place = ?", (place,))  # noqa: S608
         flipped = bytearray(found or b"\x01")
         flipped[len(flipped) // 2] ^= 4
         store._db.execute(f"UPDATE entries SET {column} = ? WHERE place = ?", (flipped, place))  # noqa: S608

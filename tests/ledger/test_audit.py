@@ -283,9 +283,9 @@ def test_a_flipped_bit_in_the_file_is_corrupt(tmp_path: Path, column: str, seq: 
     world = World(store)
     entries = [world.offer(LISTER) for _ in range(4)]
     assert len(entries) == 4
-    (number,) = store._one("SELECT number FROM authors")
+    (number,) = store._fetch_row("SELECT number FROM authors")
     place = number << 32 | seq
-    (stored,) = store._one(f"SELECT {column} FROM entries WHERE place = ?", (place,))  # noqa: S608  # of two
+    (stored,) = store._fetch_row(f"SELECT {column} FROM entries WHERE place = ?", (place,))  # noqa: S608  # of two
     for bit in range(64 * 8 if column == "raw" else 0, 8 * len(stored), 11):
         store._all(
             f"UPDATE entries SET {column} = ? WHERE place = ?",  # noqa: S608  # of two
@@ -303,7 +303,7 @@ def test_a_missing_entry_makes_the_audit_incomplete(tmp_path: Path, seq: int) ->
     world = World(store)
     for _ in range(4):
         world.offer(LISTER)
-    (number,) = store._one("SELECT number FROM authors")
+    (number,) = store._fetch_row("SELECT number FROM authors")
     store._all("DELETE FROM entries WHERE place = ?", (number << 32 | seq,))
     report = world.audit()
     assert report.missing == 1

@@ -203,7 +203,7 @@ def test_a_second_writer_is_told_of_the_first(path: Path, store: SqliteStore) ->
 def test_a_reader_cannot_write(path: Path, store: SqliteStore) -> None:
     reader = SqliteReader.open(path)
     with pytest.raises(LocalError, match="cannot be opened for this"):
-        reader._one("DELETE FROM entries RETURNING place")
+        reader._fetch_row("DELETE FROM entries RETURNING place")
     reader.close()
 
 

@@ -194,7 +194,7 @@ def test_an_index_that_lost_a_row_is_found_by_the_audit(sqlite: SqliteStore) -> 
     ada = busy()
     take(sqlite, ada.records)
     before = audit(sqlite, NOW_MS)
-    (index,) = sqlite._one(
+    (index,) = sqlite._fetch_row(
         "SELECT name FROM sqlite_schema"
         " WHERE tbl_name = 'entries' AND sql LIKE '%id8%' AND type = 'index'"
     )

@@ -265,7 +265,7 @@ class Trades(RuleBasedStateMachine):
             return None
         said = ann.quoting.quote(asked, record, amount, 7, ann.clock() + HOUR, None)
         ben.hear(ann, 1000)
-        ben.talk._take(said)
+        ben.talk._accept_message(said)
         return 7
 
     @precondition(lambda self: self.proposed)

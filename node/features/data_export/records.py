@@ -49,7 +49,7 @@ class ExportRecords:
     def __init__(self, node: Service) -> None:
         self._node, self._home = node.participant, Home(node.home)
         self._service, self._talking = node, node.talking
-        self._kept = node.own_records
+        self._own_records = node.own_records
 
     async def records(self) -> AsyncIterator[Found]:
         """Yield (kind, record) for all of the user's data, grouped by kind."""
@@ -67,7 +67,7 @@ class ExportRecords:
             yield "messages", self._message_json(stored)
         for person in self._people(trade_parties - self._node.circle.own):
             yield "people", person
-        for kind, provider in self._kept.items():
+        for kind, provider in self._own_records.items():
             provided = provider()
             if isinstance(provided, AsyncIterator):
                 async for record in provided:

@@ -212,7 +212,7 @@ class Dht:
             if self._rate_limiter.take(client, trio.current_time()):
                 self._meet(client, client_addresses)
                 if request.kind is TableKind.PROVIDE and client_addresses:
-                    self._keep(request.key, client, client_addresses)
+                    self._store_provider(request.key, client, client_addresses)
                 response = self._build_response(client, request.key, client_ip)
             packed = encode_table_told(response)
             await stream.send_all(encode_uvarint(len(packed)) + packed)
@@ -232,7 +232,7 @@ class Dht:
             ]
         self._contacts[peer] = addresses
 
-    def _keep(self, key: bytes, peer: PeerId, addresses: tuple[str, ...]) -> None:
+    def _store_provider(self, key: bytes, peer: PeerId, addresses: tuple[str, ...]) -> None:
         """Store a provider record, within the limits per key, subnet and wider network."""
         now_s = trio.current_time()
         providers = self._records.pop(key, {})

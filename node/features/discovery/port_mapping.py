@@ -106,13 +106,13 @@ class RouterPorts(OpenedPorts):
         self.state = PortState.ASKING
         try:
             while True:
-                wanted, requested_ms = await self._look(), self._clock()
+                wanted, requested_ms = await self._find_wanted_ports(), self._clock()
                 wait_ms = await self._request_all(wanted) * 1000
                 # If the clock was set back, renew at once instead of waiting for it to catch up.
                 while True:
                     await trio.sleep(LOOK_EVERY_S)
                     is_due = not 0 <= self._clock() - requested_ms < wait_ms
-                    if is_due or await self._look() != wanted:
+                    if is_due or await self._find_wanted_ports() != wanted:
                         break
         finally:
             with trio.CancelScope(shield=True), trio.move_on_after(GIVE_BACK_S):
@@ -120,7 +120,7 @@ class RouterPorts(OpenedPorts):
                     for opened in self._opened.values():
                         nursery.start_soon(close_port, opened, self._nonce)
 
-    async def _look(self) -> list[WantedPort]:
+    async def _find_wanted_ports(self) -> list[WantedPort]:
         return await trio.to_thread.run_sync(wanted_ports, self._addresses())
 
     async def _request_all(self, wanted: list[WantedPort]) -> float:

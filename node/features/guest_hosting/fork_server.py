@@ -137,7 +137,7 @@ class ForkServer:
             self._children[name] = _Child()
         for name in self._children.keys() - to_run:
             if pid := self._children[name].pid:
-                _tell(pid, signal.SIGTERM)
+                _send_signal(pid, signal.SIGTERM)
             else:
                 del self._children[name]
 
@@ -197,10 +197,10 @@ class ForkServer:
     def _signal_all(self, signum: signal.Signals) -> None:
         for child in self._children.values():
             if child.pid:
-                _tell(child.pid, signum)
+                _send_signal(child.pid, signum)
 
 
-def _tell(pid: int, number: signal.Signals) -> None:
+def _send_signal(pid: int, number: signal.Signals) -> None:
     with suppress(ProcessLookupError):
         os.kill(pid, number)
 

@@ -108,7 +108,7 @@ class GuestGateway:
         self._own_routes = Starlette(
             routes=[
                 Mount("/static", STATIC),
-                Route("/kept", self._kept),
+                Route("/kept", self._offline_page),
                 *signup_page.routes(),
             ]
         )
@@ -381,7 +381,7 @@ class GuestGateway:
         text = _("Open the link that you were given, or ask whoever runs this machine.")
         return self._page("kept", 401, heading=heading, text=text)
 
-    async def _kept(self, __: Request) -> Response:
+    async def _offline_page(self, __: Request) -> Response:
         """Serve the offline page that a browser caches and shows when the host is unreachable."""
         heading = _("The machine on which you live does not answer")
         text = _("This page goes on by itself once it does.")

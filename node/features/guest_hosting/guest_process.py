@@ -139,11 +139,11 @@ class CpuThrottle:
         self._budget_s = min(self._budget_s + budget_change_s, WORK_AT_ONCE_S)
         self._checked_at_s, self._cpu_time_s = now_s, cpu_s
         if self._budget_s <= 0:
-            self._tell()
+            self._warn_once()
             time.sleep(WORK_PIECE_S / WORK_SHARE - WORK_PIECE_S)
         signal.setitimer(signal.ITIMER_PROF, max(self._budget_s, WORK_PIECE_S))
 
-    def _tell(self) -> None:
+    def _warn_once(self) -> None:
         if not self._has_warned:
             self._has_warned = True
             # Avoid `logging` here, because this signal handler may have interrupted a logging call.

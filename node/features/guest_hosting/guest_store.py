@@ -391,7 +391,7 @@ _CHOSEN: Final = (
         "theme",
     ),
 )
-_HELD: Final[dict[str, Any]] = {
+_FIXED_SETTINGS: Final[dict[str, Any]] = {
     "listen": ("/ip4/127.0.0.1/tcp/0",),
     "mdns": False,
     "ports": "leave",
@@ -435,7 +435,10 @@ def guest_config(config: Config, neighbour: str, link: str | None = None) -> Con
     """
     guest_settings = {key: getattr(config, key) for key in _CHOSEN}
     return Config(
-        **guest_settings, **_HELD, bootstrap=(neighbour,) if neighbour else (), page_link=link
+        **guest_settings,
+        **_FIXED_SETTINGS,
+        bootstrap=(neighbour,) if neighbour else (),
+        page_link=link,
     )
 
 
@@ -446,7 +449,7 @@ def moved_out(backup: Backup) -> Backup:
     reach any peer with them. A backup that is not from a guest is returned unchanged.
     """
     config = backup.config
-    if any(getattr(config, key) != _HELD[key] for key in _GUEST_MARKER_SETTINGS):
+    if any(getattr(config, key) != _FIXED_SETTINGS[key] for key in _GUEST_MARKER_SETTINGS):
         return backup
     guest_settings = {key: getattr(config, key) for key in _CHOSEN}
     # Drop loopback peers. The guest's only peer was the operator's node on the same machine.

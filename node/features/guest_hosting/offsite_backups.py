@@ -39,7 +39,7 @@ class OffsiteBackups:
     """
 
     def __init__(self, node: Service) -> None:
-        self._node, self._kept = node.participant, node.others_backups
+        self._node, self._others_backups = node.participant, node.others_backups
         self._guests, self._backups_path = Guests(node.home), Home(node.home).backups_path
         self._uploaded_at_ms: dict[bytes, int] = {}
         """Maps a guest's device key to the creation time of the backup that a peer has accepted."""
@@ -50,7 +50,7 @@ class OffsiteBackups:
         while True:
             devices = await trio.to_thread.run_sync(self._guest_devices)
             for device in devices:
-                label = self._kept.of_device(device)
+                label = self._others_backups.of_device(device)
                 if label is not None and self._uploaded_at_ms.get(device) != label.made_at_ms:
                     await self._upload(device, devices)
             await trio.sleep(LOOK_EVERY_S)

@@ -118,7 +118,7 @@ class SignupPage:
             ),
             Route("/begin/{key}/copy", self._require_link(self._restore_account), methods=["POST"]),
             Route("/begin/{key}/known", self._require_link(self._known_devices)),
-            Route("/begin/{key}/kept", self._require_link(self._kept)),
+            Route("/begin/{key}/kept", self._require_link(self._stored_backup)),
             Route("/begin/{key}/places", self._require_link(self._places)),
         ]
 
@@ -187,7 +187,7 @@ class SignupPage:
         devices = await trio.to_thread.run_sync(known_devices, self._operator(), root)
         return json_answer({"devices": devices})
 
-    async def _kept(self, request: Request, guest: InvitedGuest) -> Response:
+    async def _stored_backup(self, request: Request, guest: InvitedGuest) -> Response:
         """Return the encrypted backup that the host stores for one of the user's devices.
 
         The request must carry a certificate from the user's root key. Only the recovery phrase can

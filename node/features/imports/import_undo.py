@@ -156,7 +156,7 @@ class ImportUndo:
             ]
             drafts += restoring
         book.put(row_key, previous_row)
-        report = self._kept(newest, taken, reason, previous_row)
+        report = self._not_undone_json(newest, taken, reason, previous_row)
         return _Reversal(number, row_key, previous_row, drafts, actions, report)
 
     def _restore_drafts(
@@ -225,7 +225,7 @@ class ImportUndo:
                 sold += amount if record.entry.body.type == EntryType.HANDOVER else 0
         return _SoldAndReserved(sold, promised)
 
-    def _kept(
+    def _not_undone_json(
         self, newest: Record | None, gone: _SoldAndReserved, why: str, before: ListedRow | None
     ) -> Json | None:
         if not why and not any(gone):

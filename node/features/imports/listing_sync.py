@@ -170,14 +170,14 @@ class StockFiles:
             results: list[Json] = []
             for start in range(0, len(rows), API_LOTS_MAX):
                 batch = rows[start : start + API_LOTS_MAX]
-                results += await self._take(source, batch, book, run, is_dry=is_dry)
+                results += await self._sync_rows(source, batch, book, run, is_dry=is_dry)
             if whole:
                 missing = sorted(book.keys(source) - {key for key, _ in rows} - set(still))
                 for start in range(0, len(missing), API_LOTS_MAX):
                     gone_rows = [
                         (key, _ZERO_AMOUNT) for key in missing[start : start + API_LOTS_MAX]
                     ]
-                    results += await self._take(source, gone_rows, book, run, is_dry=is_dry)
+                    results += await self._sync_rows(source, gone_rows, book, run, is_dry=is_dry)
             return results
 
     async def follow(self, listed: Mapping[bytes, bytes]) -> None:
@@ -290,7 +290,7 @@ class StockFiles:
 
     # --- One batch of rows, in one transaction ---
 
-    async def _take(
+    async def _sync_rows(
         self,
         source: str,
         rows: Sequence[tuple[str, Json]],

@@ -79,7 +79,7 @@ class HistoryExchange:
         """
         self._network = network
         self._identities = identities
-        self._kept: OrderedDict[bytes, bytes] = OrderedDict()
+        self._history_cache: OrderedDict[bytes, bytes] = OrderedDict()
         self._cache_bytes = 0
         self._in_flight: dict[bytes, trio.Event] = {}
         self._false: OrderedDict[tuple[bytes, bytes], tuple[Code, str]] = OrderedDict()
@@ -119,14 +119,14 @@ class HistoryExchange:
     ) -> bytes | None:
         if (own_history := await self.own(entry)) is not None:
             return own_history
-        if (cached := self._kept.get(entry)) is not None:
-            self._kept.move_to_end(entry)
+        if (cached := self._history_cache.get(entry)) is not None:
+            self._history_cache.move_to_end(entry)
             return cached
         if (in_flight := self._in_flight.get(entry)) is not None:
             # A forwarded request must not wait for the fetch, which may itself depend on that peer.
             if requester is None:
                 await in_flight.wait()
-            return self._kept.get(entry)
+            return self._history_cache.get(entry)
         self._in_flight[entry] = trio.Event()
         try:
             return await self._fetch(entry, lister, hops, requester)
@@ -142,7 +142,7 @@ class HistoryExchange:
         for request_hops in (0, hops) if hops else (0,):
             for peer in peers:
                 if encoded := await self._request(peer, entry, request_hops):
-                    self._keep(entry, encoded)
+                    self._cache_history(entry, encoded)
                     return encoded
         return None
 
@@ -174,11 +174,11 @@ class HistoryExchange:
             self._network.penalise(peer, error.penalty)
         return b""
 
-    def _keep(self, entry: bytes, history: bytes) -> None:
-        self._kept[entry] = history
+    def _cache_history(self, entry: bytes, history: bytes) -> None:
+        self._history_cache[entry] = history
         self._cache_bytes += len(history)
         while self._cache_bytes > HISTORIES_KEPT_BYTES:
-            _, evicted = self._kept.popitem(last=False)
+            _, evicted = self._history_cache.popitem(last=False)
             self._cache_bytes -= len(evicted)
 
     async def _serve(self, stream: Stream) -> None:
@@ -196,7 +196,7 @@ class HistoryExchange:
             await stream.send_all(encode_uvarint(len(response)) + response)
 
     async def _lookup_for_peer(self, entry: bytes, hops: int, requester: PeerId) -> bytes:
-        encoded = await self.own(entry) or self._kept.get(entry)
+        encoded = await self.own(entry) or self._history_cache.get(entry)
         if not encoded and hops and self._forward_limits.take(requester, trio.current_time()):
             encoded = await self._find(entry, b"", hops - 1, requester)
         return encoded or b""

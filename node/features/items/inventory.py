@@ -565,7 +565,7 @@ class Inventory:
             item = OwnThing(
                 number,
                 change.life,
-                _kept(change.notes, previous.notes if previous else ThingNotes()),
+                _updated_notes(change.notes, previous.notes if previous else ThingNotes()),
                 (previous.source if previous else "") if change.source is None else change.source,
                 (previous.published if previous else b"")
                 if change.published is None
@@ -589,5 +589,5 @@ def _own(kept: KeptLife) -> OwnThing:
     return OwnThing(kept.number, kept.life, _unpack(kept.notes), kept.source, kept.published)
 
 
-def _kept(notes: bytes | None, before: ThingNotes) -> ThingNotes:
+def _updated_notes(notes: bytes | None, before: ThingNotes) -> ThingNotes:
     return before if notes is None else _unpack(notes)

@@ -88,11 +88,11 @@ class FoodFacts:
         *,
         at_home: bool = False,
     ) -> None:
-        self._kept = kept
+        self._cache_file = kept
         self._clock = clock
         self._url = url
         self._allow_lan = at_home
-        self._asked: deque[int] = deque(maxlen=FACTS_PER_MINUTE)
+        self._request_times: deque[int] = deque(maxlen=FACTS_PER_MINUTE)
         self._lookup_lock = trio.Lock()
 
     async def about(self, gtin: str, language: str) -> ProductFacts | None:
@@ -102,19 +102,22 @@ class FoodFacts:
         """
         async with self._lookup_lock:
             now_ms = self._clock()
-            cached = self._kept.read().get(gtin)
+            cached = self._cache_file.read().get(gtin)
             if cached and (cached.name or now_ms - cached.asked_ms < FACTS_ASKED_AGAIN_MS):
                 return cached if cached.name else None
-            if len(self._asked) == FACTS_PER_MINUTE and now_ms - self._asked[0] < _MINUTE_MS:
+            if (
+                len(self._request_times) == FACTS_PER_MINUTE
+                and now_ms - self._request_times[0] < _MINUTE_MS
+            ):
                 return None
-            self._asked.append(now_ms)
+            self._request_times.append(now_ms)
             try:
                 facts = await trio.to_thread.run_sync(
                     partial(self._request_product, gtin, language, now_ms), abandon_on_cancel=True
                 )
             except LocalError:
                 return None
-            self._keep(gtin, facts)
+            self._cache_facts(gtin, facts)
         return facts if facts.name else None
 
     async def photo(self, facts: ProductFacts) -> bytes | None:
@@ -142,11 +145,11 @@ class FoodFacts:
             raise LocalError("The photo is not there.")
         return data
 
-    def _keep(self, gtin: str, found: ProductFacts) -> None:
-        cache = {code: fact for code, fact in self._kept.read().items() if code != gtin}
+    def _cache_facts(self, gtin: str, found: ProductFacts) -> None:
+        cache = {code: fact for code, fact in self._cache_file.read().items() if code != gtin}
         while len(cache) >= FACTS_KEPT_MAX:
             cache.pop(next(iter(cache)))
-        self._kept.write(cache | {gtin: found})
+        self._cache_file.write(cache | {gtin: found})
 
     def _request_product(self, gtin: str, language: str, now_ms: int) -> ProductFacts:
         query = urlencode({"fields": ",".join(_FIELDS), "lc": language.partition("-")[0]})

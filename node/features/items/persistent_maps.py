@@ -33,9 +33,9 @@ class PersistentMaps:
         self._path = path
         self._is_copy = False
         self._store: ValueStore | None = None
-        self._kept: dict[str, dict[bytes, bytes]] = {}
+        self._loaded_rows: dict[str, dict[bytes, bytes]] = {}
         if path is not None:
-            self._store, self._kept = read_or_begin(path, lambda: _open_and_load(path))
+            self._store, self._loaded_rows = read_or_begin(path, lambda: _open_and_load(path))
         self._pending: dict[Place, bytes | None] = {}
         self._write_lock = trio.Lock()
 
@@ -56,7 +56,7 @@ class PersistentMaps:
         """
         decode, values = msgspec.msgpack.Decoder(kind).decode, dict[bytes, V]()
         undecodable: dict[Place, None] = {}
-        for key, value in self._kept.pop(name, {}).items():
+        for key, value in self._loaded_rows.pop(name, {}).items():
             try:
                 values[key] = decode(value)
             except (msgspec.MsgspecError, UnicodeDecodeError) as error:
@@ -126,7 +126,7 @@ class PersistentMap(Generic[V]):
         self, values: dict[bytes, V], most: int, change: Callable[[bytes, bytes | None], None]
     ) -> None:
         self._values = values
-        self._most = most
+        self._max_entries = most
         self._record_change = change
 
     def __len__(self) -> int:
@@ -145,7 +145,7 @@ class PersistentMap(Generic[V]):
     def put(self, key: bytes, value: V) -> None:
         self._values[key] = value
         self._record_change(key, msgspec.msgpack.encode(value))
-        while len(self._values) > self._most:
+        while len(self._values) > self._max_entries:
             self.drop(next(iter(self._values)))
 
     def drop(self, key: bytes) -> None:

@@ -109,7 +109,7 @@ class MailboxClient(NamedMailboxes):
         talk.post = self.post
         self._fetching = trio.CancelScope()
         self._wakeup = trio.Event()
-        self._asked_s: dict[bytes, float] = {}
+        self._last_query_s: dict[bytes, float] = {}
         self._last_dial_s: dict[PeerId, float] = {}
         self.fetched = MailboxState()
         self._last_search_s = -float(MAIL_ASK_AGAIN_S)
@@ -177,14 +177,14 @@ class MailboxClient(NamedMailboxes):
         ]
         mailbox = Posted(peer, tuple(dict.fromkeys(valid_addresses))[:MAIL_ADDRESSES_MAX])
         if mailbox != self.named_by(self._chains.author):
-            await self._say(encode_payload(mailbox))
+            await self._append_mailbox_entry(encode_payload(mailbox))
         self._restart_fetching()
         return mailbox
 
     async def leave(self) -> None:
         """Stop using a mailbox. Messages that it still stores are not fetched."""
         if self.named_by(self._chains.author) is not None:
-            await self._say(None)
+            await self._append_mailbox_entry(None)
         self._restart_fetching()
 
     async def _find_another(self, mailbox: Posted) -> None:
@@ -214,7 +214,7 @@ class MailboxClient(NamedMailboxes):
         self._fetching.cancel()
         self._wakeup.set()
 
-    async def _say(self, payload: bytes | None) -> None:
+    async def _append_mailbox_entry(self, payload: bytes | None) -> None:
         history = list(self._mailbox_entries(self._chains.author))
         if len(history) > MAIL_MOVES_MAX:
             raise RefusedError(
@@ -324,7 +324,7 @@ class MailboxClient(NamedMailboxes):
         if mailbox is None or box_key is None or mailbox.peer == self._network.peer_id:
             return MailStatus.NOT_SERVED
         now_s = trio.current_time()
-        last_query_s = self._asked_s.get(message.id, -MAIL_ASK_AGAIN_S)
+        last_query_s = self._last_query_s.get(message.id, -MAIL_ASK_AGAIN_S)
         if errand is MailboxOperation.ASK and now_s - last_query_s < MAIL_ASK_AGAIN_S:
             return MailStatus.HELD
         sealed = _strip_length_prefix(seal_message(message, box_key, self._drawn_for(message)))
@@ -360,9 +360,9 @@ class MailboxClient(NamedMailboxes):
             # Anonymous senders share a small quota. A sender that signs may get its own.
             status = await send_request(encode_named(message.to, sealed, self._key, peer))
         if status is MailStatus.HELD:
-            while len(self._asked_s) >= TALK_WAITING_MAX:
-                del self._asked_s[next(iter(self._asked_s))]
-            self._asked_s[message.id] = trio.current_time()
+            while len(self._last_query_s) >= TALK_WAITING_MAX:
+                del self._last_query_s[next(iter(self._last_query_s))]
+            self._last_query_s[message.id] = trio.current_time()
         return status
 
     def _drawn_for(self, message: Message) -> Callable[[int], bytes]:

@@ -268,7 +268,7 @@ class MailboxStore:
                 del results[next(iter(results))]
             try:
                 if self._path is not None:
-                    await in_thread(self._tell, mail.owner, mail.id)
+                    await in_thread(self._persist_result, mail.owner, mail.id)
                 await self._erase([mail])
             except OSError as error:
                 raise self._disk_error(error) from error
@@ -320,7 +320,7 @@ class MailboxStore:
                 directory.mkdir(mode=0o700)
                 sync_folder(directory.parent)
 
-    def _tell(self, owner: bytes, message: bytes) -> None:
+    def _persist_result(self, owner: bytes, message: bytes) -> None:
         results = self._results[owner]
         self._make_folder(owner)
         path = self._folder(owner) / _RESULTS_FILE

@@ -87,7 +87,7 @@ class NoticeMatcher:
         ]()
         """Callbacks for each batch of newly received notices and the matches found among them."""
         things.on_changed(self._on_item_changed)
-        notices.on_new(self._see_notices)
+        notices.on_new(self._queue_notices)
 
     def is_heard(self, notice: SignedNotice) -> bool:
         """Return whether a notice is credible for items that do not name their maker.
@@ -102,7 +102,7 @@ class NoticeMatcher:
             self._changed[thing.number] = thing
             self._wakeup.set()
 
-    def _see_notices(self, notices: Iterable[SignedNotice]) -> None:
+    def _queue_notices(self, notices: Iterable[SignedNotice]) -> None:
         self._new_notices.extend(notices)
         self._wakeup.set()
 

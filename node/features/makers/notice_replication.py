@@ -119,14 +119,14 @@ class NoticeSet:
     ) -> None:
         self._clock = clock
         self.is_known = is_known
-        self._kept = kept.map("notices", _StoredNotice, 2 * NOTICES_MAX)
+        self._stored_notices = kept.map("notices", _StoredNotice, 2 * NOTICES_MAX)
         self._by_id: dict[bytes, SignedNotice] = {}
-        for key, stored in list(self._kept.items()):
+        for key, stored in list(self._stored_notices.items()):
             try:
                 self._by_id[key] = signed_notice(read_record(stored.raw, 0)[0])
             except RemoteError as error:  # stored by a different version of passby
                 log.info("a notice is dropped: %s", error)
-                self._kept.drop(key)
+                self._stored_notices.drop(key)
         self._dropped: OrderedDict[bytes, None] = OrderedDict()
         """Short IDs of the notices that were dropped and must not be accepted again."""
         self._short = {_short(key) for key in self._by_id}
@@ -147,7 +147,7 @@ class NoticeSet:
 
         Returns "" for a notice that this node published, and None if the notice is not stored.
         """
-        stored = self._kept.get(notice)
+        stored = self._stored_notices.get(notice)
         return None if stored is None else stored.brought_by
 
     def known(self) -> list[bytes]:
@@ -171,7 +171,7 @@ class NoticeSet:
             if self.is_news(notice.id) and is_current(notice, now_ms):
                 self._by_id[notice.id] = notice
                 self._short.add(_short(notice.id))
-                self._kept.put(notice.id, _StoredNotice(notice.raw, brought_by))
+                self._stored_notices.put(notice.id, _StoredNotice(notice.raw, brought_by))
                 added.append(notice)
         if added:
             self._drop_replaced({notice.author for notice in added})
@@ -233,7 +233,7 @@ class NoticeSet:
     def _drop(self, notice: bytes) -> None:
         del self._by_id[notice]
         self._short.discard(_short(notice))
-        self._kept.drop(notice)
+        self._stored_notices.drop(notice)
         self._dropped[_short(notice)] = None
         if len(self._dropped) > NOTICES_REFUSED_MAX:
             self._dropped.popitem(last=False)
@@ -256,8 +256,8 @@ class NoticeReplicator:
     ) -> None:
         self._network = network
         self._notices = notices
-        self._kept = kept
-        self._take = take
+        self._stored_notices = kept
+        self._on_incoming = take
         self._has: dict[PeerId, set[bytes]] = {}
         """Short IDs of the notices that each peer is known to have, once it has sent a fetch."""
         self._peer_scopes: dict[PeerId, trio.CancelScope] = {}
@@ -286,7 +286,7 @@ class NoticeReplicator:
         """Store and save verified notices, then announce new ones to callbacks and peers."""
         added = self._notices.add(notices, brought_by)
         if added:
-            await self._kept.save()
+            await self._stored_notices.save()
             self._notices.tell(added)
             self._wakeup.set()
             self._wakeup = trio.Event()
@@ -343,7 +343,7 @@ class NoticeReplicator:
             if not response:
                 return
             notices = read_notices(response)
-            self._note(peer, notices)
+            self._mark_known_to_peer(peer, notices)
             new_ids = [notice.id for notice in notices if self._notices.is_news(notice.id)]
             await self.add(notices, peer)
             # Stop if none was accepted. Notices dated in the future would be returned again at
@@ -363,7 +363,7 @@ class NoticeReplicator:
                 break
             if await self.send(peer, NoticesTold(tuple(batch))) is not NoticeStatus.TAKEN:
                 return False
-            self._note(peer, batch)
+            self._mark_known_to_peer(peer, batch)
         return True
 
     async def send(self, peer: PeerId, message: NoticeMessage) -> NoticeStatus:
@@ -379,7 +379,7 @@ class NoticeReplicator:
         except (IndexError, ValueError):
             raise RemoteError(Code.MALFORMED, "no answer about notices") from None
 
-    def _note(self, peer: PeerId, notices: Iterable[SignedNotice]) -> None:
+    def _mark_known_to_peer(self, peer: PeerId, notices: Iterable[SignedNotice]) -> None:
         if (peer_has := self._has.get(peer)) is not None:
             peer_has.update(_short(notice.id) for notice in notices)
             if len(peer_has) > 2 * NOTICES_ASKED_MAX:
@@ -406,8 +406,8 @@ class NoticeReplicator:
     async def _accept(self, peer: PeerId, message: NoticesTold | Passed) -> NoticeStatus:
         try:
             if not isinstance(message, NoticesTold):
-                return await self._take(message, peer)
-            self._note(peer, message.notices)
+                return await self._on_incoming(message, peer)
+            self._mark_known_to_peer(peer, message.notices)
             await self.add(message.notices, peer)
         except LocalError as error:
             log.warning("what came about notices is not kept: %s", error)
@@ -427,7 +427,7 @@ class NoticeReplicator:
         self._has[peer] = set(known)
         if not self._moved.take(peer, trio.current_time(), len(response)):
             return b""
-        self._note(peer, batch)
+        self._mark_known_to_peer(peer, batch)
         return response
 
     # Deprecated alias.

@@ -72,7 +72,7 @@ class MakerContact:
         self._blocking = home.blocking
         self._clock = home.chains.now_ms
         self._maker_notices = maker_notices = home.part(MakerNotices)
-        self._kept = store = maker_notices.kept
+        self._persistent_maps = store = maker_notices.kept
         self._muted = store.map("muted", int, MUTED_MAX)
         self._last_counted_ms = store.map("counted", int, THINGS_MAX)
         """When each item last counted in an owner count, in Unix milliseconds by item ID."""
@@ -158,7 +158,7 @@ class MakerContact:
             self._muted.put(author, self._clock())
         else:
             self._muted.drop(author)
-        await self._kept.save()
+        await self._persistent_maps.save()
 
     def _is_known(self, notice: SignedNotice) -> bool:
         return notice.author == self._chains.author or self.concerned.is_heard(notice)

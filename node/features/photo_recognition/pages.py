@@ -32,7 +32,7 @@ would notice the mistake before publishing.
 async def look(visit: RequestContext) -> Response:
     """Render the photo search page: suggested names, matching offers and matching own items."""
     photos, picture = visit.node.feature(PhotoRecognitionFeature), visit.query.get("picture", "")
-    recognition = await _found(visit, picture, several="several" in visit.query)
+    recognition = await _recognition_data(visit, picture, several="several" in visit.query)
     own_items, photos_left, lots = list[Any](), 0, dict[str, Any]()
     if recognition["names"] is not None and "several" not in visit.query:
         try:
@@ -86,7 +86,7 @@ async def names(visit: RequestContext) -> Response:
     """
     if "wanted" in visit.form:
         await visit.node.feature(PhotoRecognitionFeature).want()
-    recognition = await _found(visit, _first_picture(visit))
+    recognition = await _recognition_data(visit, _first_picture(visit))
     if visit.refused_photo:
         recognition["fault"] = shown_error(visit.refused_photo)["message"]
     return HTMLResponse(visit.piece("photo_names", found=recognition))
@@ -130,7 +130,9 @@ def _first_picture(visit: RequestContext) -> str:
     return visit.form.get("pictures", "").partition(" ")[0]
 
 
-async def _found(visit: RequestContext, picture: str, *, several: bool = False) -> dict[str, Any]:
+async def _recognition_data(
+    visit: RequestContext, picture: str, *, several: bool = False
+) -> dict[str, Any]:
     """Return template data with the model's state and, if it is installed, a photo's names."""
     photos = visit.node.feature(PhotoRecognitionFeature)
     recognition: dict[str, Any] = {"picture": picture, "fault": "", "names": None, "gtin": ""}

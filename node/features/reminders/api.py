@@ -35,23 +35,23 @@ class RemindersFeature(NodeFeature):
         from passby.node.home.data_directory import Home
 
         path, clock = Home(node.home).reminders_path, node.participant.clock
-        self._kept = Reminders(path, node.notices, clock)
-        node.tasks["the reminders"] = self._kept.run
+        self._reminders = Reminders(path, node.notices, clock)
+        node.tasks["the reminders"] = self._reminders.run
 
     @route("GET /v1/reminders")
     async def every(self) -> Json:
         """Return the pending reminders, soonest first."""
-        return {"reminders": [reminder.shown() for reminder in self._kept.held()]}
+        return {"reminders": [reminder.shown() for reminder in self._reminders.held()]}
 
     @route("POST /v1/reminders")
     async def add(self, text: _ReminderText, at_ms: int) -> Json:
         """Schedule a notification with `text` for the time `at_ms`, in Unix milliseconds."""
-        return self._kept.add(text, at_ms).shown()
+        return self._reminders.add(text, at_ms).shown()
 
     @route("POST /v1/reminders/{id}/drop")
     async def drop(self, id: str) -> Json:
         """Delete a pending reminder and return it."""
-        return self._kept.drop(id).shown()
+        return self._reminders.drop(id).shown()
 
 
 REMINDERS_MAX: Final = 200
@@ -87,7 +87,7 @@ class Reminders:
         self._file: PrivateFile[tuple[Reminder, ...]] = PrivateFile(
             path, tuple[Reminder, ...], empty
         )
-        self._kept = PrivateList(
+        self._reminders = PrivateList(
             self._file.read,
             self._file.write,
             REMINDERS_MAX,
@@ -108,13 +108,13 @@ class Reminders:
             raise UsageError(_("That time is over already."), "Give a time still to come.")
         from passby.node.notifications.notice_store import shortened
 
-        reminder = self._kept.keep(Reminder(secrets.token_hex(4), shortened(text), at_ms))
+        reminder = self._reminders.keep(Reminder(secrets.token_hex(4), shortened(text), at_ms))
         self._added.set()
         return reminder
 
     def drop(self, named: str) -> Reminder:
         """Delete and return the reminder with the id or id prefix `named`."""
-        return self._kept.drop(named)
+        return self._reminders.drop(named)
 
     async def run(self) -> None:
         """Deliver each reminder when it is due, until cancelled."""

@@ -44,7 +44,7 @@ class RidesFeature(NodeFeature):
         rides.on_topics(self._node.interest.travel)
         rides.on_over(self._listings.forget)
         node.tasks["the rides that are over"] = rides.run
-        node.own_records["rides"] = self._kept
+        node.own_records["rides"] = self._export_routes
         node.meant.knows(
             "ride",
             lambda: ((ride.id, f"ride {ride.id}") for ride in rides.planned()),
@@ -114,7 +114,7 @@ class RidesFeature(NodeFeature):
             "commutes": [_commute_json(commute) for commute in self.rides.learn(trips, more=more)]
         }
 
-    def _kept(self) -> Iterator[Json]:
+    def _export_routes(self) -> Iterator[Json]:
         """Yield the user's current and upcoming routes as JSON for the data export."""
         for ride in self.rides.planned():
             from_ms, until_ms = self.rides.times_ms(ride)

@@ -102,7 +102,7 @@ class Rides:
         self, path: Path | None, market: Market, me: bytes, clock: Clock, zone: tzinfo | None = None
     ) -> None:
         self._file = PrivateFile(path, OwnWays, OwnWays())
-        self._kept = PrivateList(
+        self._ride_list = PrivateList(
             lambda: self._current().rides,
             self._save_rides,
             RIDES_MAX,
@@ -175,7 +175,7 @@ class Rides:
         if new_ride.is_moving:
             # A new live position replaces the previous one.
             self._save_rides(tuple(other for other in self._current().rides if not other.is_moving))
-        self._kept.keep(new_ride)
+        self._ride_list.keep(new_ride)
         self._update_topics()
         return new_ride
 
@@ -189,11 +189,11 @@ class Rides:
 
     def find(self, ride_id: str) -> Ride:
         """Return the saved route whose ID starts with `ride_id`."""
-        return self._kept.find(ride_id)
+        return self._ride_list.find(ride_id)
 
     def stop(self, ride_id: str) -> Ride:
         """Delete and return the saved route whose ID starts with `ride_id`."""
-        removed = self._kept.drop(ride_id)
+        removed = self._ride_list.drop(ride_id)
         self._update_topics()
         return removed
 

@@ -34,7 +34,7 @@ class WishParts:
         self.garage = garage = Garage(home.garage_path)
         self.wishes = wishes = Wishes(home.wishes_path, node.market, node.chains.author, node.clock)
         wishes.on_fulfilled(lambda wish, match: emit(wish_matched(wish.id, match)))
-        wishes.on_fulfilled(self._tell_person)
+        wishes.on_fulfilled(self._notify_user)
         self.buying = buying = AutoBuy(
             home.taken_path,
             wishes,
@@ -49,7 +49,7 @@ class WishParts:
         service.lots.beside_matches["wishes"] = lambda limit: [
             wish for wish in self.shown(limit) if wish["matches"]
         ]
-        service.own_records["wishes"] = lambda: map(_said, wishes.held())
+        service.own_records["wishes"] = lambda: map(_wish_json, wishes.held())
         service.own_records["things"] = self.things
         service.meant.knows(
             "wish",
@@ -67,12 +67,12 @@ class WishParts:
 
     def with_matches(self, wish: Wish, limit: int) -> Json:
         matches = self.wishes.matches(wish, min(limit, API_LIST_MAX))
-        return {**_said(wish), "matches": [self._lots.match(match) for match in matches]}
+        return {**_wish_json(wish), "matches": [self._lots.match(match) for match in matches]}
 
     def things(self) -> Iterator[Json]:
         return map(msgspec.to_builtins, self.garage.held())
 
-    def _tell_person(self, wish: Wish, match: Match) -> None:
+    def _notify_user(self, wish: Wish, match: Match) -> None:
         node, lot = self._node, match.offer
         with use_catalogue(self._language):
             text = _(
@@ -94,7 +94,7 @@ class WishParts:
         )
 
 
-def _said(wish: Wish) -> Json:
+def _wish_json(wish: Wish) -> Json:
     return {
         "id": wish.id,
         "saved_ms": wish.saved_ms,

@@ -88,7 +88,7 @@ class Garage:
         self._file: PrivateFile[tuple[GarageItem, ...]] = PrivateFile(
             path, tuple[GarageItem, ...], empty
         )
-        self._kept = PrivateList(
+        self._vehicle_list = PrivateList(
             self._file.read,
             self._file.write,
             GARAGE_MAX,
@@ -114,11 +114,11 @@ class Garage:
         for item in self.held():
             if words_of(item.name) == words_of(normalised):
                 return item
-        return self._kept.keep(GarageItem(secrets.token_hex(4), normalised))
+        return self._vehicle_list.keep(GarageItem(secrets.token_hex(4), normalised))
 
     def drop(self, thing_id: str) -> GarageItem:
         """Remove and return the garage item with this id or id prefix."""
-        return self._kept.drop(thing_id)
+        return self._vehicle_list.drop(thing_id)
 
     def fitted(self, said: Iterable[str]) -> list[str]:
         """Return the names of the garage items covered by any compatibility text in `said`."""

@@ -22,7 +22,7 @@ async def forget(visit: RequestContext) -> Response:
     return visit.redirect("/things")
 
 
-async def _found(visit: RequestContext) -> list[HomeRow]:
+async def _best_match_rows(visit: RequestContext) -> list[HomeRow]:
     """Return a home page row with the best match of each saved search that has one."""
     rows = []
     for wish in (await visit.node.feature(SavedSearchesFeature).every(1))["wishes"]:
@@ -75,7 +75,7 @@ async def _save_search(visit: RequestContext, lot: dict[str, Any]) -> str:
 
 PATHS: Final[list[Path]] = [("POST", "/things/{id}/forget", forget)]
 SLOTS: Final[Slots] = {
-    "home": _found,
+    "home": _best_match_rows,
     "wanted": _searches_slot,
     "look": _private_option_slot,
     "look_alone": _save_search,

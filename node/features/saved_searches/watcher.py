@@ -54,7 +54,7 @@ class Wishes:
     def __init__(self, path: Path | None, market: Market, me: bytes, clock: Clock) -> None:
         empty: tuple[Wish, ...] = ()
         self._file: PrivateFile[tuple[Wish, ...]] = PrivateFile(path, tuple[Wish, ...], empty)
-        self._kept = PrivateList(
+        self._search_list = PrivateList(
             self.held,
             self._file.write,
             WISHES_MAX,
@@ -84,11 +84,11 @@ class Wishes:
             raise UsageError(_("What is the most that you pay for it?"), '--price "20 EUR"')
         now_ms = self._clock()
         draft_of(listed, self._market.home, now_ms)  # raises if the request is invalid
-        return self._kept.keep(Wish(secrets.token_hex(4), now_ms, listed, buys_every_days))
+        return self._search_list.keep(Wish(secrets.token_hex(4), now_ms, listed, buys_every_days))
 
     def drop(self, wish_id: str) -> Wish:
         """Delete and return the saved search with this id or id prefix."""
-        return self._kept.drop(wish_id)
+        return self._search_list.drop(wish_id)
 
     def matches(self, wish: Wish, limit: int) -> list[Match]:
         """Return up to `limit` current offers that match a saved search, best first."""

@@ -230,14 +230,14 @@ class RuleDrafts:
     ) -> RuleDraft:
         thing = self._inventory.get(bytes.fromhex(draft.thing))
         if rule is None or thing is None or not (thing.is_here or rule.then == "ask"):
-            return self._keep(msgspec.structs.replace(draft, state="no"))
+            return self._save_draft(msgspec.structs.replace(draft, state="no"))
         verdict = self._evaluate(rule, thing, inputs, has_fired=True)
         if not verdict.holds and not verdict.held_back:
-            return self._keep(msgspec.structs.replace(draft, state="no"))
+            return self._save_draft(msgspec.structs.replace(draft, state="no"))
         sensors = inputs.measured.get(thing.id, [])
         lot = draft.lot and lot_of(rule, thing, sensors, self._currency)
         if lot != draft.lot:
-            draft = self._keep(msgspec.structs.replace(draft, lot=lot))
+            draft = self._save_draft(msgspec.structs.replace(draft, lot=lot))
         if draft.then != rule.then:
             return draft  # a reminder that suggests the maker
         # Do not store the reason, because the age of the reading in it changes every minute.
@@ -352,7 +352,7 @@ class RuleDrafts:
         # The listing index loads for a while after startup, so a missing request may still appear.
         if request not in self._node.market.requests or self._is_answered(request):
             return
-        self._keep(msgspec.structs.replace(draft, then_maker=False))
+        self._save_draft(msgspec.structs.replace(draft, then_maker=False))
         suggestion = maker_way(self._inventory.find(draft.thing), self._node)
         reminder = RuleDraft(
             id=_draft_id(draft.key, now_ms),
@@ -366,7 +366,7 @@ class RuleDrafts:
             link=suggestion.link,
             offer=suggestion.offer,
         )
-        self._keep(reminder)
+        self._save_draft(reminder)
         for callback in self.on_draft:
             callback(reminder)
 
@@ -413,7 +413,7 @@ class RuleDrafts:
             made_ms=now_ms,
             then_maker=rule.under_least and rule.then == "ask",
         )
-        self._keep(draft, fired=key)
+        self._save_draft(draft, fired=key)
         if self._may_act_unattended(rule, draft):
             try:
                 draft = await self._publish(draft, alone=True)
@@ -466,12 +466,12 @@ class RuleDrafts:
         if draft.state != "open":
             raise RefusedError(_("That is no longer needed, so nothing was done."))
         if draft.lot is None:
-            return self._keep(msgspec.structs.replace(draft, state="done"))
+            return self._save_draft(msgspec.structs.replace(draft, state="done"))
         return await self._publish(draft, alone=False)
 
     def refuse(self, draft_id: str) -> RuleDraft:
         self.reevaluate()
-        return self._keep(msgspec.structs.replace(self._find(draft_id, "open"), state="no"))
+        return self._save_draft(msgspec.structs.replace(self._find(draft_id, "open"), state="no"))
 
     def drop(self, rule: InventoryRule) -> None:
         """Reject all open drafts of a rule that has been removed."""
@@ -490,12 +490,12 @@ class RuleDrafts:
         if record is not None:
             with self._marked_busy(draft):
                 await close(self._node.chains, record)
-        return self._keep(msgspec.structs.replace(draft, state="undone"))
+        return self._save_draft(msgspec.structs.replace(draft, state="undone"))
 
     async def _publish(self, draft: RuleDraft, *, alone: bool) -> RuleDraft:
         node, lot = self._node, dict(draft.lot or {})
         if lot["side"] == "request" and (existing_request := self._existing_request(draft)):
-            return self._keep(
+            return self._save_draft(
                 msgspec.structs.replace(draft, state="done", alone=alone, entry=existing_request)
             )
         with self._marked_busy(draft):
@@ -510,7 +510,9 @@ class RuleDrafts:
             )
             (record,) = await node.append_drafts([entry_draft])
         entry = record.entry.id.hex()
-        return self._keep(msgspec.structs.replace(draft, state="done", alone=alone, entry=entry))
+        return self._save_draft(
+            msgspec.structs.replace(draft, state="done", alone=alone, entry=entry)
+        )
 
     def _existing_request(self, draft: RuleDraft) -> str:
         """Return the hex ID of the user's request with the draft's name, made after the draft.
@@ -542,7 +544,7 @@ class RuleDrafts:
             raise RefusedError(_("No draft {id} waits for that.", id=draft_id))
         return match
 
-    def _keep(self, draft: RuleDraft, fired: str | None = None) -> RuleDraft:
+    def _save_draft(self, draft: RuleDraft, fired: str | None = None) -> RuleDraft:
         """Save and return a draft. If `fired` is given, also record that key as fired."""
         stored = self._file.read()
         drafts = [*(other for other in stored.drafts if other.id != draft.id), draft]

@@ -118,7 +118,7 @@ class LedgerAuthor:
     def next(self) -> Record:
         """Sign and return the chain's next record: the genesis entry first, then random entries."""
         if self._last is None:
-            return self._say(EntryType.GENESIS, facts=(self._rng.randbytes(32),))
+            return self._append_entry(EntryType.GENESIS, facts=(self._rng.randbytes(32),))
         roll = self._rng.random()
         if not self._lot or roll < 0.15:
             return self._offer()
@@ -129,12 +129,12 @@ class LedgerAuthor:
         if roll < 0.8:
             return self._adjust()
         if roll < 0.9:
-            return self._say(
+            return self._append_entry(
                 EntryType.REQUEST,
                 facts=(CELL, self._until_ms),
                 payload=encode_payload(Note(text="Wanted: a bicycle pump for an afternoon")),
             )
-        return self._say(
+        return self._append_entry(
             EntryType.CANCEL,
             refs=(self._rng.randbytes(32), self._rng.randbytes(32)),
             facts=(1,),
@@ -152,7 +152,7 @@ class LedgerAuthor:
             text="Boskoop, unsprayed, picked this morning",
         )
         amount = self._rng.randrange(500, 20_000)
-        record = self._say(
+        record = self._append_entry(
             EntryType.OFFER,
             stock=(seq, 0, 0, amount, amount, 0),
             facts=(CELL, self._until_ms),
@@ -165,7 +165,7 @@ class LedgerAuthor:
     def _reserve(self) -> Record:
         amount = self._rng.randrange(1, self._lot[3] // 2)
         propose = self._rng.randbytes(32)
-        record = self._say(
+        record = self._append_entry(
             EntryType.RESERVE,
             refs=(propose, self._lot[0]),
             stock=self._update_stock(0, amount, -amount, amount),
@@ -176,7 +176,7 @@ class LedgerAuthor:
 
     def _release(self) -> Record:
         reserve, propose, amount = self._open.pop(self._rng.randrange(len(self._open)))
-        return self._say(
+        return self._append_entry(
             EntryType.RELEASE,
             refs=(propose, reserve.entry.id),
             stock=self._update_stock(reserve.entry.seq, amount, amount, -amount),
@@ -186,7 +186,7 @@ class LedgerAuthor:
 
     def _adjust(self) -> Record:
         amount = self._rng.randrange(1, 100)
-        return self._say(
+        return self._append_entry(
             EntryType.ADJUST,
             refs=(self._lot[0],),
             stock=self._update_stock(0, amount, amount, 0),
@@ -205,7 +205,7 @@ class LedgerAuthor:
     def _next_seq(self) -> int:
         return self._last.entry.seq + 1 if self._last is not None else 1
 
-    def _say(
+    def _append_entry(
         self,
         type_: EntryType,
         refs: tuple[bytes, ...] = (),

@@ -380,7 +380,7 @@ class Memory:
 
     def __init__(self) -> None:
         self._complainants: dict[int, set[int]] = {}
-        self._kept: dict[int, set[int]] = {}
+        self._good_partners: dict[int, set[int]] = {}
         self._silent: set[tuple[int, int]] = set()
 
     def broke(self, who: int, by: int) -> None:
@@ -389,8 +389,8 @@ class Memory:
 
     def kept(self, one: int, other: int) -> None:
         """Record that two people completed a handover with each other."""
-        self._kept.setdefault(one, set()).add(other)
-        self._kept.setdefault(other, set()).add(one)
+        self._good_partners.setdefault(one, set()).add(other)
+        self._good_partners.setdefault(other, set()).add(one)
 
     def did_not_answer(self, who: int, by: int) -> None:
         """Record that `who` ignored an invitation from `by`. Only `by` knows this."""
@@ -398,7 +398,7 @@ class Memory:
 
     def is_doubted(self, who: int, by: int) -> bool:
         """Return whether person `by` distrusts person `who` and refuses to trade with them."""
-        broken, kept = self._complainants.get(who, set()), self._kept.get(who, set())
+        broken, kept = self._complainants.get(who, set()), self._good_partners.get(who, set())
         return by in broken or (who, by) in self._silent or len(broken) > len(kept)
 
 

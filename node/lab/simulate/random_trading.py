@@ -396,7 +396,7 @@ class RandomRun:
         """Number of distinct trades at the most recent check."""
         self.refused: dict[str, int] = {}
         """Number of API requests that were refused, by error message."""
-        self._note = note
+        self._log_line = note
         self._last_snapshots: dict[str, UserSnapshot] = {}
         """The last snapshot of each user, taken just before their node was stopped."""
 
@@ -453,14 +453,16 @@ class RandomRun:
             if action is None or (action.words and self._by_key(action.words.author) is None):
                 return
         self.moves.append(move)
-        self._note(f"{user}: {name}")
+        self._log_line(f"{user}: {name}")
         if action is not None:
             await self._perform(person, action)
         elif name in _TIME_JUMPS:
             await town.pass_time(_TIME_JUMPS[name])
         elif name == "comes back":
             await town.come(user)
-            self._tell(*lost(user, self._last_snapshots[user], await person.sees(town.now_ms())))
+            self._report_failures(
+                *lost(user, self._last_snapshots[user], await person.sees(town.now_ms()))
+            )
         else:
             self._last_snapshots[user] = await person.sees(town.now_ms())
             await town.go(user, killed=name == "is killed")
@@ -485,16 +487,20 @@ class RandomRun:
                 return  # accepted, but waiting for a peer
             if action.is_offered or error.message == BROKEN:
                 phrase = "is told to" if action.is_offered else "wants to"
-                self._tell(f"{person.name} {phrase} {action.name}, and refused: {error.message}")
+                self._report_failures(
+                    f"{person.name} {phrase} {action.name}, and refused: {error.message}"
+                )
             self.refused[error.message] = self.refused.get(error.message, 0) + 1
             return
         for result in response.get("results", ()):
             if "error" in result:
-                self._tell(f"{person.name} cannot {action.name}: {result['error']['message']}")
+                self._report_failures(
+                    f"{person.name} cannot {action.name}: {result['error']['message']}"
+                )
 
-    def _tell(self, *found: str) -> None:
+    def _report_failures(self, *found: str) -> None:
         for problem in self._new_failures(found):
-            self._note(f"  FOUND {problem}")
+            self._log_line(f"  FOUND {problem}")
             self.found.append(Disagreement(problem, tuple(self.moves)))
 
     def _new_failures(self, problems: Iterable[str]) -> list[str]:
@@ -509,7 +515,7 @@ class RandomRun:
         """Wait for the network to settle, and record any inconsistencies that remain."""
         if self.moves:
             self.moves[-1] = self.moves[-1]._replace(pause=True)
-        self._tell(*await self.town.settle(self._judge))
+        self._report_failures(*await self.town.settle(self._judge))
 
     async def _judge(self) -> list[str]:
         snapshots: dict[str, UserSnapshot] = {}

@@ -52,7 +52,7 @@ async def test_an_order_is_done_once_though_its_answer_is_lost(
             monkeypatch.setattr(messenger, "TALK_WAITING_MAX", 0)
         await eventually(lambda path=path: path in done)
         monkeypatch.undo()
-        talk._kept.drop(
+        talk._store.drop(
             [held for held in talk.about(lot) if held.message.to != talk._chains.author]
         )
     orders.look()

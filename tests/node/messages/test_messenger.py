@@ -97,7 +97,7 @@ async def test_what_is_said_to_a_sleeper_waits_across_a_restart_and_comes_once(
     await ann.join(ben)
     await eventually(lambda: states(ben, trade) == ["sent"])
     (message,) = (held.message for held in ben.participant.messenger.about(trade))
-    assert ann.participant.messenger._take(message) is Status.TAKEN
+    assert ann.participant.messenger._accept_message(message) is Status.TAKEN
     assert heard(ann, trade) == ["Tomorrow at six?"]
     assert (tmp_path / "ben.json").stat().st_mode & 0o077 == 0
 
@@ -200,7 +200,7 @@ async def test_nobody_passes_on_what_was_said_to_them_as_said_to_another(lane: S
     elsewhere = compose(
         key, bytes(32), ann.clock(), bytes(16), MessageKind.SAY, trade, MessageText("for Cem")
     )
-    assert ben.participant.messenger._take(elsewhere) is Status.REFUSED
+    assert ben.participant.messenger._accept_message(elsewhere) is Status.REFUSED
     assert ben.participant.messenger.about(trade) == []
 
 
@@ -214,7 +214,7 @@ async def test_outsiders_old_words_and_floods_are_not_kept(lane: Street) -> None
         receipt = number.to_bytes(16, "big")
         key = who.participant.identity.key
         message = compose(key, ann.author, at_ms, receipt, MessageKind.SAY, trade, said)
-        return ann.participant.messenger._take(message)
+        return ann.participant.messenger._accept_message(message)
 
     now_ms = ann.clock()
     assert from_(eve, now_ms) is Status.NOT_NOW
@@ -234,7 +234,7 @@ async def test_a_stranger_who_says_a_lot_keeps_no_other_from_being_heard(lane: S
     def bid(by: SigningKey, lot: bytes) -> Status:
         said = Bid(10, 100, "EUR")
         message = compose(by, ann.author, ann.clock(), bytes(16), MessageKind.BID, lot, said)
-        return ann.participant.messenger._take(message)
+        return ann.participant.messenger._accept_message(message)
 
     answers = [bid(loud, lot) for lot in lots]
     assert answers == [Status.TAKEN] * TALK_STRANGERS_MAX + [Status.NOT_NOW]

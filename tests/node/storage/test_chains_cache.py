@@ -97,7 +97,7 @@ async def test_bulk_that_waits_for_the_books_goes_on_when_they_follow_or_end(
     gone_on: list[int] = []
 
     async def bring(number: int) -> None:
-        await market._see_to_bulk(
+        await market._on_bulk_ingest(
             AffectedRecords(lots=[(bytes(32), 50 * number + at) for at in range(50)])
         )
         gone_on.append(number)

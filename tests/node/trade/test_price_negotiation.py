@@ -100,7 +100,7 @@ async def test_a_bid_is_answered_by_a_quote_and_an_unasked_quote_for_a_lot_is_re
     key = ann.participant.identity.key
     body = ben.participant.quotes.standing()[0].body
     unasked = compose(key, cem.author, ann.clock(), bytes(16), MessageKind.QUOTE, lot, body)
-    assert cem.participant.messenger._take(unasked) is Status.REFUSED
+    assert cem.participant.messenger._accept_message(unasked) is Status.REFUSED
 
 
 # --- attacks -----------------------------------------------------------------------------

@@ -71,7 +71,7 @@ def is_list(lines: Sequence[str], heading: HeaderRow | None) -> bool:
         line.count(separator) for line in non_blank[:1] for separator in "\t|"
     ):
         return False
-    if _most(_has_bullet, non_blank):
+    if _holds_for_half(_has_bullet, non_blank):
         return True
     if heading is not None and heading.points >= _TABLE_POINTS:
         return False
@@ -115,9 +115,9 @@ def read_list(
         reading,
         constants,
     )
-    has_bullets = _most(_has_bullet, lines)
+    has_bullets = _holds_for_half(_has_bullet, lines)
     has_bare_prices = _ends_in_prices(lines)
-    is_priced = "price" not in constants and _most(_has_digits, lines)
+    is_priced = "price" not in constants and _holds_for_half(_has_digits, lines)
     dollar = dollar_in(lines, reading)
     side, section_price, has_begun = "offer", "", False
     for number, line in enumerate(lines, 1):
@@ -156,7 +156,7 @@ def _is_gift_phrase(text: str) -> bool:
     return " ".join(folded(text)) in _GIFTS
 
 
-def _most(tells: Callable[[str], bool], lines: Iterable[str]) -> bool:
+def _holds_for_half(tells: Callable[[str], bool], lines: Iterable[str]) -> bool:
     """Return whether a predicate holds for at least half of the non-blank lines."""
     results = [tells(line.strip()) for line in lines if line.strip()]
     return sum(results) * 2 >= len(results)
@@ -164,7 +164,7 @@ def _most(tells: Callable[[str], bool], lines: Iterable[str]) -> bool:
 
 def _numbers_to_dashes(lines: Sequence[str]) -> Sequence[str]:
     """Replace list numbers such as "1." with dashes, if at least half of the lines have one."""
-    if not _most(lambda line: _NUMBERED.match(line) is not None, lines):
+    if not _holds_for_half(lambda line: _NUMBERED.match(line) is not None, lines):
         return lines
     return [_NUMBERED.sub("- ", line.strip()) for line in lines]
 
@@ -182,7 +182,7 @@ def _has_digits(line: str) -> bool:
 
 def _ends_in_prices(lines: Sequence[str]) -> bool:
     """Return whether most lines end in a bare number, which is then read as a price."""
-    return _most(lambda line: _TRAILING_NUMBER.search(line) is not None, lines)
+    return _holds_for_half(lambda line: _TRAILING_NUMBER.search(line) is not None, lines)
 
 
 def _parse_line(text: str, reading: ReadOptions, *, is_bare: bool) -> Sentence:

@@ -86,7 +86,7 @@ async def test_a_witness_with_a_full_street_makes_room_for_who_is_known(lane: St
     witness = hal.participant.own_witness
     for number in range(WITNESS_CHAINS_MAX):
         assert witness._has_place(number.to_bytes(32))
-        witness._note_served(number.to_bytes(32))
+        witness._record_served(number.to_bytes(32))
     friend = b"f" * 32
     assert not witness._has_place(friend)
     witness.is_known = lambda author: author == friend

@@ -180,19 +180,19 @@ async def test_one_subnet_does_not_fill_a_key_nor_keys_the_memory(
     async with chain(liar, node):
         key = bytes(32)
         for n in range(2 * TABLE_PROVIDERS_MAX):
-            node.dht._keep(key, f"made up {n}", (f"/ip4/203.0.113.{n}/tcp/1/p2p/x",))
+            node.dht._store_provider(key, f"made up {n}", (f"/ip4/203.0.113.{n}/tcp/1/p2p/x",))
         assert len(node.dht) == TABLE_SUBNET_MAX
         for n in range(100):
-            node.dht._keep(bytes([n]) * 32, liar.peer_id, (liar.address,))
+            node.dht._store_provider(bytes([n]) * 32, liar.peer_id, (liar.address,))
         assert len(node.dht._records) <= 8
 
 
 async def test_who_has_a_providers_ipv6_net_leaves_room_at_a_key_for_others() -> None:
     dht = make("node").dht
     for n in range(99):
-        dht._keep(bytes(32), f"made up {n}", (f"/ip6/2001:db8:{n:x}::1/tcp/1/p2p/x",))
+        dht._store_provider(bytes(32), f"made up {n}", (f"/ip6/2001:db8:{n:x}::1/tcp/1/p2p/x",))
     assert len(dht) == TABLE_PLACE_MAX
-    dht._keep(bytes(32), "honest", ("/ip6/2001:db9::1/tcp/1/p2p/x",))
+    dht._store_provider(bytes(32), "honest", ("/ip6/2001:db9::1/tcp/1/p2p/x",))
     assert len(dht) == TABLE_PLACE_MAX + 1
 
 
@@ -206,13 +206,13 @@ async def test_many_names_of_one_subnet_push_out_their_own_and_nobody_else(
     keys = [sha256(name.encode()).digest() for name, _ in honest]
     for key, (name, addresses) in zip(keys, honest, strict=True):
         dht._meet(name, addresses)
-        dht._keep(key, name, addresses)
+        dht._store_provider(key, name, addresses)
     for n in range(100):
         at = (f"/ip4/203.0.113.{n}/tcp/1/p2p/x",)
         dht._meet(f"made up {n}", at)
         # A name beside the honest one does not make its key one of the crowd's.
-        dht._keep(keys[0], f"made up {n}", at)
-        dht._keep(sha256(bytes([n])).digest(), f"made up {n}", at)
+        dht._store_provider(keys[0], f"made up {n}", at)
+        dht._store_provider(sha256(bytes([n])).digest(), f"made up {n}", at)
     assert {name for name, _ in honest} < dht._contacts.keys()
     assert set(keys) < dht._records.keys()
     assert len(dht._contacts) == len(dht._records) == 8

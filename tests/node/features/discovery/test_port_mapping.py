@@ -37,11 +37,11 @@ class Asked:
         self.questions: list[tuple[float, int, int]] = []
         self.given_back: list[OpenedPort] = []
         self.keeper = RouterPorts(list, bytes(32), lambda: round(trio.current_time() * 1000))
-        monkeypatch.setattr(self.keeper, "_look", self._look)
+        monkeypatch.setattr(self.keeper, "_find_wanted_ports", self._find_wanted_ports)
         monkeypatch.setattr(port_mapping, "open_port", self._open)
         monkeypatch.setattr(port_mapping, "close_port", self._give_back)
 
-    async def _look(self) -> list[WantedPort]:
+    async def _find_wanted_ports(self) -> list[WantedPort]:
         return self.wanted
 
     async def _open(

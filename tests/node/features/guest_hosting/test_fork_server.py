@@ -48,7 +48,7 @@ def test_a_child_that_is_told_to_end_before_it_listens_ends(tmp_path: Path) -> N
 def launch_and_end(folder: Path) -> None:
     """Launch for an operator who is gone already; fail if a child had to be killed."""
     told_end, tell_end = os.pipe()
-    fork, tell = os.fork, launcher_module._tell
+    fork, tell = os.fork, launcher_module._send_signal
 
     def fork_and_wait() -> int:
         if pid := fork():
@@ -71,5 +71,5 @@ def launch_and_end(folder: Path) -> None:
     os.close(of_operator)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(os, "fork", fork_and_wait)
-        patch.setattr(launcher_module, "_tell", note)
+        patch.setattr(launcher_module, "_send_signal", note)
         ForkServer(Guests(folder), "", None, answer_browsers, operator).run()

@@ -97,7 +97,7 @@ async def test_a_sender_learns_from_the_mailbox_that_its_words_were_read(lane: S
     await ann.join(hal)
     await eventually(lambda: heard(ann, trade) == ["Psst"])
     await eventually(lambda: not hal.participant.mailbox_server.room.all())
-    ben.participant.mailbox_client._asked_s.clear()
+    ben.participant.mailbox_client._last_query_s.clear()
     ben.participant.messenger.look()
     await eventually(lambda: states(ben, trade) == ["sent"])
     assert ann.network.peer_id not in ben.network.peers()
@@ -145,7 +145,7 @@ async def test_a_mailbox_that_lost_everything_is_given_it_again(lane: Street) ->
     await eventually(lambda: states(ben, trade) == ["held"])
     await hal.restart(ben)  # its room was in memory
     hal.participant.mailbox_server.serve(MailboxUsers("named", (ann.author.hex(),)))
-    ben.participant.mailbox_client._asked_s.clear()
+    ben.participant.mailbox_client._last_query_s.clear()
     ben.participant.messenger.look()
     await eventually(lambda: len(hal.participant.mailbox_server.room.held(ann.author)) == 1)
     await ann.start()

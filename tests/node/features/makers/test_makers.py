@@ -300,7 +300,7 @@ async def test_what_a_neighbour_tells_of_old_notices_is_soon_forgotten(lane: Str
             msgspec.structs.replace(notice, id=number.to_bytes(32, "little"))
             for number in range(first, first + 1000)
         )
-        spreading._note(peer, old)
+        spreading._mark_known_to_peer(peer, old)
         assert len(spreading._has[peer]) <= 2 * NOTICES_ASKED_MAX
 
 
@@ -320,6 +320,6 @@ async def test_a_flood_of_notices_leaves_time_for_all_else(
     monkeypatch.setattr(concerned, "find", slow)
     notice = await ann.makers.notify(recall(), ann.clock() + DAY_MS)
     for _ in range(2000):
-        concerned._see_notices([notice])
+        concerned._queue_notices([notice])
         await trio.sleep(1)
     assert busy_s <= 240

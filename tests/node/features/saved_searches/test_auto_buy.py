@@ -356,7 +356,7 @@ async def test_a_bid_that_stands_no_more_is_made_again_at_once_be_it_the_same(
     body = QueueTotals(held=False, totals=((1, 100),))
     key, at_ms = ann.participant.identity.key, ann.clock() + 1_000
     beaten = compose(key, ben.house.author, at_ms, bytes(16), MessageKind.FLOORS, lot, body)
-    assert talk._take(beaten) is Status.TAKEN
+    assert talk._accept_message(beaten) is Status.TAKEN
 
     def again() -> bool:
         (now,) = talk.said(MessageKind.SEEK)
@@ -384,7 +384,7 @@ async def test_a_lister_that_invents_bids_walks_a_wish_half_way_to_its_price_and
         at_ms = ann.clock() + 1_000 + number
         key = ann.participant.identity.key
         lie = compose(key, ben.house.author, at_ms, bytes(16), MessageKind.FLOORS, lot, body)
-        assert talk._take(lie) is Status.TAKEN
+        assert talk._accept_message(lie) is Status.TAKEN
         await ben.bidding._seek_all()
         if bid() <= bids[-1]:
             break
@@ -442,7 +442,7 @@ async def test_bids_are_not_kept_on_disk(lane: Street, tmp_path: Path) -> None:
     await eventually(lambda: standing(ann, lot).keys() == {ben.house.author})
     talk = ben.house.participant.messenger
     await eventually(lambda: list(talk.heard(MessageKind.FLOORS)) != [])
-    assert talk._kept._every() == ann.participant.messenger._kept._every() == []
+    assert talk._store._every() == ann.participant.messenger._store._every() == []
 
 
 @pytest.mark.parametrize(

@@ -136,7 +136,7 @@ async def test_a_broker_that_refuses_a_topic_is_named(tmp_path: Path) -> None:
             part = sources.add(f"{address}/shelf/#")
             await eventually(lambda: not faults(sources))
             heard = cast(Broker, sources._running[part.id].heard)
-            await eventually(lambda: not heard._asked)
+            await eventually(lambda: not heard._pending_topics)
             assert not faults(sources)
 
 

@@ -213,7 +213,7 @@ async def test_a_second_yes_and_a_stop_at_a_bad_moment_ask_only_once(lane: Stree
         nursery.start_soon(agree)
         nursery.start_soon(agree)
     assert len(refused) == 1
-    drafts._keep(draft)  # what the file would say, had the node stopped before it was written
+    drafts._save_draft(draft)  # what the file would say, had the node stopped before it was written
     again = await drafts.agree(draft.id)
     assert again.state == "done"
     await eventually(lambda: ann.participant.market.requests.by(ann.author))
@@ -244,10 +244,10 @@ async def test_what_was_spent_is_remembered_whatever_else_is_proposed(lane: Stre
         id="spent", key="k", thing="", name="", then="ask", reason="", lot=None,
         made_ms=ann.clock(), state="done", alone=True,
     )  # fmt: skip
-    drafts._keep(spent)
+    drafts._save_draft(spent)
     for number in range(600):
         one = msgspec.structs.replace(spent, id=f"{number}", state="no", alone=False)
-        drafts._keep(one)
+        drafts._save_draft(one)
     kept = [one.id for one in drafts.every()]
     assert (len(kept), kept[0], kept[-1]) == (500, "599", "spent")
 
