@@ -262,7 +262,7 @@ class Session:
 
     @property
     def is_running(self) -> bool:
-        """Whether the node appears to be running, judging by the existence of its API socket file."""
+        """Whether the node appears to be running, because its API socket file exists."""
         return (self.path / "config.toml").exists() and self.home.socket_path.exists()
 
     @functools.cached_property
@@ -371,7 +371,7 @@ class Session:
         self.out_each([answer], lines)
 
     def out_each(self, answers: Iterable[Any], lines: Callable[[], list[str]]) -> None:
-        """Print each of `answers` as a line of JSON with `--json`, or else the text from `lines()`."""
+        """Print one JSON line per item of `answers` with `--json`, or else `lines()`."""
         if self.as_json:
             for answer in answers:
                 self.emit(answer)
