@@ -1,4 +1,8 @@
-"""What a sentence means, asked of the running node, which knows names; without one, read here."""
+"""Parsing of free-form sentences for the CLI, and the `read` command that shows the result.
+
+A running node parses the sentence, because it knows the names of people and listings. Otherwise the
+parser runs in this process, without those names.
+"""
 
 from __future__ import annotations
 
@@ -21,15 +25,17 @@ if TYPE_CHECKING:
 
 
 class InterpretedLine(NamedTuple):
-    """What a sentence means.
+    """The result of parsing a sentence: a command line, or a question for the user.
 
     Args:
-        line: the words of the command line, if one is meant.
-        question: what the reader asks, if it does.
-        is_left: words belong to nothing; else they have two meanings.
-        is_sure: the line can be run; else it is only shown.
-        do: what is wanted, where no command does just that.
-        about: the words that the question is about.
+        line: the arguments of the intended command, or an empty list if there is none.
+        question: the parser's clarifying question, or "".
+        is_left: true if the question is about unrecognised words, and false if it is about
+            ambiguous ones.
+        is_sure: whether `line` can be run. If false, it should only be suggested.
+        do: the recognised intent if no command implements it and the sentence is not an ad, else
+            "".
+        about: the words that the question refers to.
     """
 
     line: list[str]
@@ -43,7 +49,10 @@ class InterpretedLine(NamedTuple):
 def heard_line(
     session: Session, words: Sequence[str], commands: Collection[str]
 ) -> InterpretedLine:
-    """Return the command line that a sentence means, or the question about it."""
+    """Parse a sentence and return the intended command line or a clarifying question.
+
+    `commands` are the names that count as a command at the start of the sentence.
+    """
     answer = heard(session, words, commands)
     return InterpretedLine(
         answer.get("line", []),
@@ -63,14 +72,19 @@ def heard(
     *,
     steps: bool = False,
 ) -> dict[str, Any]:
-    """Return what a sentence says, as `POST /v1/read` answers it."""
+    """Parse a sentence and return the result in the format of `POST /v1/read`.
+
+    The node does the parsing if it is running and `now` (the reference time for relative dates) is
+    None. Otherwise, or if the request fails, the sentence is parsed in this process. `steps` also
+    asks for the sentence's individual actions, which only the node can provide.
+    """
     if now is None and session.is_running:
         body: dict[str, Any] = {"words": " ".join(words), "commands": sorted(commands)}
         body |= {"steps": True} if steps else {}
         try:
             answer: dict[str, Any] = session.post("/v1/read", body)
         except LocalError:
-            pass  # it ends just now, or is one of before
+            pass  # the node is shutting down or is an older version, so parse locally
         else:
             return answer
     from passby.node.nlu.dispatch import as_json, meant
@@ -80,7 +94,11 @@ def heard(
 
 
 def choices_of(part: dict[str, Any]) -> list[tuple[str, list[str]]]:
-    """Return what one of the `steps` of a sentence may mean: what each is about, and its line."""
+    """Return `(description, command line)` for each possible meaning of one step of a sentence.
+
+    `part` is an element of `steps` in the response of `POST /v1/read`. A meaning without a command
+    line gets the step's own words.
+    """
     return [(one["about"], one["line"] or part["words"].split()) for one in part["choices"]]
 
 
@@ -92,7 +110,7 @@ def _now() -> Now:
 
 
 def _known(session: Session) -> KnownHere:
-    """Return what the home knows; without one, people write as most do."""
+    """Return the parser's currency and locale context from the settings, or else its defaults."""
     from passby.node.nlu.parser import KnownHere
     from passby.node.parsing.ambiguity import habits_of
 
@@ -102,7 +120,7 @@ def _known(session: Session) -> KnownHere:
     return KnownHere(config.currency, habits_of(config.language, config.currency))
 
 
-# read: show what passby understands of a sentence, and do nothing.
+# `read`: show how a sentence is parsed, without acting on it.
 
 
 @command(

@@ -1,4 +1,7 @@
-"""An offer or a request as it was typed: a sentence, and options that win over its words."""
+"""Conversion of a typed sentence and options into a new listing, or into edits to one.
+
+Options take precedence over the values parsed from the sentence.
+"""
 
 from __future__ import annotations
 
@@ -43,17 +46,17 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 ANY: Final = "any"
-"""The price of whoever asks for something, whatever it costs."""
+"""The price text for a request that accepts any price."""
 
 
 class TypedLot(NamedTuple):
-    """What was typed.
+    """A listing parsed from command-line input.
 
     Attributes:
-        lot: in the form of the local API.
-        every_s: after how many seconds it comes again; None if it does not.
-        notes: what was guessed or left out of the words, in sentences for people.
-        is_lent: it comes back, whether it is offered or asked for.
+        lot: the listing in the format of `POST /v1/lots`.
+        every_s: the interval in seconds at which the offer repeats, or None if it does not.
+        notes: messages for the user about values that were guessed or words that were ignored.
+        is_lent: whether the sentence describes a loan, either offered or requested.
     """
 
     lot: dict[str, Any]
@@ -65,7 +68,7 @@ class TypedLot(NamedTuple):
 def lot_of(
     session: Session, side: str, price: str | None, given: dict[str, Any], **more: Any
 ) -> dict[str, Any]:
-    """Return the lot that was typed, without when it comes again; see `read_lot`."""
+    """Parse a listing like `read_lot`, but return only its API fields."""
     return read_lot(session, side, price, given, **more).lot
 
 
@@ -78,15 +81,15 @@ def read_lot(
     otherwise: str | None = None,
     lend: bool | None = None,
 ) -> TypedLot:
-    """Return the lot that was typed.
+    """Build a listing from a typed sentence and the command's options.
 
     Args:
-        session: this call.
-        side: `offer` or `request`.
-        price: as --price has it; None has the words decide.
-        given: the other options, and under `name` the words.
-        otherwise: the price where nothing names one; None asks for it.
-        lend: whether it is lent, where the command says so.
+        session: the current CLI invocation.
+        side: "offer" or "request".
+        price: the value of `--price`, or None to take the price from the sentence.
+        given: the other option values, with the sentence's words under `name`.
+        otherwise: the price text to use if none is given. If None, the user is asked for a price.
+        lend: whether the listing is a loan, or None to infer that from the sentence.
     """
     from passby.node.parsing.sentence_to_lot import loan_notes, name_for_all, said_besides
 
@@ -137,13 +140,17 @@ def read_lot(
     )
 
 
-# --- words -------------------------------------------------------------------------------
+# --- parsing the sentence ----------------------------------------------------------------
 
 
 def _sentence_of(
     session: Session, price: str | None, given: dict[str, Any], *, lend: bool | None
 ) -> Sentence:
-    """Return what the words say; one that stands beside all that an offer needs is its name."""
+    """Parse the `name` argument as a sentence, unless it is meant as a literal name.
+
+    It is a literal name if it is a string, or if it is a single argument and both the category and
+    the price are already known.
+    """
     from passby.node.parsing.offer_sentence import Sentence
 
     words = given["name"]
@@ -163,17 +170,17 @@ def read_words(
     name: str = "",
     lend: bool | None = None,
 ) -> Sentence:
-    """Return what a sentence says. A terminal is asked where words mean two things.
+    """Parse a sentence that describes a listing, prompting the user to resolve ambiguities.
 
     Args:
-        session: this call.
+        session: the current CLI invocation.
         words: the sentence.
-        measure: which quarts are meant, if that was said.
-        name: what it is about, where the words say only what is new.
-        lend: whether it is lent, where the command says so.
+        measure: "us" or "imperial" for units such as quarts, or None to use the setting.
+        name: the listing's name, if the sentence contains only further details.
+        lend: whether the listing is a loan, or None to infer that from the sentence.
 
     Raises:
-        UsageError: it does not say what it is, or means two things and nobody can be asked.
+        UsageError: the sentence names no item, or is ambiguous in a non-interactive session.
     """
     from passby.node.parsing.offer_sentence import read_sentence
 
@@ -195,17 +202,17 @@ def until_clear(
     *,
     about: str = "",
 ) -> T:
-    """Return what `read` makes of typed words. A terminal is asked where they mean two things.
+    """Parse typed words with `read`, prompting the user and retrying while they are ambiguous.
 
     Args:
-        session: this call.
-        words: as they were typed.
-        read: takes the text, and which quarts are meant.
-        measure: which quarts are meant, if that was said.
-        about: stands before the words in the text.
+        session: the current CLI invocation.
+        words: the words as typed.
+        read: the parser, called with the text and the measurement system.
+        measure: "us" or "imperial" for units such as quarts, or None to use the setting.
+        about: a prefix to put before the words in the text that is parsed.
 
     Raises:
-        UsageError: they cannot be read, or mean two things and nobody can be asked.
+        UsageError: the words cannot be parsed, or are ambiguous in a non-interactive session.
     """
     from passby.node.parsing.am_pm import with_clear_hour
     from passby.node.parsing.amounts import AmbiguousMeasure
@@ -242,7 +249,10 @@ def _asked_price(session: Session, words: Sequence[str]) -> str:
 
 
 def _loan_text(side: str, said: Sentence) -> str | None:
-    """Return how long somebody wants to borrow a thing: a request has no other place for it."""
+    """Return a description like "to borrow for 3 days" for a loan request, or else None.
+
+    Requests have no field for the loan period, so it goes into their text.
+    """
     if side == "offer" or not said.is_lent:
         return None
     if said.lent_s is None:
@@ -273,7 +283,7 @@ def _read_terms(
 
 
 def _swapped(session: Session, text: str, measure: str | None) -> dict[str, Any]:
-    """Return what is taken in a swap: "6 pieces of food/eggs"."""
+    """Parse a `--swap` value such as "6 pieces of food/eggs" into category, unit and amount."""
     from passby.geo.categories import parse_category
 
     typed, of, category = text.partition(" of ")
@@ -291,7 +301,11 @@ def _swapped(session: Session, text: str, measure: str | None) -> dict[str, Any]
 
 
 def typed_fields(session: Session, given: dict[str, Any], amount: TypedAmount) -> dict[str, Any]:
-    """Return what options say of a lot of that amount, by the names of the local API."""
+    """Convert the listing options that are set in `given` into API fields.
+
+    Only options listed in `lot_fields.FIELDS` are converted. `amount` is the listing's total
+    quantity, which options such as `--minimum` must not exceed.
+    """
     found: dict[str, Any] = {}
     for field in FIELDS:
         typed = given.get(field.option)
@@ -310,7 +324,11 @@ def typed_fields(session: Session, given: dict[str, Any], amount: TypedAmount) -
 
 
 def _share(session: Session, option: str, given: dict[str, Any], amount: TypedAmount) -> int:
-    """Return a part of the amount, in its unit."""
+    """Parse a quantity option such as `--per-person` into the listing's base unit.
+
+    Raises:
+        UsageError: the quantity has a different unit or exceeds the listing's `amount`.
+    """
     value = in_unit(amount_option(session, given[option], given["measure"]), amount.unit.value)
     if value > amount.value:
         most = formatting.amount(amount.value, amount.unit.value)
@@ -346,14 +364,18 @@ _READ: Final[dict[Kind, Callable[[Any], Any]]] = {
 }
 
 
-# The four words of the door are for one person: no sentence that holds them is ever published.
+# A handover code is a secret, so guard against publishing one by mistake as part of a listing.
 
 
 _AT_DOOR: Final = frozenset({"handover", "return"})
 
 
 def check_no_door_words(session: Session, words: Sequence[str]) -> None:
-    """Refuse to publish a sentence that ends in a code, while something waits for one."""
+    """Raise `UsageError` if a listing's sentence may end in a secret four-word handover code.
+
+    The check applies only if other words precede the code and a trade is waiting for a handover or
+    a return.
+    """
     from passby.protocol.handover_secret import CODE_WORDS, is_code
 
     said = " ".join(words).split()
@@ -371,7 +393,7 @@ def check_no_door_words(session: Session, words: Sequence[str]) -> None:
     )
 
 
-# What is new about an own offer, as it was typed behind its name, and the line that says it.
+# Parsing the edits typed after a listing's name, and summarising the result.
 
 
 _DESCRIBED: Final = re.compile(
@@ -380,11 +402,11 @@ _DESCRIBED: Final = re.compile(
 
 
 class NewFacts(NamedTuple):
-    """What is new about an offer.
+    """The edits to a listing that were parsed from a sentence.
 
     Attributes:
-        changes: in fields of the local API's lots.
-        every_s: after how many seconds it comes again.
+        changes: the new values, keyed by the API's listing field names.
+        every_s: the new repeat interval in seconds, or None to leave it unchanged.
     """
 
     changes: dict[str, Any]
@@ -392,7 +414,10 @@ class NewFacts(NamedTuple):
 
 
 def read_news(session: Session, thing: NamedThing, lot: dict[str, Any]) -> NewFacts | None:
-    """Return what the words behind a thing's name say is new; None if nothing of it is left."""
+    """Parse the words after a listing's name, `thing.rest`, into edits to the listing `lot`.
+
+    Returns None if the words say that no stock is left.
+    """
     if not thing.rest:
         return NewFacts({})
     if described := _DESCRIBED.fullmatch(" ".join(thing.rest)):
@@ -416,7 +441,7 @@ def read_news(session: Session, thing: NamedThing, lot: dict[str, Any]) -> NewFa
 
 
 def changed_line(before: dict[str, Any], now: dict[str, Any]) -> str:
-    """Return what has changed about an offer, in one line: "jam, 4 pc instead of 6 pc"."""
+    """Return a one-line summary of an edit to a listing, such as "jam, 4 pc instead of 6 pc"."""
     most = max(before["remaining"], now["remaining"]) or 1
     name, *told = _told(now, most)
     name_before, *told_before = _told(before, most)
@@ -432,9 +457,10 @@ def changed_line(before: dict[str, Any], now: dict[str, Any]) -> str:
 
 
 def _told(lot: dict[str, Any], most: int) -> list[str]:
-    """Return each thing that people are told about a lot, the name first.
+    """Return the display strings of the listing fields that an edit summary compares, name first.
 
-    Prices are told as for `most` of it: of one thing nobody says "each".
+    The price is formatted as if `quantity` remained, so that both versions of the listing agree on
+    whether to show "each".
     """
     return [
         named(lot),

@@ -1,4 +1,4 @@
-"""offer, give, request, close: what you have, and what you need."""
+"""Commands that publish and close listings: `offer`, `give`, `lend`, `request`, `close`."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
 
 SHOWN_AT_ONCE = 3
-"""Matches that a new request shows at once; `passby matches` shows all."""
+"""Maximum number of matches shown after publishing a request. `passby matches` shows more."""
 LOOKED_AT = 20
-"""Matches among which those are looked for that can be borrowed."""
+"""Maximum number of matches fetched for a new request, before filtering them for loans."""
 CONDITIONS = ("new", "used", "refurbished", "damaged")
 
 
 def lot_options(function: F) -> F:
-    """Add the options that every lot has."""
+    """Decorate a command with the options that offers and requests have in common."""
     options: list[Callable[[F], F]] = [
         click.option(
             "--category",
@@ -66,7 +66,7 @@ def lot_options(function: F) -> F:
 
 
 def offer_options(function: F) -> F:
-    """Add the options that only offers have, for money or not."""
+    """Decorate a command with the options for offers, whether sold, lent or given away."""
     options: list[Callable[[F], F]] = [
         click.option(
             "--amount",
@@ -108,7 +108,7 @@ def offer_options(function: F) -> F:
 
 
 def wanted_options(function: F) -> F:
-    """Add the name and all options of a request."""
+    """Decorate a command with the name argument and the options that describe a request."""
     options: list[Callable[[F], F]] = [
         click.argument("name", nargs=-1, required=True, metavar="WHAT"),
         click.option("--amount", metavar="AMOUNT", help="The most you want."),
@@ -223,7 +223,7 @@ def request_command(session: Session, *, price: str | None, if_none: bool, **giv
 def close_command(session: Session, *, lot: tuple[str, ...], ask: bool) -> None:
     """Take back an offer or a request of yours, for good."""
     if ask and not is_named(session, "own", lot) and is_named(session, "owned", lot):
-        # It went without an offer: "I sold my bike for 40 euro".
+        # An inventory item that was never listed, as in "I sold my bike for 40 euro".
         raise RefusedError(
             _("That is not on offer. If it is gone, note it:"),
             session.line(f"thing sold {shlex.join(lot)}"),
@@ -236,7 +236,12 @@ def close_command(session: Session, *, lot: tuple[str, ...], ask: bool) -> None:
 
 
 def close_if_sure(session: Session, lot: str) -> None:
-    """Take something off the market for good, once the person has said so."""
+    """Ask the user for confirmation, then permanently close the listing with the id `lot`.
+
+    Raises:
+        UsageError: the session is not interactive.
+        Abort: the user declines.
+    """
     name = clean(session.get(f"/v1/lots/{lot}")["name"] or "?")
     question = _("Take “{name}” off the market for good?", name=name)
     if not session.can_ask:
@@ -258,7 +263,11 @@ def _closed(answer: dict[str, Any]) -> str:
 
 
 def _each_priced(given: dict[str, Any]) -> list[str]:
-    """Return a sentence for each thing, if the words name several and the options fit them all."""
+    """Split a sentence that lists several items with their prices into one sentence per item.
+
+    Returns an empty list if fewer than two items have a price, or if an item-specific option such
+    as `--amount` is set.
+    """
     if any(
         given[key] for key in ("amount", "category", "gtin", "carry", "swap", "lowest", "photo")
     ):
@@ -269,15 +278,16 @@ def _each_priced(given: dict[str, Any]) -> list[str]:
 
 
 def _post_each(session: Session, each: list[str], given: dict[str, Any]) -> None:
-    """Offer several things at once, each by itself.
+    """Publish one offer for each sentence in `sentences`, in a single API request.
 
     Raises:
-        UsageError: one of them cannot be read; none is on offer then.
-        RefusedError: one of them cannot be offered; the others are.
+        UsageError: a sentence cannot be parsed, in which case nothing is published.
+        RefusedError: the node rejected an offer. The other offers are still published.
     """
     typed = click.get_current_context().meta
     options = typed[TYPED][words_end(typed[TYPED]) :]
-    typed[TYPED] = (*" and ".join(each).split(), *options)  # where a question is answered in it
+    # so that hints can substitute words in these sentences
+    typed[TYPED] = (*" and ".join(each).split(), *options)
     read = [read_lot(session, "offer", None, {**given, "name": tuple(one.split())}) for one in each]
     if not given["mine"]:
         for one in read:
@@ -309,16 +319,21 @@ def post_lot(
     lend: bool | None = None,
     more: Callable[[], dict[str, Any]] | None = None,
 ) -> None:
-    """Put a lot on the market, and say how it was understood.
+    """Parse and publish a listing, then print how it was interpreted.
+
+    For a request, the best matching offers are printed too.
 
     Args:
-        session: this call.
-        side: `offer` or `request`.
-        price: as --price has it; None has the words decide.
-        given: the other options, and under `name` the words.
-        otherwise: the price where nothing names one; None asks for it.
-        lend: whether it is lent, where the command says so.
-        more: returns further fields, once all that was typed could be read.
+        session: the current CLI invocation.
+        side: "offer" or "request".
+        price: the value of `--price`, or None to take the price from the sentence.
+        given: the other option values, with the sentence's words under `name`.
+        otherwise: the price text to use if none is given. If None, the user is asked for a price.
+        lend: whether the listing is a loan, or None to infer that from the sentence.
+        more: returns default values for further fields. It is called only after parsing succeeds.
+
+    Raises:
+        RefusedError: the node rejected the listing.
     """
     if isinstance(given["name"], tuple) and price is None:
         check_no_door_words(session, given["name"])
@@ -354,7 +369,7 @@ def post_lot(
 
 
 def _for_sale(session: Session, matches: list[dict[str, Any]]) -> str:
-    """Return what somebody can do who wants to borrow what others only sell."""
+    """Return a hint to ask the best match's seller for a loan, for matches that are only for sale."""
     offer = matches[0]["offer"]
     return _(
         "{who} sells one for {price}. To ask whether it can be borrowed: {command}",
@@ -365,13 +380,13 @@ def _for_sale(session: Session, matches: list[dict[str, Any]]) -> str:
 
 
 def _example(lot: dict[str, Any]) -> str:
-    """Return a change that somebody may make: who gives something away names no price."""
+    """Return an example edit for a hint: a discount for a priced offer, or else an extension."""
     has_price = lot["side"] == "offer" and lot["price"]["minor"]
     return _("10% cheaper") if has_price else _("one week longer")
 
 
 def _posted(session: Session, lot: dict[str, Any], result: dict[str, Any]) -> list[str]:
-    """Return what was understood, and how to correct it."""
+    """Return the lines that summarise a newly published listing, how to edit it, and its matches."""
     identity, unit = formatting.short(result["id"]), lot["unit"]
     said = said_of(lot, result.get("repeats_every_s"))
     line = _("On offer: {what}.", what=said)
@@ -407,16 +422,20 @@ def _posted(session: Session, lot: dict[str, Any], result: dict[str, Any]) -> li
     ]
 
 
-# Ask before something is offered that its owner has only lent.
+# Guard against offering an item that the user has only borrowed.
 
 
 def ask_if_borrowed(session: Session, name: str, words: Sequence[str]) -> None:
-    """Ask whether it is one's own, where something on loan is called so.
+    """If the user has a borrowed item with a similar name, confirm that they offer their own.
 
     Args:
-        session: this call.
-        name: what is to be offered.
-        words: as they were typed behind the command.
+        session: the current CLI invocation.
+        name: the name of the new offer.
+        words: the words typed after the command, which the hint repeats.
+
+    Raises:
+        UsageError: confirmation is needed and the session is not interactive.
+        Abort: the user declines.
     """
     for leg in _on_loan(session):
         if not _is_same(name, leg["name"] or ""):
@@ -435,14 +454,14 @@ def ask_if_borrowed(session: Session, name: str, words: Sequence[str]) -> None:
 
 
 def _on_loan(session: Session) -> list[dict[str, Any]]:
-    """Return what others have lent, and what has not gone back yet."""
+    """Return the legs of open trades whose goods the user has borrowed and not yet returned."""
     trades = session.get("/v1/trades", state="open")["trades"]
     legs = [leg for one in trades if one["role"] == "taker" for leg in one["legs"]]
     return [leg for leg in legs if leg["lent_s"] and leg["handed_over"] and not leg["returned"]]
 
 
 def _is_same(one: str, other: str) -> bool:
-    """Tell whether two names end alike: "old drill" and "drill", but not "drill bits"."""
+    """Return whether one name ends with the other: "old drill" and "drill", but not "drill bits"."""
     said, lent = (folded(name).split() for name in (one, other))
     size = min(len(said), len(lent))
     return size > 0 and said[-size:] == lent[-size:]

@@ -1,4 +1,4 @@
-"""book and matches: what there is near you, and what fits."""
+"""The `book`, `matches` and `carriers` commands, which browse and search listings."""
 
 from __future__ import annotations
 
@@ -122,13 +122,17 @@ def book_command(
 
 
 def is_offered(session: Session, words: tuple[str, ...]) -> bool:
-    """Tell whether a neighbour offers what the words name."""
+    """Return whether a search for the item named by `words` finds another person's offer."""
     query = {"side": "offer", "own": 0, "limit": 1}
     return bool(session.get("/v1/book", text=_name_in(session, " ".join(words)), **query)["lots"])
 
 
 def _name_in(session: Session, typed: str) -> str:
-    """Return what is looked for, without its day: "a ride to the station friday at seven"."""
+    """Return the item name in a search phrase, without details such as dates and prices.
+
+    For example, the time is removed from "a ride to the station friday at seven". Text that cannot
+    be parsed is returned unchanged.
+    """
     from passby.node.parsing.offer_sentence import read_sentence
 
     try:
@@ -152,7 +156,7 @@ def _book_lines(
     if not lots:
         first = 'request "..."' if wanted else 'offer "..."'
         return [_("Nothing here yet. Be the first: {command}", command=session.line(first))]
-    # Most lots can be fetched at any time: the column appears with the first that cannot.
+    # Most listings have no pickup window, so show that column only if one does.
     has_times = any(lot["window"] for lot in lots)
     rows = [
         [
@@ -181,7 +185,7 @@ def _book_lines(
 
 
 def _asking_around(session: Session, words: tuple[str, ...], *, is_there: bool) -> list[str]:
-    """Return what somebody can do who does not find what they look for."""
+    """Return hints to publish a request and, if the search found nothing, to save the search."""
     what = " ".join(words)
     request = session.line(f"request {what}")
     if is_there:
@@ -196,7 +200,7 @@ def _asking_around(session: Session, words: tuple[str, ...], *, is_there: bool) 
 def _resting_lines(
     session: Session, resting: list[dict[str, Any]], words: tuple[str, ...]
 ) -> list[str]:
-    """Return what neighbours have paused, where nothing else is there."""
+    """Return lines that list neighbours' paused offers, for a search with no other results."""
     by_name: dict[str, list[str]] = {}
     for one in resting:
         who = formatting.who(one["author_name"], one["author"])
@@ -210,7 +214,7 @@ def _resting_lines(
 
 
 def _paused_lines(session: Session, paused: list[dict[str, Any]]) -> list[str]:
-    """Return the own offers that nobody can ask for now, and how to offer them again."""
+    """Return one line per paused offer of the user, with the command to resume it."""
     return [
         _(
             "Paused{hour}: {thing}. Offer it again: ",
@@ -225,14 +229,14 @@ def _paused_lines(session: Session, paused: list[dict[str, Any]]) -> list[str]:
 
 
 def _wanted_lines(session: Session) -> list[str]:
-    """Return where to see what neighbours look for, if they do."""
+    """Return a hint to run `book --wanted` if other people have open requests, or else no lines."""
     if not session.get("/v1/book", side="request", own=0, limit=1)["lots"]:
         return []
     return [_("What neighbours look for: {command}", command=session.line("book --wanted"))]
 
 
 def _ahead_lines(session: Session, ahead: list[dict[str, Any]]) -> list[str]:
-    """Return the own offers that will be paused, from when on, and how to leave them on offer."""
+    """Return one line per offer with a scheduled pause, with the command to cancel the pause."""
     return [
         _(
             "Will be paused from {hour}: {thing}. Leave it on offer: {command}",
@@ -245,7 +249,7 @@ def _ahead_lines(session: Session, ahead: list[dict[str, Any]]) -> list[str]:
 
 
 def _lot_lines(session: Session, lot: dict[str, Any]) -> list[str]:
-    """Return all that a lister says of a lot, and the command to take it."""
+    """Return the detail view of a listing, with a command to buy it or to see its matches."""
     wanted = lot["side"] == "request"
     who = listed_by(lot)
     title = click.style(clean(lot["name"] or "?"), bold=True)
@@ -277,7 +281,7 @@ def _lot_lines(session: Session, lot: dict[str, Any]) -> list[str]:
 
 
 def _said(lot: dict[str, Any]) -> Iterator[tuple[str, str]]:
-    """Yield a label and a value for each field that a lister has filled."""
+    """Yield a display label and a formatted value for each labelled listing field that is set."""
     for field in FIELDS:
         value = lot.get(field.name)
         if not (field.label and value):
@@ -308,7 +312,7 @@ def _name_and_fit(lot: dict[str, Any]) -> str:
 
 
 def left(lot: dict[str, Any]) -> str:
-    """Return how much of a lot is left, and how much is set aside for others."""
+    """Format a listing's available quantity, followed by its reserved quantity if there is any."""
     value = lot["remaining"] if lot.get("remaining") is not None else lot["amount"]
     reserved = lot.get("reserved") or 0
     aside = (
@@ -327,7 +331,7 @@ def matches_command(session: Session, *, lot: tuple[str, ...], limit: int) -> No
 
     The best comes first. With an offer or a request, you see only what fits it.
     """
-    is_asked = bool(lot) and can_be_done(session, "request", lot)  # first what one looks for
+    is_asked = bool(lot) and can_be_done(session, "request", lot)  # prefer the user's own requests
     one = which(session, "request" if is_asked else "look", lot) if lot else None
     answer = session.get("/v1/matches", lot=one, limit=limit)
     answer["swaps"] = swaps = session.get("/v1/swaps", limit=limit)["swaps"] if not lot else []
@@ -347,7 +351,11 @@ def matches_command(session: Session, *, lot: tuple[str, ...], limit: int) -> No
 
 
 def _too_dear(session: Session, one: str | None) -> list[str]:
-    """Return what is called as a request of the reader's, and costs more than they would pay."""
+    """Return lines about offers that match one of the user's requests by name but cost too much.
+
+    Checks the request `lot_id`, or up to `_NEARLY_MAX` of the user's requests if it is None. Each
+    offer comes with a command to bid on it.
+    """
     wanted = [session.get(f"/v1/lots/{one}")] if one else []
     wanted = wanted or session.get("/v1/book", side="request", own=1, limit=_NEARLY_MAX)["lots"]
     found = []
@@ -401,19 +409,22 @@ def _swap_lines(session: Session, swap: dict[str, Any]) -> list[str]:
     ]
 
 
-# What is looked for by its price or its way, and not by its name: "free", "a ride to Utrecht".
+# Searching by price or destination instead of by name: "free", "a ride to Utrecht".
 
 
 _LIMIT = 1000
 
 
 def found_otherwise(session: Session, typed: str, asked: dict[str, Any]) -> list[dict[str, Any]]:
-    """Return the lots that cost nothing, or the rides that go there, where that is looked for.
+    """Search by price or destination, as a fallback when a text search finds nothing.
+
+    A phrase such as "free" finds listings without a price, and a phrase such as "a ride to Utrecht"
+    finds rides to that place. Any other phrase returns an empty list.
 
     Args:
-        session: this call.
-        typed: what is looked for.
-        asked: what else the book is asked for.
+        session: the current CLI invocation.
+        typed: the search phrase.
+        asked: further query parameters for `GET /v1/book`, which must include `limit`.
     """
     from passby.node.parsing.money_words import GIFTS
     from passby.node.parsing.sentence_words import RIDES
@@ -430,7 +441,7 @@ def found_otherwise(session: Session, typed: str, asked: dict[str, Any]) -> list
     return [lot for goal, lot in goals if goal in " ".join(words)][: asked["limit"]]
 
 
-# carriers: how to have something brought that somebody offers.
+# `carriers`: ways to have someone else's offer delivered.
 
 
 @command("carriers", "passby carriers plum jam")

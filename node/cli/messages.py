@@ -1,4 +1,4 @@
-"""ask, messages, say: what neighbours say to each other. It is not in the ledger."""
+"""The `ask`, `messages` and `say` commands for private chat, which is not stored in the ledger."""
 
 from __future__ import annotations
 
@@ -79,7 +79,12 @@ def say_command(session: Session, *, words: tuple[str, ...]) -> None:
 
 
 def _is_bid(session: Session, words: tuple[str, ...]) -> bool:
-    """Offer a price to whom it is said, where it is all that is said of a thing of theirs."""
+    """Send a message such as "bo 30 euro" as a bid if it qualifies, and return whether it did.
+
+    The words after the recipient must be only a price, and must not exceed the asking price. The
+    bid is for the listing in the latest matching thread, which must be someone else's and have no
+    trade. Without a thread, it is for the offer that the first word names.
+    """
     to, *rest = " ".join(words).split()
     said = price_in(session, rest)
     if said.price is None or said.rest or is_id(to):
@@ -98,10 +103,11 @@ def _is_bid(session: Session, words: tuple[str, ...]) -> bool:
 
 
 def addressed(session: Session, words: tuple[str, ...]) -> tuple[tuple[str, ...], str]:
-    """Return to whom, and the text; to nobody where all is text.
+    """Split the arguments of `say` into words that identify the chat thread, and the message.
 
-    An id, what stands before quotes, and the name with which it begins are no text. Whoever names a
-    thing elsewhere in it, "thanks for the sled", says it about that.
+    The thread can be given by a leading id, by the words before a quoted message, or by a person's
+    or listing's name. A leading name is usually removed from the message, whereas a name elsewhere,
+    as in "thanks for the sled", stays in it. The first result is empty if no thread is mentioned.
     """
     *before, last = words
     if before and (" " in last or (len(before) == 1 and is_id(before[0]))):
@@ -109,7 +115,8 @@ def addressed(session: Session, words: tuple[str, ...]) -> tuple[tuple[str, ...]
     said = " ".join(words).split()
     if said[1:] and is_id(said[0]):
         return (said[0],), " ".join(said[1:])
-    threads = session.get("/v1/threads", text=" ")["threads"]  # those without a word yet, too
+    # a blank query also finds threads without messages
+    threads = session.get("/v1/threads", text=" ")["threads"]
     from passby.node.api.resolve_matching import Candidate, mentioned
 
     there = [
@@ -129,19 +136,25 @@ def addressed(session: Session, words: tuple[str, ...]) -> tuple[tuple[str, ...]
 
 
 _BEING: Final = frozenset({"is", "are", "was", "were", "has", "ist", "sind", "war", "hat", "zijn"})
-"""Behind the name of a thing they make it a part of what is said: "the ladder is ready"."""
+"""Verbs after which a leading name stays part of the message, as in "the ladder is ready"."""
 
 
 def say_in(session: Session, thread: str, text: str) -> None:
-    """Write into a thread, and show it."""
+    """Send a message in the chat thread with the id `thread`, mark it as read and print it."""
     said = session.post(f"/v1/threads/{thread}/say", {"text": text})
-    if said["unread"]:  # who answers has read
+    if said["unread"]:  # replying marks the thread as read
         said = session.post(f"/v1/threads/{thread}/read")
     session.out(said, lambda: _thread_lines(said))
 
 
 def thread_named(session: Session, words: tuple[str, ...], said: str = "") -> str:
-    """Return the id of the thread that a person means, as `chosen_thread` does."""
+    """Return the id of the chat thread that `words` name, using `chosen_thread` to break ties.
+
+    `said` is the message to be sent, which may mention the listing.
+
+    Raises:
+        UsageError: no thread matches, or the user must choose in a non-interactive session.
+    """
     text = " ".join(words)
     found = session.get("/v1/threads", text=text or None)["threads"]
     if not found:
@@ -163,19 +176,20 @@ def chosen_thread(
     words: tuple[str, ...],
     text: str = "",
 ) -> str:
-    """Return the id of the thread that is meant.
+    """Select one of several chat threads and return its id.
 
-    Of several with one person it is the one about the thing that the text names, or the latest.
+    If all candidates are with the same person, this picks the latest thread, preferring those whose
+    listing is mentioned in the message `text`. Otherwise the user is asked `question`.
     """
     said = folded(" ".join(words))
-    # “Bo” is Bo, and not a bowl of Anna's.
+    # An exact name wins, so "Bo" means the person Bo and not Anna's bowl.
     threads = [one for one in threads if folded(one["other_name"] or "") == said] or threads
     if len({one["other"] for one in threads}) == 1:
         from passby.node.api.resolve_matching import Candidate, mentioned
 
         about = mentioned(text, [Candidate(one["id"], "", one["name"] or "") for one in threads])
         threads = [one for one in threads if one["id"] in {each.id for each in about}] or threads
-        # What the nodes tell each other by themselves, such as an account, is nobody's last word.
+        # `said_ms` ignores messages that nodes send automatically, such as bank details.
         threads = [max(threads, key=lambda one: (one["said_ms"], one["trade"] is not None))]
     found = [
         {
@@ -237,19 +251,19 @@ def _thread_lines(thread: dict[str, Any]) -> list[str]:
 
 
 def talk_lines(talk: list[dict[str, Any]]) -> list[str]:
-    """Return the messages of a trade, a line each."""
+    """Format the messages of a thread or trade with their time, author and delivery state."""
     lines = []
     for said in talk:
         author = formatting.who(said.get("author_name"), said["author"])
         state = _(_DELIVERY.get(said["state"], ""))
-        # Set in, so that no line of it looks like one that somebody else has written.
+        # Indent continuation lines so that a message cannot imitate one from another author.
         text = "\n      | ".join(map(clean, _text(said).splitlines()))
         lines.append(f"  {formatting.moment(said['at_ms'])}  {author}{state}: {text}")
     return lines
 
 
 def payment_lines(payments: list[dict[str, Any]]) -> list[str]:
-    """Return how to pay, with the QR code that a bank's app reads."""
+    """Format payment instructions, on a terminal with any EPC QR code for banking apps."""
     lines = []
     for payment in payments:
         owed = formatting.money(payment["total_minor"], payment["currency"])
@@ -268,7 +282,7 @@ def payment_lines(payments: list[dict[str, Any]]) -> list[str]:
 
 
 def _qr_code(text: str) -> list[str]:
-    """Return the lines of a QR code; none where the output is not a terminal."""
+    """Render a QR code as lines of text, or return no lines if stdout is not a terminal."""
     import io
     import sys
 
