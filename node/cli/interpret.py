@@ -53,14 +53,14 @@ def heard_line(
 
     `commands` are the names that count as a command at the start of the sentence.
     """
-    answer = heard(session, words, commands)
+    parsed = heard(session, words, commands)
     return InterpretedLine(
-        answer.get("line", []),
-        answer.get("question", ""),
-        answer.get("left_over", False),
-        answer.get("sure", True),
-        "" if "line" in answer or answer.get("is_ad") else answer.get("do", ""),
-        " ".join(answer.get("about", ())),
+        parsed.get("line", []),
+        parsed.get("question", ""),
+        parsed.get("left_over", False),
+        parsed.get("sure", True),
+        "" if "line" in parsed or parsed.get("is_ad") else parsed.get("do", ""),
+        " ".join(parsed.get("about", ())),
     )
 
 
@@ -82,15 +82,15 @@ def heard(
         body: dict[str, Any] = {"words": " ".join(words), "commands": sorted(commands)}
         body |= {"steps": True} if steps else {}
         try:
-            answer: dict[str, Any] = session.post("/v1/read", body)
+            response: dict[str, Any] = session.post("/v1/read", body)
         except LocalError:
             pass  # the node is shutting down or is an older version, so parse locally
         else:
-            return answer
+            return response
     from passby.node.nlu.dispatch import as_json, meant
 
-    here = now or _now()
-    return as_json(meant(words, commands, here, _known(session)))
+    reference_time = now or _now()
+    return as_json(meant(words, commands, reference_time, _parser_context(session)))
 
 
 def choices_of(part: dict[str, Any]) -> list[tuple[str, list[str]]]:
@@ -99,7 +99,9 @@ def choices_of(part: dict[str, Any]) -> list[tuple[str, list[str]]]:
     `part` is an element of `steps` in the response of `POST /v1/read`. A meaning without a command
     line gets the step's own words.
     """
-    return [(one["about"], one["line"] or part["words"].split()) for one in part["choices"]]
+    return [
+        (choice["about"], choice["line"] or part["words"].split()) for choice in part["choices"]
+    ]
 
 
 def _now() -> Now:
@@ -109,7 +111,7 @@ def _now() -> Now:
     return Now(time.time_ns() // 1_000_000, local_zone())
 
 
-def _known(session: Session) -> KnownHere:
+def _parser_context(session: Session) -> KnownHere:
     """Return the parser's currency and locale context from the settings, or else its defaults."""
     from passby.node.nlu.parser import KnownHere
     from passby.node.parsing.ambiguity import habits_of
@@ -136,11 +138,13 @@ def read_command(session: Session, *, words: tuple[str, ...], now: str | None) -
     You see what you want to do, and which of your words stand for what. If a word is left over that
     may change something, or a sentence may mean two things, it is a question.
     """
-    answer = heard(session, words, now=None if now is None else _moment(now), steps=True)
-    session.out(answer, lambda: _lines(session, answer))
+    parsed = heard(
+        session, words, now=None if now is None else _parse_reference_time(now), steps=True
+    )
+    session.out(parsed, lambda: _lines(session, parsed))
 
 
-def _moment(typed: str) -> Now:
+def _parse_reference_time(typed: str) -> Now:
     from datetime import datetime
 
     from passby.node.parsing.datetime_grammar import Now
@@ -149,15 +153,15 @@ def _moment(typed: str) -> Now:
 
     zone = local_zone()
     try:
-        there = datetime.fromisoformat(typed)
+        parsed_time = datetime.fromisoformat(typed)
     except ValueError:
         raise UsageError(
             _('"{text}" is not a time.', text=typed), "Write it like 2026-12-24T18:00."
         ) from None
-    return Now(to_ms(there if there.tzinfo else there.replace(tzinfo=zone)), zone)
+    return Now(to_ms(parsed_time if parsed_time.tzinfo else parsed_time.replace(tzinfo=zone)), zone)
 
 
-_BESIDE = frozenset(
+_METADATA_KEYS = frozenset(
     {
         "do",
         "words",
@@ -174,19 +178,20 @@ _BESIDE = frozenset(
 )
 
 
-def _lines(session: Session, answer: dict[str, Any]) -> list[str]:
-    if parts := answer.get("steps"):
+def _lines(session: Session, parsed: dict[str, Any]) -> list[str]:
+    if parts := parsed.get("steps"):
         return [line for part in parts for line in choice_lines(session, choices_of(part))]
-    line = session.line(shlex.join(answer["line"])) if "line" in answer else ""
-    if "do" not in answer:
-        return [answer["question"]] if not line else [line]
-    values = {key: value for key, value in answer.items() if key not in _BESIDE}
-    column = max(map(len, values), default=0)
-    said = answer["words"]
-    told = [
-        f"  {key:<{column}}  {value}" + (f'  "{said[key]}"' if key in said else "")
+    line = session.line(shlex.join(parsed["line"])) if "line" in parsed else ""
+    if "do" not in parsed:
+        return [parsed["question"]] if not line else [line]
+    values = {key: value for key, value in parsed.items() if key not in _METADATA_KEYS}
+    key_width = max(map(len, values), default=0)
+    source_words = parsed["words"]
+    value_lines = [
+        f"  {key:<{key_width}}  {value}"
+        + (f'  "{source_words[key]}"' if key in source_words else "")
         for key, value in values.items()
     ]
-    if answer["unused"]:
-        told.append(_("Without a meaning here: {words}", words=" ".join(answer["unused"])))
-    return [answer["do"].replace("_", " "), *told, *([line] if line else [])]
+    if parsed["unused"]:
+        value_lines.append(_("Without a meaning here: {words}", words=" ".join(parsed["unused"])))
+    return [parsed["do"].replace("_", " "), *value_lines, *([line] if line else [])]

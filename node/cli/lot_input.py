@@ -94,15 +94,15 @@ def read_lot(
     from passby.node.parsing.sentence_to_lot import loan_notes, name_for_all, said_besides
 
     words = given["name"]
-    said = _sentence_of(session, price or otherwise, given, lend=lend)
-    amount = said.amount
+    sentence = _sentence_of(session, price or otherwise, given, lend=lend)
+    amount = sentence.amount
     if given["amount"]:
         amount = amount_option(session, given["amount"], given["measure"])
-    name = name_for_all(said, amount)
-    if price is None and said.price is not None:
-        terms = terms_json(said.price.price(amount))
+    name = name_for_all(sentence, amount)
+    if price is None and sentence.price is not None:
+        terms = terms_json(sentence.price.price(amount))
     else:
-        text = price or otherwise or _asked_price(session, words)
+        text = price or otherwise or _prompt_for_price(session, words)
         if given.get("per"):
             text = _("{text} per {per}", text=text, per=given["per"])
         terms = _read_terms(session, text, amount, given)
@@ -118,10 +118,10 @@ def read_lot(
         "unit": amount.unit.value,
         "amount": amount.value,
         "price": terms,
-        "text": _loan_text(side, said),
+        "text": _loan_text(side, sentence),
         **said_besides(
             side,
-            said,
+            sentence,
             partial(published_place, session),
             has_place=bool(given["place"]),
             has_way=bool(given.get("carry")),
@@ -131,12 +131,12 @@ def read_lot(
     }
     if given.get("lowest"):
         lot["lowest"] = _read_terms(session, given["lowest"], amount, given, terms["currency"])
-    every_s = said.every_s if side == "offer" else None
+    every_s = sentence.every_s if side == "offer" else None
     return TypedLot(
         {key: value for key, value in lot.items() if value is not None},
         every_s,
-        (*said.notes, *loan_notes(side, said)),
-        said.is_lent,
+        (*sentence.notes, *loan_notes(side, sentence)),
+        sentence.is_lent,
     )
 
 
@@ -144,7 +144,7 @@ def read_lot(
 
 
 def _sentence_of(
-    session: Session, price: str | None, given: dict[str, Any], *, lend: bool | None
+    session: Session, price: str | None, options: dict[str, Any], *, lend: bool | None
 ) -> Sentence:
     """Parse the `name` argument as a sentence, unless it is meant as a literal name.
 
@@ -153,13 +153,13 @@ def _sentence_of(
     """
     from passby.node.parsing.offer_sentence import Sentence
 
-    words = given["name"]
+    words = options["name"]
     if isinstance(words, str):
         return Sentence(words)
-    has_category = bool(given["category"] or given.get("carry"))
+    has_category = bool(options["category"] or options.get("carry"))
     if len(words) == 1 and has_category and price is not None:
         return Sentence(words[0])
-    return read_words(session, words, given["measure"], lend=lend)
+    return read_words(session, words, options["measure"], lend=lend)
 
 
 def read_words(
@@ -187,9 +187,9 @@ def read_words(
     config = session.home.config()
     habits = habits_of(config.language, config.currency)
 
-    def read(text: str, size: Measure | None) -> Sentence:
+    def read(text: str, measure_system: Measure | None) -> Sentence:
         now_ms, zone = formatting.now_ms(), local_zone()
-        return read_sentence(text, now_ms, zone, config.currency, size, habits, lend=lend)
+        return read_sentence(text, now_ms, zone, config.currency, measure_system, habits, lend=lend)
 
     return until_clear(session, words, read, measure, about=f'"{name}" ' if name else "")
 
@@ -225,48 +225,52 @@ def until_clear(
         except AmbiguousMeasure as error:
             measure = ask_measure(session, error)
         except AmbiguousInput as error:
-            answers = [error.answered(text, reading) for reading in error.readings]
+            rewrites = [error.answered(text, reading) for reading in error.readings]
             if not session.can_ask:
                 lines = [
-                    retyped(session, words, answer.removeprefix(about).split())
-                    for answer in answers
+                    retyped(session, words, rewrite.removeprefix(about).split())
+                    for rewrite in rewrites
                 ]
                 raise UsageError(error.message, "\n".join(lines)) from None
             click.echo(f"{error.message}.")
             for number, reading in enumerate(error.readings, 1):
                 click.echo(f"  {number}  {reading}")
-            chosen = number_chosen(len(answers))
-            text = answers[chosen - 1]
+            choice = number_chosen(len(rewrites))
+            text = rewrites[choice - 1]
 
 
-def _asked_price(session: Session, words: Sequence[str]) -> str:
+def _prompt_for_price(session: Session, words: Sequence[str]) -> str:
     question = _("What does it cost?")
     if session.can_ask:
-        answer: str = click.prompt(question)
-        return answer.strip()
-    priced = retyped(session, words, [*words, "for", "5", "euro"])
-    raise UsageError(question, f"{priced}\n{session.line('give ' + ' '.join(words))}")
+        reply: str = click.prompt(question)
+        return reply.strip()
+    priced_line = retyped(session, words, [*words, "for", "5", "euro"])
+    raise UsageError(question, f"{priced_line}\n{session.line('give ' + ' '.join(words))}")
 
 
-def _loan_text(side: str, said: Sentence) -> str | None:
+def _loan_text(side: str, sentence: Sentence) -> str | None:
     """Return a description like "to borrow for 3 days" for a loan request, or else None.
 
     Requests have no field for the loan period, so it goes into their text.
     """
-    if side == "offer" or not said.is_lent:
+    if side == "offer" or not sentence.is_lent:
         return None
-    if said.lent_s is None:
+    if sentence.lent_s is None:
         return _("to borrow")
-    if said.until_ms is not None and said.window and said.window.until_ms == said.until_ms:
-        return _("to borrow until {day}", day=formatting.hour(said.until_ms))
-    return _("to borrow for {span}", span=formatting.span(said.lent_s))
+    if (
+        sentence.until_ms is not None
+        and sentence.window
+        and sentence.window.until_ms == sentence.until_ms
+    ):
+        return _("to borrow until {day}", day=formatting.hour(sentence.until_ms))
+    return _("to borrow for {span}", span=formatting.span(sentence.lent_s))
 
 
 def _read_terms(
     session: Session,
     text: str,
     amount: TypedAmount,
-    given: dict[str, Any],
+    options: dict[str, Any],
     currency: str | None = None,
 ) -> dict[str, Any]:
     from passby.node.parsing.prices import parse_terms
@@ -274,7 +278,7 @@ def _read_terms(
     currency = currency or session.home.config().currency
     if text == ANY:
         return {"minor": ANY_PRICE_MINOR, "per_amount": amount.value, "currency": currency}
-    measure = measure_of(session, given["measure"])
+    measure = measure_of(session, options["measure"])
     now_ms = formatting.now_ms()
     return terms_json(parse_terms(text, amount, now_ms, local_zone(), currency, measure))
 
@@ -286,13 +290,13 @@ def _swapped(session: Session, text: str, measure: str | None) -> dict[str, Any]
     """Parse a `--swap` value such as "6 pieces of food/eggs" into category, unit and amount."""
     from passby.geo.categories import parse_category
 
-    typed, of, category = text.partition(" of ")
-    if not of:
+    amount_text, separator, category = text.partition(" of ")
+    if not separator:
         raise UsageError(
             _("{text!r} does not say how much of what.", text=text),
             'Write it like this: --swap "6 pieces of food/eggs"',
         )
-    amount = amount_option(session, typed, measure)
+    amount = amount_option(session, amount_text, measure)
     return {
         "category": parse_category(category),
         "unit": amount.unit.value,
@@ -306,35 +310,39 @@ def typed_fields(session: Session, given: dict[str, Any], amount: TypedAmount) -
     Only options listed in `lot_fields.FIELDS` are converted. `amount` is the listing's total
     quantity, which options such as `--minimum` must not exceed.
     """
-    found: dict[str, Any] = {}
+    fields: dict[str, Any] = {}
     for field in FIELDS:
-        typed = given.get(field.option)
-        if not typed:
+        value = given.get(field.option)
+        if not value:
             continue
         match field.kind:
             case "part" | "share":
-                found[field.name] = _share(session, field.option, given, amount)
+                fields[field.name] = _parse_portion(session, field.option, given, amount)
             case "place":
-                found[field.name] = published_place(session, typed)
+                fields[field.name] = published_place(session, value)
             case "swap":
-                found[field.name] = [_swapped(session, one, given["measure"]) for one in typed]
+                fields[field.name] = [
+                    _swapped(session, swap_text, given["measure"]) for swap_text in value
+                ]
             case kind:
-                found[field.name] = _READ[kind](typed)
-    return found
+                fields[field.name] = _FIELD_PARSERS[kind](value)
+    return fields
 
 
-def _share(session: Session, option: str, given: dict[str, Any], amount: TypedAmount) -> int:
+def _parse_portion(
+    session: Session, option: str, options: dict[str, Any], amount: TypedAmount
+) -> int:
     """Parse a quantity option such as `--per-person` into the listing's base unit.
 
     Raises:
         UsageError: the quantity has a different unit or exceeds the listing's `amount`.
     """
-    value = in_unit(amount_option(session, given[option], given["measure"]), amount.unit.value)
+    value = in_unit(amount_option(session, options[option], options["measure"]), amount.unit.value)
     if value > amount.value:
-        most = formatting.amount(amount.value, amount.unit.value)
+        total = formatting.amount(amount.value, amount.unit.value)
         raise UsageError(
             _("The {what} is more than there is.", what=option.replace("_", " ")),
-            _("Give a --{option} of at most {most}.", option=option.replace("_", "-"), most=most),
+            _("Give a --{option} of at most {most}.", option=option.replace("_", "-"), most=total),
         )
     return value
 
@@ -343,21 +351,21 @@ def _nfc(text: str) -> str:
     return unicodedata.normalize("NFC", text)
 
 
-def _length(typed: str) -> int:
+def _parse_duration_s(typed: str) -> int:
     return max(1, round((moment_option(typed) - formatting.now_ms()) / 1000))
 
 
-def _listed(typed: Sequence[str]) -> list[str]:
-    return [_nfc(one).strip() for one in typed]
+def _normalise_list(typed: Sequence[str]) -> list[str]:
+    return [_nfc(value).strip() for value in typed]
 
 
-_READ: Final[dict[Kind, Callable[[Any], Any]]] = {
+_FIELD_PARSERS: Final[dict[Kind, Callable[[Any], Any]]] = {
     "text": _nfc,
     "gtin": typed_gtin,
-    "names": _listed,
-    "words": _listed,
+    "names": _normalise_list,
+    "words": _normalise_list,
     "moment": moment_option,
-    "length": _length,
+    "length": _parse_duration_s,
     "days": lambda days: days * 86_400,
     "window": span_option,
     "distance": radius_option,
@@ -367,7 +375,7 @@ _READ: Final[dict[Kind, Callable[[Any], Any]]] = {
 # A handover code is a secret, so guard against publishing one by mistake as part of a listing.
 
 
-_AT_DOOR: Final = frozenset({"handover", "return"})
+_CODE_STEPS: Final = frozenset({"handover", "return"})
 
 
 def check_no_door_words(session: Session, words: Sequence[str]) -> None:
@@ -378,11 +386,13 @@ def check_no_door_words(session: Session, words: Sequence[str]) -> None:
     """
     from passby.protocol.handover_secret import CODE_WORDS, is_code
 
-    said = " ".join(words).split()
-    code = [plain(word) for word in said[-CODE_WORDS:]]
-    if len(said) <= CODE_WORDS or not is_code(code):
+    tokens = " ".join(words).split()
+    code = [plain(word) for word in tokens[-CODE_WORDS:]]
+    if len(tokens) <= CODE_WORDS or not is_code(code):
         return
-    step = next((one for one in sorted(_AT_DOOR) if can_be_done(session, one, [])), None)
+    step = next(
+        (purpose for purpose in sorted(_CODE_STEPS) if can_be_done(session, purpose, [])), None
+    )
     if step is None:
         return
     raise UsageError(
@@ -396,7 +406,7 @@ def check_no_door_words(session: Session, words: Sequence[str]) -> None:
 # Parsing the edits typed after a listing's name, and summarising the result.
 
 
-_DESCRIBED: Final = re.compile(
+_DESCRIPTION_EDIT: Final = re.compile(
     r"(?:the )?(?:description|text|note|beschreibung|hinweis)(?: is| ist)?[: ]+(.+)", re.IGNORECASE
 )
 
@@ -420,7 +430,7 @@ def read_news(session: Session, thing: NamedThing, lot: dict[str, Any]) -> NewFa
     """
     if not thing.rest:
         return NewFacts({})
-    if described := _DESCRIBED.fullmatch(" ".join(thing.rest)):
+    if described := _DESCRIPTION_EDIT.fullmatch(" ".join(thing.rest)):
         return NewFacts({"text": described[1]})
     from passby.node.parsing.offer_edits import NothingLeft, read_change
     from passby.node.parsing.sentence_to_lot import changed_fields, lot_facts
@@ -433,30 +443,30 @@ def read_news(session: Session, thing: NamedThing, lot: dict[str, Any]) -> NewFa
         return read_change(text, facts, now_ms, zone, config.currency, measure, habits)
 
     try:
-        said = until_clear(session, thing.rest, read)
+        change = until_clear(session, thing.rest, read)
     except NothingLeft:
         return None
     place = partial(published_place, session)
-    return NewFacts(changed_fields(said, place), said.every_s)
+    return NewFacts(changed_fields(change, place), change.every_s)
 
 
 def changed_line(before: dict[str, Any], now: dict[str, Any]) -> str:
     """Return a one-line summary of an edit to a listing, such as "jam, 4 pc instead of 6 pc"."""
-    most = max(before["remaining"], now["remaining"]) or 1
-    name, *told = _told(now, most)
-    name_before, *told_before = _told(before, most)
-    if name != name_before:
-        name = _("{new} instead of {old}", new=name, old=name_before)
+    quantity = max(before["remaining"], now["remaining"]) or 1
+    name, *new_fields = _told(now, quantity)
+    old_name, *old_fields = _told(before, quantity)
+    if name != old_name:
+        name = _("{new} instead of {old}", new=name, old=old_name)
     changed = [
         _("{new} instead of {old}", new=new, old=old) if old and new else new or old
-        for old, new in zip(told_before, told, strict=True)
+        for old, new in zip(old_fields, new_fields, strict=True)
         if old != new
     ]
-    said = ", ".join([name, *changed])
-    return _("Now: {what}. ({id})", what=said, id=formatting.short(now["id"]))
+    summary = ", ".join([name, *changed])
+    return _("Now: {what}. ({id})", what=summary, id=formatting.short(now["id"]))
 
 
-def _told(lot: dict[str, Any], most: int) -> list[str]:
+def _told(lot: dict[str, Any], quantity: int) -> list[str]:
     """Return the display strings of the listing fields that an edit summary compares, name first.
 
     The price is formatted as if `quantity` remained, so that both versions of the listing agree on
@@ -465,7 +475,7 @@ def _told(lot: dict[str, Any], most: int) -> list[str]:
     return [
         named(lot),
         formatting.amount(lot["remaining"], lot["unit"]),
-        price_of({**lot, "remaining": most}),
+        price_of({**lot, "remaining": quantity}),
         _("until {time}", time=formatting.hour(lot["until_ms"])) if lot["until_ms"] else "",
         formatting.window(lot["window"]) if lot["window"] else "",
         clean(lot["near"] or ""),

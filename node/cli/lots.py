@@ -165,8 +165,8 @@ def offer_command(session: Session, *, price: str | None, **given: Any) -> None:
 
     Say it as you say it to a neighbour: what, how much, for how much, and until when.
     """
-    if price is None and len(each := _each_priced(given)) > 1:
-        _post_each(session, each, given)
+    if price is None and len(sentences := _split_priced_items(given)) > 1:
+        _post_each(session, sentences, given)
         return
     post_lot(
         session, "offer", price, given, otherwise="free" if given["swap"] or given["lend"] else None
@@ -228,11 +228,11 @@ def close_command(session: Session, *, lot: tuple[str, ...], ask: bool) -> None:
             _("That is not on offer. If it is gone, note it:"),
             session.line(f"thing sold {shlex.join(lot)}"),
         )
-    identity = which(session, "own", lot)
+    lot_id = which(session, "own", lot)
     if ask:
-        close_if_sure(session, identity)
+        close_if_sure(session, lot_id)
     else:
-        _close(session, identity)
+        _close(session, lot_id)
 
 
 def close_if_sure(session: Session, lot: str) -> None:
@@ -251,58 +251,66 @@ def close_if_sure(session: Session, lot: str) -> None:
 
 
 def _close(session: Session, lot: str) -> None:
-    answer = session.post(f"/v1/lots/{lot}/close")
-    session.out(answer, lambda: [_closed(answer)])
+    response = session.post(f"/v1/lots/{lot}/close")
+    session.out(response, lambda: [_closed_message(response)])
 
 
-def _closed(answer: dict[str, Any]) -> str:
-    name = clean(answer.get("name") or formatting.short(answer["id"]))
-    if answer.get("side") == "request":
+def _closed_message(response: dict[str, Any]) -> str:
+    name = clean(response.get("name") or formatting.short(response["id"]))
+    if response.get("side") == "request":
         return _("You no longer ask for “{name}”.", name=name)
     return _("“{name}” is no longer on offer.", name=name)
 
 
-def _each_priced(given: dict[str, Any]) -> list[str]:
+def _split_priced_items(options: dict[str, Any]) -> list[str]:
     """Split a sentence that lists several items with their prices into one sentence per item.
 
     Returns an empty list if fewer than two items have a price, or if an item-specific option such
     as `--amount` is set.
     """
     if any(
-        given[key] for key in ("amount", "category", "gtin", "carry", "swap", "lowest", "photo")
+        options[key] for key in ("amount", "category", "gtin", "carry", "swap", "lowest", "photo")
     ):
         return []
     from passby.node.parsing.sentence_to_lot import each_priced
 
-    return each_priced(" ".join(given["name"]))
+    return each_priced(" ".join(options["name"]))
 
 
-def _post_each(session: Session, each: list[str], given: dict[str, Any]) -> None:
+def _post_each(session: Session, sentences: list[str], option_values: dict[str, Any]) -> None:
     """Publish one offer for each sentence in `sentences`, in a single API request.
 
     Raises:
         UsageError: a sentence cannot be parsed, in which case nothing is published.
         RefusedError: the node rejected an offer. The other offers are still published.
     """
-    typed = click.get_current_context().meta
-    options = typed[TYPED][words_end(typed[TYPED]) :]
+    meta = click.get_current_context().meta
+    options = meta[TYPED][words_end(meta[TYPED]) :]
     # so that hints can substitute words in these sentences
-    typed[TYPED] = (*" and ".join(each).split(), *options)
-    read = [read_lot(session, "offer", None, {**given, "name": tuple(one.split())}) for one in each]
-    if not given["mine"]:
-        for one in read:
-            ask_if_borrowed(session, one.lot["name"], given["name"])
-    results = session.post("/v1/lots", {"lots": [one.lot for one in read]})["results"]
-    answers = []
-    for one, result in zip(read, results, strict=True):
+    meta[TYPED] = (*" and ".join(sentences).split(), *options)
+    listings = [
+        read_lot(session, "offer", None, {**option_values, "name": tuple(listing.split())})
+        for listing in sentences
+    ]
+    if not option_values["mine"]:
+        for sentence in listings:
+            ask_if_borrowed(session, sentence.lot["name"], option_values["name"])
+    results = session.post("/v1/lots", {"lots": [listing.lot for listing in listings]})["results"]
+    published = []
+    for sentence, result in zip(listings, results, strict=True):
         if "error" in result:
             continue
-        notes = {"notes": one.notes} if one.notes else {}
-        answers.append({**result, "lot": one.lot, **notes})
-        if one.every_s:
-            answers[-1] |= session.post(f"/v1/lots/{result['id']}/repeat", {"every_s": one.every_s})
+        notes = {"notes": sentence.notes} if sentence.notes else {}
+        published.append({**result, "lot": sentence.lot, **notes})
+        if sentence.every_s:
+            published[-1] |= session.post(
+                f"/v1/lots/{result['id']}/repeat", {"every_s": sentence.every_s}
+            )
     session.out_each(
-        answers, lambda: [line for one in answers for line in _posted(session, one["lot"], one)]
+        published,
+        lambda: [
+            line for offer in published for line in _published_lines(session, offer["lot"], offer)
+        ],
     )
     for result in results:
         if "error" in result:
@@ -337,8 +345,8 @@ def post_lot(
     """
     if isinstance(given["name"], tuple) and price is None:
         check_no_door_words(session, given["name"])
-    typed = read_lot(session, side, price, given, otherwise=otherwise, lend=lend)
-    lot, every_s, notes = typed.lot, typed.every_s, typed.notes
+    parsed = read_lot(session, side, price, given, otherwise=otherwise, lend=lend)
+    lot, every_s, notes = parsed.lot, parsed.every_s, parsed.notes
     if lend:
         from passby.node.parsing.sentence_to_lot import LENT_FOR_S
 
@@ -351,24 +359,24 @@ def post_lot(
         lot = {**more(), **lot}
     (result,) = session.post("/v1/lots", {"lots": [lot]})["results"]
     if "error" in result:
-        fault = result["error"]
-        raise RefusedError(fault["message"], fault.get("hint") or "")
+        error = result["error"]
+        raise RefusedError(error["message"], error.get("hint") or "")
     matches: list[dict[str, Any]] = []
     if side == "request":
         matches = session.get("/v1/matches", lot=result["id"], limit=LOOKED_AT)["matches"]
-    if matches and typed.is_lent:
-        sold = [one for one in matches if not one["offer"]["lent_s"]]
-        matches = [one for one in matches if one["offer"]["lent_s"]]
-        notes = (*notes, *([_for_sale(session, sold)] if sold and not matches else ()))
-    answer = {**result, "lot": lot, **({"notes": notes} if notes else {})}
+    if matches and parsed.is_lent:
+        for_sale = [match for match in matches if not match["offer"]["lent_s"]]
+        matches = [match for match in matches if match["offer"]["lent_s"]]
+        notes = (*notes, *([_for_sale_hint(session, for_sale)] if for_sale and not matches else ()))
+    output = {**result, "lot": lot, **({"notes": notes} if notes else {})}
     if every_s:
-        answer |= session.post(f"/v1/lots/{result['id']}/repeat", {"every_s": every_s})
+        output |= session.post(f"/v1/lots/{result['id']}/repeat", {"every_s": every_s})
     if side == "request":
-        answer["matches"] = matches[:SHOWN_AT_ONCE]
-    session.out(answer, lambda: _posted(session, lot, answer))
+        output["matches"] = matches[:SHOWN_AT_ONCE]
+    session.out(output, lambda: _published_lines(session, lot, output))
 
 
-def _for_sale(session: Session, matches: list[dict[str, Any]]) -> str:
+def _for_sale_hint(session: Session, matches: list[dict[str, Any]]) -> str:
     """Return a hint to ask the best match's seller for a loan, for matches that are only for sale."""
     offer = matches[0]["offer"]
     return _(
@@ -379,19 +387,19 @@ def _for_sale(session: Session, matches: list[dict[str, Any]]) -> str:
     )
 
 
-def _example(lot: dict[str, Any]) -> str:
+def _example_edit(lot: dict[str, Any]) -> str:
     """Return an example edit for a hint: a discount for a priced offer, or else an extension."""
     has_price = lot["side"] == "offer" and lot["price"]["minor"]
     return _("10% cheaper") if has_price else _("one week longer")
 
 
-def _posted(session: Session, lot: dict[str, Any], result: dict[str, Any]) -> list[str]:
+def _published_lines(session: Session, lot: dict[str, Any], result: dict[str, Any]) -> list[str]:
     """Return the lines that summarise a newly published listing, how to edit it, and its matches."""
-    identity, unit = formatting.short(result["id"]), lot["unit"]
-    said = said_of(lot, result.get("repeats_every_s"))
-    line = _("On offer: {what}.", what=said)
+    short_id, unit = formatting.short(result["id"]), lot["unit"]
+    summary = said_of(lot, result.get("repeats_every_s"))
+    line = _("On offer: {what}.", what=summary)
     if lot["side"] == "request":
-        line = _("You ask for: {what}.", what=said)
+        line = _("You ask for: {what}.", what=summary)
     matches = result.get("matches", [])
     return [
         line,
@@ -414,10 +422,10 @@ def _posted(session: Session, lot: dict[str, Any], result: dict[str, Any]) -> li
                     else "",
                 ),
                 ("others see", clean(result["place"]) if "place" in result else ""),
-                ("to change it", session.line(f"edit {identity} {_example(lot)}")),
+                ("to change it", session.line(f"edit {short_id} {_example_edit(lot)}")),
             ]
         ),
-        *(shown for match in matches for shown in match_lines(session, match)),
+        *(match_line for match in matches for match_line in match_lines(session, match)),
         *together_lines(session, matches),
     ]
 
@@ -437,8 +445,8 @@ def ask_if_borrowed(session: Session, name: str, words: Sequence[str]) -> None:
         UsageError: confirmation is needed and the session is not interactive.
         Abort: the user declines.
     """
-    for leg in _on_loan(session):
-        if not _is_same(name, leg["name"] or ""):
+    for leg in _borrowed_legs(session):
+        if not _is_same_item(name, leg["name"] or ""):
             continue
         owner = formatting.who(leg["lister_name"], leg["lister"])
         question = _(
@@ -447,21 +455,21 @@ def ask_if_borrowed(session: Session, name: str, words: Sequence[str]) -> None:
             owner=owner,
         )
         if not session.can_ask:
-            again = session.line(f"offer --mine {' '.join(words)}")
-            raise UsageError(question, _("If so: {command}", command=again))
+            retry_line = session.line(f"offer --mine {' '.join(words)}")
+            raise UsageError(question, _("If so: {command}", command=retry_line))
         agree(question)
         return
 
 
-def _on_loan(session: Session) -> list[dict[str, Any]]:
+def _borrowed_legs(session: Session) -> list[dict[str, Any]]:
     """Return the legs of open trades whose goods the user has borrowed and not yet returned."""
     trades = session.get("/v1/trades", state="open")["trades"]
-    legs = [leg for one in trades if one["role"] == "taker" for leg in one["legs"]]
+    legs = [leg for trade in trades if trade["role"] == "taker" for leg in trade["legs"]]
     return [leg for leg in legs if leg["lent_s"] and leg["handed_over"] and not leg["returned"]]
 
 
-def _is_same(one: str, other: str) -> bool:
+def _is_same_item(offered_name: str, borrowed_name: str) -> bool:
     """Return whether one name ends with the other: "old drill" and "drill", but not "drill bits"."""
-    said, lent = (folded(name).split() for name in (one, other))
-    size = min(len(said), len(lent))
-    return size > 0 and said[-size:] == lent[-size:]
+    offered_words, borrowed_words = (folded(name).split() for name in (offered_name, borrowed_name))
+    size = min(len(offered_words), len(borrowed_words))
+    return size > 0 and offered_words[-size:] == borrowed_words[-size:]

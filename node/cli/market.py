@@ -75,8 +75,8 @@ def book_command(
     if words and is_id(words[0]):
         if words[1:] or wanted or any((category, text, gtin, own, radius, fits)):
             raise click.UsageError("Give an id, or words and options to search with, not both.")
-        found = session.get(f"/v1/lots/{session.identity(words[0])}")
-        session.out(found, lambda: _lot_lines(session, found))
+        listing = session.get(f"/v1/lots/{session.identity(words[0])}")
+        session.out(listing, lambda: _lot_lines(session, listing))
         return
     if category:
         from passby.geo.categories import parse_category
@@ -84,8 +84,8 @@ def book_command(
         category = parse_category(category)
     if gtin:
         gtin = typed_gtin(gtin)
-    typed = " ".join((*words, text or "")).strip()
-    asked = {
+    phrase = " ".join((*words, text or "")).strip()
+    query = {
         "side": "request" if wanted else "offer",
         "category": category,
         "gtin": gtin,
@@ -93,32 +93,41 @@ def book_command(
         "radius_m": radius_option(radius) if radius else None,
         "limit": 1000 if fits or of else limit,
     }
-    answer = session.get("/v1/book", text=typed or None, looks=1, **asked)
-    if not answer["lots"] and words and not text and (name := _name_in(session, typed)) != typed:
-        answer = session.get("/v1/book", text=name, **asked)
-    if not answer["lots"] and words and not text:
-        answer["lots"] = found_otherwise(session, typed, asked)
+    response = session.get("/v1/book", text=phrase or None, looks=1, **query)
+    if (
+        not response["lots"]
+        and words
+        and not text
+        and (name := _name_in(session, phrase)) != phrase
+    ):
+        response = session.get("/v1/book", text=name, **query)
+    if not response["lots"] and words and not text:
+        response["lots"] = found_otherwise(session, phrase, query)
     if fits:
-        answer["lots"] = [lot for lot in answer["lots"] if lot["fits_yours"]][:limit]
+        response["lots"] = [lot for lot in response["lots"] if lot["fits_yours"]][:limit]
     if of:
-        names = ((lot, plain(lot["author_name"] or "").split()) for lot in answer["lots"])
-        answer = {"lots": [lot for lot, name in names if plain(of) in name][:limit]}
-    paused = answer.get("paused") or []
-    ahead = answer.get("paused_ahead") or []
+        names = ((lot, plain(lot["author_name"] or "").split()) for lot in response["lots"])
+        response = {"lots": [lot for lot, name in names if plain(of) in name][:limit]}
+    paused = response.get("paused") or []
+    scheduled_pauses = response.get("paused_ahead") or []
 
     def lines() -> list[str]:
-        if paused and not answer["lots"]:
+        if paused and not response["lots"]:
             return _paused_lines(session, paused)
-        if (resting := answer.get("resting")) and not answer["lots"]:
-            return _resting_lines(session, resting, words)
-        found = _book_lines(session, answer["lots"], wanted=wanted, is_search=is_search)
+        if (resting := response.get("resting")) and not response["lots"]:
+            return _others_paused_lines(session, resting, words)
+        output = _book_lines(session, response["lots"], wanted=wanted, is_search=is_search)
         if words and not wanted and not own:
-            found += _asking_around(session, words, is_there=bool(answer["lots"]))
+            output += _search_hints(session, words, is_there=bool(response["lots"]))
         if not (words or wanted or own or of):
-            found += _wanted_lines(session)
-        return [*found, *_paused_lines(session, paused), *_ahead_lines(session, ahead)]
+            output += _wanted_lines(session)
+        return [
+            *output,
+            *_paused_lines(session, paused),
+            *_scheduled_pause_lines(session, scheduled_pauses),
+        ]
 
-    session.out(answer, lines)
+    session.out(response, lines)
 
 
 def is_offered(session: Session, words: tuple[str, ...]) -> bool:
@@ -127,7 +136,7 @@ def is_offered(session: Session, words: tuple[str, ...]) -> bool:
     return bool(session.get("/v1/book", text=_name_in(session, " ".join(words)), **query)["lots"])
 
 
-def _name_in(session: Session, typed: str) -> str:
+def _name_in(session: Session, phrase: str) -> str:
     """Return the item name in a search phrase, without details such as dates and prices.
 
     For example, the time is removed from "a ride to the station friday at seven". Text that cannot
@@ -137,10 +146,10 @@ def _name_in(session: Session, typed: str) -> str:
 
     try:
         return read_sentence(
-            typed, formatting.now_ms(), local_zone(), session.home.config().currency
+            phrase, formatting.now_ms(), local_zone(), session.home.config().currency
         ).name
     except UsageError:
-        return typed
+        return phrase
 
 
 def _book_lines(
@@ -154,8 +163,8 @@ def _book_lines(
         everything = session.line("book --wanted" if wanted else "book")
         return [_("Nothing like that is here. See everything: {command}", command=everything)]
     if not lots:
-        first = 'request "..."' if wanted else 'offer "..."'
-        return [_("Nothing here yet. Be the first: {command}", command=session.line(first))]
+        example = 'request "..."' if wanted else 'offer "..."'
+        return [_("Nothing here yet. Be the first: {command}", command=session.line(example))]
     # Most listings have no pickup window, so show that column only if one does.
     has_times = any(lot["window"] for lot in lots)
     rows = [
@@ -171,7 +180,7 @@ def _book_lines(
         ]
         for lot in lots
     ]
-    head = [
+    headers = [
         "id",
         "what",
         ">wanted" if wanted else ">left",
@@ -181,36 +190,36 @@ def _book_lines(
         "by",
         ">away",
     ]
-    return formatting.table(head, rows, squeeze=1)
+    return formatting.table(headers, rows, squeeze=1)
 
 
-def _asking_around(session: Session, words: tuple[str, ...], *, is_there: bool) -> list[str]:
+def _search_hints(session: Session, words: tuple[str, ...], *, is_there: bool) -> list[str]:
     """Return hints to publish a request and, if the search found nothing, to save the search."""
-    what = " ".join(words)
-    request = session.line(f"request {what}")
+    phrase = " ".join(words)
+    request = session.line(f"request {phrase}")
     if is_there:
         return [_("Not what you look for? Ask your neighbours: {command}", command=request)]
-    wish = session.line(f"wish save {what}")
+    wish = session.line(f"wish save {phrase}")
     return [
         _("Ask your neighbours for it: {command}", command=request),
         _("Be told when somebody offers it: {command}", command=wish),
     ]
 
 
-def _resting_lines(
+def _others_paused_lines(
     session: Session, resting: list[dict[str, Any]], words: tuple[str, ...]
 ) -> list[str]:
     """Return lines that list neighbours' paused offers, for a search with no other results."""
     by_name: dict[str, list[str]] = {}
-    for one in resting:
-        who = formatting.who(one["author_name"], one["author"])
-        by_name.setdefault(who, []).append(clean(one["name"]))
+    for offer in resting:
+        seller = formatting.who(offer["author_name"], offer["author"])
+        by_name.setdefault(seller, []).append(clean(offer["name"]))
     lines = [
-        _("{who} has paused this, and offers it again later: {things}.", who=who, things=things)
-        for who, names in by_name.items()
+        _("{who} has paused this, and offers it again later: {things}.", who=seller, things=things)
+        for seller, names in by_name.items()
         for things in [", ".join(names)]
     ]
-    return [*lines, *(_asking_around(session, words, is_there=False) if words else ())]
+    return [*lines, *(_search_hints(session, words, is_there=False) if words else ())]
 
 
 def _paused_lines(session: Session, paused: list[dict[str, Any]]) -> list[str]:
@@ -235,7 +244,7 @@ def _wanted_lines(session: Session) -> list[str]:
     return [_("What neighbours look for: {command}", command=session.line("book --wanted"))]
 
 
-def _ahead_lines(session: Session, ahead: list[dict[str, Any]]) -> list[str]:
+def _scheduled_pause_lines(session: Session, ahead: list[dict[str, Any]]) -> list[str]:
     """Return one line per offer with a scheduled pause, with the command to cancel the pause."""
     return [
         _(
@@ -250,30 +259,30 @@ def _ahead_lines(session: Session, ahead: list[dict[str, Any]]) -> list[str]:
 
 def _lot_lines(session: Session, lot: dict[str, Any]) -> list[str]:
     """Return the detail view of a listing, with a command to buy it or to see its matches."""
-    wanted = lot["side"] == "request"
-    who = listed_by(lot)
+    is_request = lot["side"] == "request"
+    author = listed_by(lot)
     title = click.style(clean(lot["name"] or "?"), bold=True)
 
-    identity = formatting.short(lot["id"])
-    has_matches = wanted or lot["own"]
-    line = session.line(f"matches {identity}") if has_matches else taking(session, lot)
+    short_id = formatting.short(lot["id"])
+    has_matches = is_request or lot["own"]
+    line = session.line(f"matches {short_id}") if has_matches else taking(session, lot)
     pairs = [
-        ("id", identity),
-        (_("wanted" if wanted else "left"), left(lot)),
+        ("id", short_id),
+        (_("wanted" if is_request else "left"), left(lot)),
         ("!", lot.get("warning") or ""),
         ("price", price_of(lot)),
         ("fits your", clean(", ".join(lot["fits_yours"]))),
         *_said(lot),
-        ("its history", session.line(f"thing history {identity}") if lot.get("thing") else ""),
+        ("its history", session.line(f"thing history {short_id}") if lot.get("thing") else ""),
         (_("what fits") if has_matches else _("take it"), line),
     ]
-    side = _("wanted by") if wanted else _("from")
+    side = _("wanted by") if is_request else _("from")
     return [
         _(
             "{title}, {side} {who}, {distance} away",
             title=title,
             side=side,
-            who=who,
+            who=author,
             distance=formatting.distance(lot["distance_m"]),
         ),
         *formatting.facts(pairs),
@@ -288,15 +297,15 @@ def _said(lot: dict[str, Any]) -> Iterator[tuple[str, str]]:
             continue
         match field.kind:
             case "part" | "share":
-                is_told = field.kind == "share" or value > 1
-                yield field.label, formatting.amount(value, lot["unit"]) if is_told else ""
+                is_shown = field.kind == "share" or value > 1
+                yield field.label, formatting.amount(value, lot["unit"]) if is_shown else ""
             case "names" | "words":
                 yield field.label, clean(("; " if field.kind == "names" else ", ").join(value))
             case kind:
-                yield field.label, _SHOWN.get(kind, clean)(value)
+                yield field.label, _FIELD_FORMATTERS.get(kind, clean)(value)
 
 
-_SHOWN: Final[dict[Kind, Callable[[Any], str]]] = {
+_FIELD_FORMATTERS: Final[dict[Kind, Callable[[Any], str]]] = {
     "length": formatting.span,
     "moment": formatting.until,
     "place": formatting.place,
@@ -315,12 +324,12 @@ def left(lot: dict[str, Any]) -> str:
     """Format a listing's available quantity, followed by its reserved quantity if there is any."""
     value = lot["remaining"] if lot.get("remaining") is not None else lot["amount"]
     reserved = lot.get("reserved") or 0
-    aside = (
+    reserved_note = (
         _(" (+{amount} set aside)", amount=formatting.amount(reserved, lot["unit"]))
         if reserved
         else ""
     )
-    return formatting.amount(value, lot["unit"]) + aside
+    return formatting.amount(value, lot["unit"]) + reserved_note
 
 
 @command("matches", "passby matches", "passby matches ladder")
@@ -331,55 +340,62 @@ def matches_command(session: Session, *, lot: tuple[str, ...], limit: int) -> No
 
     The best comes first. With an offer or a request, you see only what fits it.
     """
-    is_asked = bool(lot) and can_be_done(session, "request", lot)  # prefer the user's own requests
-    one = which(session, "request" if is_asked else "look", lot) if lot else None
-    answer = session.get("/v1/matches", lot=one, limit=limit)
-    answer["swaps"] = swaps = session.get("/v1/swaps", limit=limit)["swaps"] if not lot else []
-    answer.setdefault("wishes", [])
+    is_request = bool(lot) and can_be_done(
+        session, "request", lot
+    )  # prefer the user's own requests
+    lot_id = which(session, "request" if is_request else "look", lot) if lot else None
+    response = session.get("/v1/matches", lot=lot_id, limit=limit)
+    response["swaps"] = swaps = session.get("/v1/swaps", limit=limit)["swaps"] if not lot else []
+    response.setdefault("wishes", [])
 
     def lines() -> list[str]:
-        found = [line for match in answer["matches"] for line in match_lines(session, match)]
-        found += together_lines(session, answer["matches"])
-        found += [line for swap in swaps for line in _swap_lines(session, swap)]
-        found += [line for tell in command_hooks("matches") for line in tell(session, answer)]
-        return found or [
+        output = [line for match in response["matches"] for line in match_lines(session, match)]
+        output += together_lines(session, response["matches"])
+        output += [line for swap in swaps for line in _swap_lines(session, swap)]
+        output += [line for hook in command_hooks("matches") for line in hook(session, response)]
+        return output or [
             _("Nothing fits yet. See all there is: {command}", command=session.line("book")),
-            *_too_dear(session, one),
+            *_too_expensive_lines(session, lot_id),
         ]
 
-    session.out(answer, lines)
+    session.out(response, lines)
 
 
-def _too_dear(session: Session, one: str | None) -> list[str]:
+def _too_expensive_lines(session: Session, lot_id: str | None) -> list[str]:
     """Return lines about offers that match one of the user's requests by name but cost too much.
 
-    Checks the request `lot_id`, or up to `_NEARLY_MAX` of the user's requests if it is None. Each
+    Checks the request `lot_id`, or up to `_NEAR_MISSES_MAX` of the user's requests if it is None. Each
     offer comes with a command to bid on it.
     """
-    wanted = [session.get(f"/v1/lots/{one}")] if one else []
-    wanted = wanted or session.get("/v1/book", side="request", own=1, limit=_NEARLY_MAX)["lots"]
-    found = []
-    for request in (lot for lot in wanted if lot["side"] == "request" and lot["name"]):
-        query = {"side": "offer", "own": 0, "text": request["name"], "limit": _NEARLY_MAX}
+    requests = [session.get(f"/v1/lots/{lot_id}")] if lot_id else []
+    requests = (
+        requests or session.get("/v1/book", side="request", own=1, limit=_NEAR_MISSES_MAX)["lots"]
+    )
+    lines = []
+    for request in (lot for lot in requests if lot["side"] == "request" and lot["name"]):
+        query = {"side": "offer", "own": 0, "text": request["name"], "limit": _NEAR_MISSES_MAX}
         for offer in session.get("/v1/book", **query)["lots"]:
-            much, limit = offer["price"], request["price"]
-            is_like = offer["unit"] == request["unit"] and offer["currency"] == request["currency"]
-            if is_like and (
-                much["minor"] * limit["per_amount"] > limit["minor"] * much["per_amount"]
+            offer_price, limit = offer["price"], request["price"]
+            is_comparable = (
+                offer["unit"] == request["unit"] and offer["currency"] == request["currency"]
+            )
+            if is_comparable and (
+                offer_price["minor"] * limit["per_amount"]
+                > limit["minor"] * offer_price["per_amount"]
             ):
-                told = {
+                placeholders = {
                     "what": named(offer),
                     "price": price_of(offer),
                     "who": formatting.who(offer.get("author_name"), offer["author"]),
                     "limit": price_of(request),
                 }
-                line = _("{what} from {who} costs {price}; you would pay {limit}.", **told)
+                line = _("{what} from {who} costs {price}; you would pay {limit}.", **placeholders)
                 bid = session.line(f"bid {formatting.short(offer['id'])} PRICE")
-                found += [line, f"  {bid}"]
-    return found
+                lines += [line, f"  {bid}"]
+    return lines
 
 
-_NEARLY_MAX: Final = 3
+_NEAR_MISSES_MAX: Final = 3
 
 
 def _swap_lines(session: Session, swap: dict[str, Any]) -> list[str]:
@@ -388,13 +404,13 @@ def _swap_lines(session: Session, swap: dict[str, Any]) -> list[str]:
         formatting.amount(swap["gives"], own["unit"]),
         formatting.amount(swap["gets"], other["unit"]),
     )
-    who = formatting.who(other.get("author_name"), other["author"])
+    other_name = formatting.who(other.get("author_name"), other["author"])
     line = (
         f'propose {formatting.short(other["id"])} --amount "{gets}"'
         f' --give "{formatting.short(own["id"])}={gives}"'
     )
     mine, theirs = clean(own["name"] or "?"), clean(other["name"] or "?")
-    away = formatting.distance(swap["distance_m"])
+    distance = formatting.distance(swap["distance_m"])
     return [
         _(
             "Swap: your {mine}, {gives}, for {theirs}, {gets}, of {who}, {away} away",
@@ -402,8 +418,8 @@ def _swap_lines(session: Session, swap: dict[str, Any]) -> list[str]:
             gives=gives,
             theirs=theirs,
             gets=gets,
-            who=who,
-            away=away,
+            who=other_name,
+            away=distance,
         ),
         _("    ask for it: {command}", command=session.line(line)),
     ]
@@ -412,7 +428,7 @@ def _swap_lines(session: Session, swap: dict[str, Any]) -> list[str]:
 # Searching by price or destination instead of by name: "free", "a ride to Utrecht".
 
 
-_LIMIT = 1000
+_FALLBACK_SEARCH_LIMIT = 1000
 
 
 def found_otherwise(session: Session, typed: str, asked: dict[str, Any]) -> list[dict[str, Any]]:
@@ -433,12 +449,16 @@ def found_otherwise(session: Session, typed: str, asked: dict[str, Any]) -> list
     is_free = " ".join(words) in GIFTS
     if not is_free and not set(words) & RIDES:
         return []
-    found: list[dict[str, Any]] = session.get("/v1/book", **{**asked, "limit": _LIMIT})["lots"]
+    listings: list[dict[str, Any]] = session.get(
+        "/v1/book", **{**asked, "limit": _FALLBACK_SEARCH_LIMIT}
+    )["lots"]
     if is_free:
-        return [lot for lot in found if not lot["total_minor"]][: asked["limit"]]
-    rides = [lot for lot in found if lot.get("way")]
-    goals = [(plain(lot["way"]["to"] or "?"), lot) for lot in rides]
-    return [lot for goal, lot in goals if goal in " ".join(words)][: asked["limit"]]
+        return [lot for lot in listings if not lot["total_minor"]][: asked["limit"]]
+    rides = [lot for lot in listings if lot.get("way")]
+    destinations = [(plain(lot["way"]["to"] or "?"), lot) for lot in rides]
+    return [lot for destination, lot in destinations if destination in " ".join(words)][
+        : asked["limit"]
+    ]
 
 
 # `carriers`: ways to have someone else's offer delivered.
@@ -450,24 +470,26 @@ def carriers_command(session: Session, *, lot: tuple[str, ...]) -> None:
     """See who could bring you what somebody offers."""
     goods = session.get(f"/v1/lots/{which(session, 'take', lot)}")
     query = {"side": "offer", "own": 0, "category": "carriage", "limit": 5}
-    rooms = session.get("/v1/book", **query)["lots"]
-    rooms = [one for one in rooms if one["unit"] != Unit.SEAT]
-    session.out({"lot": goods, "carriers": rooms}, lambda: _lines(session, goods, rooms))
+    carriers = session.get("/v1/book", **query)["lots"]
+    carriers = [offer for offer in carriers if offer["unit"] != Unit.SEAT]
+    session.out({"lot": goods, "carriers": carriers}, lambda: _lines(session, goods, carriers))
 
 
-def _lines(session: Session, goods: dict[str, Any], rooms: list[dict[str, Any]]) -> list[str]:
-    identity, owner = formatting.short(goods["id"]), listed_by(goods)
-    asking = session.line(f"ask {identity} {_('can you bring it to me?')}")
+def _lines(session: Session, goods: dict[str, Any], carriers: list[dict[str, Any]]) -> list[str]:
+    short_id, owner = formatting.short(goods["id"]), listed_by(goods)
+    ask_line = session.line(f"ask {short_id} {_('can you bring it to me?')}")
     return [
-        _("To ask {owner} to bring it: {command}", owner=owner, command=asking),
+        _("To ask {owner} to bring it: {command}", owner=owner, command=ask_line),
         *(
             _(
                 "{who} has room, {what} for {price}. To have it brought: {command}",
-                who=listed_by(one),
-                what=named(one),
-                price=price_of(one),
-                command=session.line(f"propose {identity} --carrier {formatting.short(one['id'])}"),
+                who=listed_by(carrier),
+                what=named(carrier),
+                price=price_of(carrier),
+                command=session.line(
+                    f"propose {short_id} --carrier {formatting.short(carrier['id'])}"
+                ),
             )
-            for one in rooms
+            for carrier in carriers
         ),
     ]

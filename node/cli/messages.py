@@ -16,7 +16,7 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
 
-_DELIVERY: Final = {
+_DELIVERY_LABELS: Final = {
     "waiting": " (on its way)",
     "held": " (in the other's mailbox)",
     "unsaid": " (being taken back)",
@@ -34,8 +34,8 @@ def ask_command(session: Session, *, words: tuple[str, ...]) -> None:
     lot, text = spoken_of(session, "ask", words)
     if not text:
         raise UsageError(_("What do you want to know?"), "passby ask ladder how wide is it?")
-    answer = session.post("/v1/questions", {"lot": lot, "text": text})
-    session.out(answer, lambda: _thread_lines(answer))
+    thread = session.post("/v1/questions", {"lot": lot, "text": text})
+    session.out(thread, lambda: _thread_lines(thread))
 
 
 @command("messages", "passby messages", "passby messages bo", "passby messages ladder")
@@ -46,13 +46,13 @@ def messages_command(session: Session, *, about: tuple[str, ...]) -> None:
     ABOUT is a person or a thing: then all that was said there is shown, and counts as read.
     """
     if not about:
-        answer = session.get("/v1/threads")
-        session.out(answer, lambda: _list_lines(session, answer["threads"]))
+        response = session.get("/v1/threads")
+        session.out(response, lambda: _list_lines(session, response["threads"]))
         return
-    shown = session.get(f"/v1/threads/{thread_named(session, about)}")
-    session.out(shown, lambda: _thread_lines(shown))
-    if shown["unread"]:
-        session.post(f"/v1/threads/{shown['id']}/read")
+    thread = session.get(f"/v1/threads/{thread_named(session, about)}")
+    session.out(thread, lambda: _thread_lines(thread))
+    if thread["unread"]:
+        session.post(f"/v1/threads/{thread['id']}/read")
 
 
 @command(
@@ -65,40 +65,40 @@ def say_command(session: Session, *, words: tuple[str, ...]) -> None:
     TO is their name, the thing, or the id of a trade. If their node is off, the message waits until
     it is back. `passby ask` begins about something new.
     """
-    if _is_bid(session, words):
+    if _try_send_as_bid(session, words):
         return
-    to, text = addressed(session, words)
-    if len(to) == 1 and is_id(to[0]):
-        named = session.identity(to[0])
-        found = session.get("/v1/threads", text=named)["threads"]
-        if not found or (found[0]["trade"] or "").startswith(named):
-            answer = session.post(f"/v1/trades/{named}/say", {"text": text})
-            session.out(answer, lambda: talk_lines(answer["talk"]))
+    recipient, text = addressed(session, words)
+    if len(recipient) == 1 and is_id(recipient[0]):
+        id_prefix = session.identity(recipient[0])
+        threads = session.get("/v1/threads", text=id_prefix)["threads"]
+        if not threads or (threads[0]["trade"] or "").startswith(id_prefix):
+            trade = session.post(f"/v1/trades/{id_prefix}/say", {"text": text})
+            session.out(trade, lambda: talk_lines(trade["talk"]))
             return
-    say_in(session, thread_named(session, to, text), text)
+    say_in(session, thread_named(session, recipient, text), text)
 
 
-def _is_bid(session: Session, words: tuple[str, ...]) -> bool:
+def _try_send_as_bid(session: Session, words: tuple[str, ...]) -> bool:
     """Send a message such as "bo 30 euro" as a bid if it qualifies, and return whether it did.
 
     The words after the recipient must be only a price, and must not exceed the asking price. The
     bid is for the listing in the latest matching thread, which must be someone else's and have no
     trade. Without a thread, it is for the offer that the first word names.
     """
-    to, *rest = " ".join(words).split()
-    said = price_in(session, rest)
-    if said.price is None or said.rest or is_id(to):
+    recipient, *rest = " ".join(words).split()
+    parsed = price_in(session, rest)
+    if parsed.price is None or parsed.rest or is_id(recipient):
         return False
-    spoken = session.get("/v1/threads", text=to)["threads"]
-    latest = max(spoken, key=lambda one: one["last"]["at_ms"], default=None)
+    threads = session.get("/v1/threads", text=recipient)["threads"]
+    latest = max(threads, key=lambda thread: thread["last"]["at_ms"], default=None)
     if latest is not None and (latest["own"] or latest["trade"]):
         return False
-    if latest is None and not can_be_done(session, "take", [to]):
+    if latest is None and not can_be_done(session, "take", [recipient]):
         return False
-    lot = latest["lot"] if latest else which(session, "take", [to])
-    if said.price.minor > (session.get(f"/v1/lots/{lot}")["total_minor"] or 0):
+    lot = latest["lot"] if latest else which(session, "take", [recipient])
+    if parsed.price.minor > (session.get(f"/v1/lots/{lot}")["total_minor"] or 0):
         return False
-    offer_price(session, lot, said.price.minor, said.price.currency, None, None)
+    offer_price(session, lot, parsed.price.minor, parsed.price.currency, None, None)
     return True
 
 
@@ -109,42 +109,44 @@ def addressed(session: Session, words: tuple[str, ...]) -> tuple[tuple[str, ...]
     or listing's name. A leading name is usually removed from the message, whereas a name elsewhere,
     as in "thanks for the sled", stays in it. The first result is empty if no thread is mentioned.
     """
-    *before, last = words
-    if before and (" " in last or (len(before) == 1 and is_id(before[0]))):
-        return tuple(before), last
-    said = " ".join(words).split()
-    if said[1:] and is_id(said[0]):
-        return (said[0],), " ".join(said[1:])
+    *leading, last = words
+    if leading and (" " in last or (len(leading) == 1 and is_id(leading[0]))):
+        return tuple(leading), last
+    tokens = " ".join(words).split()
+    if tokens[1:] and is_id(tokens[0]):
+        return (tokens[0],), " ".join(tokens[1:])
     # a blank query also finds threads without messages
     threads = session.get("/v1/threads", text=" ")["threads"]
     from passby.node.api.resolve_matching import Candidate, mentioned
 
-    there = [
-        Candidate(one["id"], "thread", one["name"] or "", one["other_name"] or "")
-        for one in threads
+    candidates = [
+        Candidate(thread["id"], "thread", thread["name"] or "", thread["other_name"] or "")
+        for thread in threads
     ]
-    found = mentioned(" ".join(said), there)
-    if not found:
-        return (), " ".join(said)
-    rest = behind(said, f"{found[0].name} {found[0].who}")
-    is_told = rest and rest.split()[0].casefold() not in _BEING
-    text = rest if is_told else " ".join(said)
-    if len(found) == 1:
-        return (found[0].id,), text
-    named = said[: len(said) - len(rest.split())]
-    return tuple(without_joining(named)) if named else (found[0].who,), text
+    mentions = mentioned(" ".join(tokens), candidates)
+    if not mentions:
+        return (), " ".join(tokens)
+    rest = behind(tokens, f"{mentions[0].name} {mentions[0].who}")
+    strip_name = rest and rest.split()[0].casefold() not in _LINKING_VERBS
+    text = rest if strip_name else " ".join(tokens)
+    if len(mentions) == 1:
+        return (mentions[0].id,), text
+    name_words = tokens[: len(tokens) - len(rest.split())]
+    return tuple(without_joining(name_words)) if name_words else (mentions[0].who,), text
 
 
-_BEING: Final = frozenset({"is", "are", "was", "were", "has", "ist", "sind", "war", "hat", "zijn"})
+_LINKING_VERBS: Final = frozenset(
+    {"is", "are", "was", "were", "has", "ist", "sind", "war", "hat", "zijn"}
+)
 """Verbs after which a leading name stays part of the message, as in "the ladder is ready"."""
 
 
 def say_in(session: Session, thread: str, text: str) -> None:
     """Send a message in the chat thread with the id `thread`, mark it as read and print it."""
-    said = session.post(f"/v1/threads/{thread}/say", {"text": text})
-    if said["unread"]:  # replying marks the thread as read
-        said = session.post(f"/v1/threads/{thread}/read")
-    session.out(said, lambda: _thread_lines(said))
+    updated = session.post(f"/v1/threads/{thread}/say", {"text": text})
+    if updated["unread"]:  # replying marks the thread as read
+        updated = session.post(f"/v1/threads/{thread}/read")
+    session.out(updated, lambda: _thread_lines(updated))
 
 
 def thread_named(session: Session, words: tuple[str, ...], said: str = "") -> str:
@@ -156,8 +158,8 @@ def thread_named(session: Session, words: tuple[str, ...], said: str = "") -> st
         UsageError: no thread matches, or the user must choose in a non-interactive session.
     """
     text = " ".join(words)
-    found = session.get("/v1/threads", text=text or None)["threads"]
-    if not found:
+    threads = session.get("/v1/threads", text=text or None)["threads"]
+    if not threads:
         raise UsageError(
             (
                 _("There is no message from or about “{text}”.", text=text)
@@ -166,7 +168,7 @@ def thread_named(session: Session, words: tuple[str, ...], said: str = "") -> st
             ),
             "`passby messages` lists them; `passby ask THING TEXT` begins.",
         )
-    return chosen_thread(session, _("Whom do you mean?"), found, words, said)
+    return chosen_thread(session, _("Whom do you mean?"), threads, words, said)
 
 
 def chosen_thread(
@@ -181,29 +183,37 @@ def chosen_thread(
     If all candidates are with the same person, this picks the latest thread, preferring those whose
     listing is mentioned in the message `text`. Otherwise the user is asked `question`.
     """
-    said = folded(" ".join(words))
+    query = folded(" ".join(words))
     # An exact name wins, so "Bo" means the person Bo and not Anna's bowl.
-    threads = [one for one in threads if folded(one["other_name"] or "") == said] or threads
-    if len({one["other"] for one in threads}) == 1:
+    threads = [
+        thread for thread in threads if folded(thread["other_name"] or "") == query
+    ] or threads
+    if len({thread["other"] for thread in threads}) == 1:
         from passby.node.api.resolve_matching import Candidate, mentioned
 
-        about = mentioned(text, [Candidate(one["id"], "", one["name"] or "") for one in threads])
-        threads = [one for one in threads if one["id"] in {each.id for each in about}] or threads
+        mentions = mentioned(
+            text, [Candidate(thread["id"], "", thread["name"] or "") for thread in threads]
+        )
+        threads = [
+            thread for thread in threads if thread["id"] in {candidate.id for candidate in mentions}
+        ] or threads
         # `said_ms` ignores messages that nodes send automatically, such as bank details.
-        threads = [max(threads, key=lambda one: (one["said_ms"], one["trade"] is not None))]
-    found = [
+        threads = [
+            max(threads, key=lambda thread: (thread["said_ms"], thread["trade"] is not None))
+        ]
+    choices = [
         {
-            "id": one["id"],
-            "name": one["name"] or "?",
-            "who": formatting.who(one["other_name"], one["other"]),
+            "id": thread["id"],
+            "name": thread["name"] or "?",
+            "who": formatting.who(thread["other_name"], thread["other"]),
             "detail": "",
-            "gives": one["own"],
+            "gives": thread["own"],
         }
-        for one in threads
+        for thread in threads
     ]
-    if len(found) > 1:
-        found = [chosen(session, {"question": question, "found": found}, words)]
-    return str(found[0]["id"])
+    if len(choices) > 1:
+        choices = [chosen(session, {"question": question, "found": choices}, words)]
+    return str(choices[0]["id"])
 
 
 def _list_lines(session: Session, threads: list[dict[str, Any]]) -> list[str]:
@@ -216,13 +226,13 @@ def _list_lines(session: Session, threads: list[dict[str, Any]]) -> list[str]:
         ]
     rows = [
         (
-            _("{unread} new", unread=one["unread"]) if one["unread"] else "",
-            formatting.who(one["other_name"], one["other"]),
-            clean(one["name"] or "-"),
-            formatting.moment(one["last"]["at_ms"]),
-            clean(" ".join(_text(one["last"]).split())),
+            _("{unread} new", unread=thread["unread"]) if thread["unread"] else "",
+            formatting.who(thread["other_name"], thread["other"]),
+            clean(thread["name"] or "-"),
+            formatting.moment(thread["last"]["at_ms"]),
+            clean(" ".join(_text(thread["last"]).split())),
         )
-        for one in threads
+        for thread in threads
     ]
     return [
         *formatting.table(("", "who", "about", "when", "last"), rows, squeeze=4),
@@ -231,12 +241,14 @@ def _list_lines(session: Session, threads: list[dict[str, Any]]) -> list[str]:
 
 
 def _thread_lines(thread: dict[str, Any]) -> list[str]:
-    other, thing = (
+    other_name, subject = (
         formatting.who(thread["other_name"], thread["other"]),
         clean(thread["name"] or ""),
     )
     lines = [
-        _("{other}, about {thing}:", other=other, thing=thing) if thing else f"{other}:",
+        _("{other}, about {thing}:", other=other_name, thing=subject)
+        if subject
+        else f"{other_name}:",
         *talk_lines(thread["messages"]),
     ]
     if thread["last"] and thread["last"]["state"] == "refused" and not thread["trade"]:
@@ -253,12 +265,12 @@ def _thread_lines(thread: dict[str, Any]) -> list[str]:
 def talk_lines(talk: list[dict[str, Any]]) -> list[str]:
     """Format the messages of a thread or trade with their time, author and delivery state."""
     lines = []
-    for said in talk:
-        author = formatting.who(said.get("author_name"), said["author"])
-        state = _(_DELIVERY.get(said["state"], ""))
+    for message in talk:
+        author = formatting.who(message.get("author_name"), message["author"])
+        state = _(_DELIVERY_LABELS.get(message["state"], ""))
         # Indent continuation lines so that a message cannot imitate one from another author.
-        text = "\n      | ".join(map(clean, _text(said).splitlines()))
-        lines.append(f"  {formatting.moment(said['at_ms'])}  {author}{state}: {text}")
+        text = "\n      | ".join(map(clean, _text(message).splitlines()))
+        lines.append(f"  {formatting.moment(message['at_ms'])}  {author}{state}: {text}")
     return lines
 
 
@@ -290,25 +302,25 @@ def _qr_code(text: str) -> list[str]:
         return []
     from passby.node.parsing.bank_transfer import epc_picture
 
-    drawn = io.StringIO()
-    epc_picture(text).terminal(drawn, compact=True)
-    return drawn.getvalue().splitlines()
+    buffer = io.StringIO()
+    epc_picture(text).terminal(buffer, compact=True)
+    return buffer.getvalue().splitlines()
 
 
-def _text(said: dict[str, Any]) -> str:
-    match said["kind"]:
+def _text(message: dict[str, Any]) -> str:
+    match message["kind"]:
         case "place":
-            return _("come to {text}", text=said["text"])
+            return _("come to {text}", text=message["text"])
         case "payment":
             return _(
                 "pay to {name} {account}",
-                name=said["name"],
-                account=said.get("iban") or said.get("text") or "",
+                name=message["name"],
+                account=message.get("iban") or message.get("text") or "",
             ).rstrip()
         case "bid" | "quote":
-            price = formatting.money(said["total_minor"], said["currency"])
-            is_bid = said["kind"] == "bid"
+            price = formatting.money(message["total_minor"], message["currency"])
+            is_bid = message["kind"] == "bid"
             text = _("offers {price}", price=price) if is_bid else _("asks {price}", price=price)
-            return f"{text}: {said['text']}" if said.get("text") else text
+            return f"{text}: {message['text']}" if message.get("text") else text
         case _:
-            return str(said.get("text") or "")
+            return str(message.get("text") or "")
