@@ -20,19 +20,24 @@ _NOBODY_CAME: Final = re.compile(
     re.IGNORECASE,
 )
 OFFERED_FOR_MS: Final = 14 * 86_400_000
-"""For how long a thing is on offer again whose offer has ended meanwhile: two weeks."""
+"""Milliseconds for which an offer is relisted if it expired before a no-show: two weeks."""
 
 
 def says_nobody_came(text: str) -> bool:
-    """Return whether somebody says that they have waited in vain."""
+    """Return whether `text` is a phrase like "nobody came" that reports a missed handover."""
     return _NOBODY_CAME.fullmatch(text.replace("’", "'").strip(" ,.;!")) is not None
 
 
 def tell_nobody_came(session: Session, trade_id: str) -> None:
-    """Say that nobody came to a hand-over. Nobody is blamed, since nobody can know who stayed away.
+    """Handle the user's report that the other party did not come to a handover.
 
-    Once its time is over, the goods are free by themselves, and an offer that has ended is put up
-    again. Before that they stay set aside, since only who calls off could free them.
+    Neither party is blamed, because nobody can prove who stayed away. After the handover deadline,
+    the goods are released automatically, and this relists the user's offer if it has expired.
+    Before the deadline, only cancelling could release the goods, so they stay reserved and this
+    sends a message asking for another day.
+
+    Raises:
+        RefusedError: the trade has no pending handover.
     """
     trade = session.get(f"/v1/trades/{trade_id}")
     (leg, *__), other = seen(trade)
@@ -75,7 +80,7 @@ def _told(leg: dict[str, Any], thing: str) -> str:
 
 
 def _offer_again(session: Session, lot_id: str) -> None:
-    """Put up an offer again that has ended while somebody was waited for."""
+    """Extend an offer to end `OFFERED_FOR_MS` from now, if it has expired."""
     lot = session.get(f"/v1/lots/{lot_id}")
     if lot["until_ms"] and lot["until_ms"] <= formatting.now_ms():
         until_ms = formatting.now_ms() + OFFERED_FOR_MS

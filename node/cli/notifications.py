@@ -1,4 +1,4 @@
-"""news, notify: what happened while one was away, and how one is told."""
+"""The `news`, `notify` and `remind` commands, for notifications and trade reminders."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ _OFFERS_SHOWN = 5
 
 
 def _offer_lines(session: Session, seen_ms: int | None) -> list[str]:
-    """Return what neighbours have put on offer since then, the newest first."""
+    """Return lines listing other people's newest offers since `seen_ms`, or no lines if none."""
     lots = session.get("/v1/book", side="offer", own=0, limit=1000)["lots"]
     new = sorted(
         (lot for lot in lots if lot["at_ms"] > (seen_ms or 0)), key=lambda lot: -lot["at_ms"]
@@ -113,11 +113,11 @@ def notify_test(session: Session) -> int:
     return Exit.DONE if told and not any(one["fault"] for one in told) else Exit.FAILED
 
 
-# remind: a friendly word to whoever has something to bring back, to pay or to hand over.
+# `remind`: send a polite reminder to a party who has yet to return, pay or hand over.
 
 
 _AGAIN_AFTER_MS: Final = 86_400_000
-"""The same reminder is sent once a day at most."""
+"""Minimum number of milliseconds before the same reminder can be sent again: one day."""
 
 
 @command("remind", "passby remind bo", "passby remind sledge")
@@ -143,12 +143,16 @@ def remind_command(session: Session, *, words: tuple[str, ...]) -> None:
 
 
 def _last_said(trade: dict[str, Any], text: str) -> int:
-    """Return when the reader last sent just this text, 0 if never."""
+    """Return when a message with exactly `text` was last sent in a trade (Unix ms), or 0."""
     return max((said["at_ms"] for said in trade["talk"] if said.get("text") == text), default=0)
 
 
 def reminder_for(trade: dict[str, Any]) -> tuple[str, str]:
-    """Return whom a trade waits for, and what to write to them."""
+    """Return the name of the party that a trade is waiting for, and a reminder to send them.
+
+    Raises:
+        RefusedError: the user is not waiting for anything in this trade.
+    """
     awaited = {one["step"]: one for one in reversed(trade["waiting_for"])}
     step = next((one for one in ("return", "handover", "reserve") if one in awaited), "")
     leg = _leg(trade, awaited[step]["number"] if step else 0)
@@ -196,7 +200,7 @@ def reminder_for(trade: dict[str, Any]) -> tuple[str, str]:
 
 
 def is_owed(leg: dict[str, Any]) -> bool:
-    """Return whether money for a thing of yours is due: it is handed over, and not paid."""
+    """Return whether the buyer owes the user money for a trade leg that was handed over."""
     return bool(leg["own"] and leg["handed_over"] and leg["total_minor"] and not leg["paid"])
 
 

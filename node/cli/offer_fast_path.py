@@ -1,7 +1,8 @@
-"""What a sentence puts on offer, done at once: the running node reads it, and this says it again.
+"""A fast path that publishes an offer such as `passby sell ...` without loading the full CLI.
 
-Nothing slow is imported here, click neither. Whatever needs more, as a question does, is left to
-the program, which reads the same sentence.
+The running node parses the sentence, and this module publishes and prints the result. It imports
+nothing slow, not even click. Anything that needs more, such as a prompt, falls back to the full
+CLI, which parses the sentence again.
 """
 
 from __future__ import annotations
@@ -16,13 +17,13 @@ if TYPE_CHECKING:
 
 
 _SELLING: Final = frozenset({"sell", "selling", "verkaufe", "verkauf", "verkoop", "vends", "vendo"})
-"""First words with which a sentence only puts something on offer, and answers nobody."""
+"""First words that always mean a new offer and never a reply, and so enable the fast path."""
 _SENTENCE_MIN: Final = 3
 
 
 @cache
 def program() -> str:
-    """Return how a person calls passby: by its path, where the shell would not find it."""
+    """Return the program name for hints: "passby", or its path if the shell would not find it."""
     import shlex
     import shutil
     from pathlib import Path
@@ -35,10 +36,11 @@ def program() -> str:
 
 
 def offered_at_once(args: list[str]) -> int | None:
-    """Put on offer what a sentence says, where a node runs.
+    """Try to publish a sentence such as "sell chair for 5 euro" without loading the full CLI.
 
     Returns:
-        The exit code; None if the program has to do it.
+        The exit code, or None if the full CLI must handle `args`, for example because the node is
+        not running or the sentence has no price.
     """
     told = args[args.index("--home") + 1 :][:1] if "--home" in args else []
     at = args.index("--home") if told else len(args)
@@ -61,7 +63,7 @@ def offered_at_once(args: list[str]) -> int | None:
             return None
         (result,) = node.call("POST", "/v1/lots", body={"lots": [lot]})["results"]
     except LocalError:
-        return None  # the program says what is wrong
+        return None  # the full CLI will report the error
     if "error" in result:
         return None
     if every_s := said["every_s"]:
@@ -71,7 +73,7 @@ def offered_at_once(args: list[str]) -> int | None:
 
 
 def _tell(path: Path, said: dict[str, Any], result: dict[str, Any], *, is_told: bool) -> None:
-    """Say what is on offer now, as it was understood, and how to change it."""
+    """Print the published offer as the node parsed it, with a hint on how to edit it."""
     from passby.node.i18n.catalogue import catalogue, system_language
     from passby.protocol.i18n import gettext as _
     from passby.protocol.i18n import use_catalogue

@@ -1,4 +1,7 @@
-"""Amounts, places and times as people type them, read with the settings of this home."""
+"""Shared options, and parsers for typed amounts, prices, places and times.
+
+Several parsers depend on the user's settings, such as the currency and measurement system.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ measure_option = click.option(
 
 
 def limit_option(default: int, most: int = 1000) -> Callable[[F], F]:
-    """Return the option that says how many lines a list has at most."""
+    """Return a `--limit` option for the number of results, which accepts 1 to `most`."""
     return click.option(
         "--limit",
         type=click.IntRange(1, most),
@@ -48,12 +51,19 @@ text_option = click.option(
 
 
 def measure_of(session: Session, told: str | None) -> Measure | None:
-    """Return which quarts are meant: as typed now, else as in the settings."""
+    """Return the measurement system, "us" or "imperial", from the option `told` or the settings.
+
+    Returns None if neither is set.
+    """
     return cast("Measure | None", told or session.home.config().measure)
 
 
 def typed_gtin(text: str) -> str:
-    """Return the product code in `text`."""
+    """Parse a GTIN (barcode number).
+
+    Raises:
+        UsageError: the text is not a valid GTIN, or is a shop's internal number.
+    """
     from passby.node.parsing.gtin import product_gtin
 
     found = product_gtin(text)
@@ -66,7 +76,10 @@ def typed_gtin(text: str) -> str:
 
 
 def amount_option(session: Session, text: str, told: str | None) -> TypedAmount:
-    """Return the amount in `text`. Asks once which quart is meant, and keeps the answer."""
+    """Parse a quantity such as "473 ml", using the measurement system `told` or the setting.
+
+    If a unit such as "quart" is ambiguous, the user is asked and their choice is saved.
+    """
     from passby.node.parsing.amounts import AmbiguousMeasure, parse_amount
 
     try:
@@ -76,7 +89,10 @@ def amount_option(session: Session, text: str, told: str | None) -> TypedAmount:
 
 
 def ask_measure(session: Session, error: AmbiguousMeasure) -> str:
-    """Return which quarts the person means, and keep the answer."""
+    """Ask whether the user means US or imperial units, and save and return the choice.
+
+    Raises `error` if the session is not interactive.
+    """
     if not session.can_ask:
         raise error
     click.echo(error.message)
@@ -86,7 +102,7 @@ def ask_measure(session: Session, error: AmbiguousMeasure) -> str:
 
 
 def in_unit(amount: TypedAmount, unit: str) -> int:
-    """Return how many base units `amount` has; it must be in `unit`."""
+    """Return the value of `amount` in base units, raising `UsageError` unless its unit is `unit`."""
     from passby.node.parsing.amounts import show_amount
     from passby.protocol.units import SYMBOL, Unit
 
@@ -104,18 +120,18 @@ def in_unit(amount: TypedAmount, unit: str) -> int:
 
 
 def moment_option(text: str) -> int:
-    """Return a moment in the future, Unix milliseconds."""
+    """Parse a future time such as "friday" or "2 weeks" into Unix milliseconds."""
     return parse_until(text, time.time_ns() // 1_000_000, local_zone())
 
 
 def span_option(text: str) -> dict[str, int]:
-    """Return a span of time in the form of the local API."""
+    """Parse a time range such as "18:00-20:00" into the API's `from_ms` and `until_ms` fields."""
     window = parse_window(text, time.time_ns() // 1_000_000, local_zone())
     return {"from_ms": window.from_ms, "until_ms": window.until_ms}
 
 
 def exact_place(text: str) -> list[float]:
-    """Return latitude and longitude as exactly as typed, or the centre of a cell."""
+    """Parse a place into `[latitude, longitude]`: the typed coordinates, or a cell's centre."""
     from passby.geo.cells import centre_of, parse_place
 
     cell = parse_place(text)
@@ -127,7 +143,7 @@ def exact_place(text: str) -> list[float]:
 
 
 def radius_option(text: str) -> int:
-    """Return metres: "2km", "800 m", "800"."""
+    """Parse a distance such as "2km", "800 m" or "800" into metres."""
     from passby.node.parsing.amounts import parse_amount
     from passby.protocol.units import Unit
 
@@ -136,13 +152,14 @@ def radius_option(text: str) -> int:
     return in_unit(parse_amount(text), Unit.METRE.value)
 
 
-# Places as people type them: what was understood, and what others learn of it.
+# Resolving typed places, and telling the user how much of a place is published.
 
 
 def place_option(session: Session, text: str) -> TypedPlace:
-    """Return the place in `text`: an own name, a town, a postcode, degrees or a cell.
+    """Resolve a saved place name, town, postcode, coordinates or H3 cell to a place.
 
-    On a terminal it asks which place is meant, and keeps the answer for "school" and the like.
+    If that fails, an interactive session prompts for another value. For a personal name such as
+    "school", the user's answer is saved under that name.
     """
     from passby.node.home.named_places import OwnPlaces, UnnamedPlaceError
 
@@ -167,14 +184,14 @@ def place_option(session: Session, text: str) -> TypedPlace:
 
 
 def about_here() -> tuple[float, float] | None:
-    """Return the town that the machine's time zone is named after; None if there is none."""
+    """Return the coordinates of the city in the system's time zone name, or None if unknown."""
     from passby.node.home.named_places import around_zone
 
     return around_zone(zone_name(local_zone()))
 
 
 def published_place(session: Session, text: str) -> str:
-    """Return the cell of a typed place, and tell the person what others learn of it."""
+    """Resolve a typed place to its H3 cell, and note that others see only an approximate area."""
     found = place_option(session, text)
     session.note(
         _("Place: {place}. Others see only an area of 0.7 km² around it.", place=found.name)
@@ -183,14 +200,17 @@ def published_place(session: Session, text: str) -> str:
 
 
 def home_cell(cell: str) -> str:
-    """Return the cell by which a home is known, from a typed one that may be finer."""
+    """Coarsen an H3 cell to the resolution at which the user's location is published."""
     from passby.node.home.named_places import home_cell as known_cell
 
     return known_cell(cell)
 
 
 def change(session: Session, key: str, value: str) -> None:
-    """Change one setting in config.toml, and leave the rest of the file as it is."""
+    """Set one setting in `config.toml`, leaving the rest of the file unchanged.
+
+    The value is normalised first. For the `cell` setting it may also be a place name.
+    """
     from passby.node.home.config import read_settings, with_value
 
     home = session.home
@@ -208,14 +228,17 @@ def change(session: Session, key: str, value: str) -> None:
     home.write_config(with_value(text, key, typed))
 
 
-# A price that stands in a line beside other words: `buy sofa for 45 euro`, `pay anna 40`.
+# Extracting a price from other words: `buy sofa for 45 euro`, `pay anna 40`.
 
 
 _AT: Final = frozenset({"at", "for", "für", "fuer", "um", "voor", "pour", "por", "à"})
 
 
 class WithPrice(NamedTuple):
-    """What a line says beside its price, and the price; None where it names none."""
+    """Words split into a price and the remainder, as returned by `price_in`.
+
+    `price` is None if the words contain no price. `text` is the price as it was typed.
+    """
 
     rest: tuple[str, ...]
     price: TypedPrice | None
@@ -223,7 +246,11 @@ class WithPrice(NamedTuple):
 
 
 def price_in(session: Session, words: Sequence[str], *, bare: bool = False) -> WithPrice:
-    """Return the price that a line names: with a currency, behind “for”, or `bare` at its end."""
+    """Find a price in `words` and return it together with the remaining words.
+
+    A plain number without a currency counts as a price only after a word such as "for" or, if
+    `bare` is true, at the end of the words.
+    """
     if not any(letter.isdecimal() for letter in "".join(words)):
         return WithPrice(tuple(words), None)
     from passby.node.parsing.prices import parse_price
@@ -247,11 +274,11 @@ def price_in(session: Session, words: Sequence[str], *, bare: bool = False) -> W
     return WithPrice(said, None)
 
 
-# What somebody wants of a thing, as a line says it: how much, at what price, and of what.
+# Extracting the item, quantity and price from the words of a purchase.
 
 
 class TypedDeal(NamedTuple):
-    """What a line asks for; the amount and the price are None where it names none."""
+    """The item name, quantity and price in a typed purchase. The last two may be None."""
 
     words: tuple[str, ...]
     amount: TypedAmount | None = None
@@ -259,7 +286,7 @@ class TypedDeal(NamedTuple):
 
 
 def deal_in(session: Session, words: Sequence[str]) -> TypedDeal:
-    """Return what `2 jars of jam for 3 euro` says."""
+    """Split words like `2 jars of jam for 3 euro` into the item name, quantity and price."""
     rest, price, _ = price_in(session, words)
     return TypedDeal(*_with_amount(session, rest), price)
 
@@ -275,7 +302,7 @@ def _with_amount(
         return words, None
     try:
         much = take_amount(text, measure_of(session, None), None)
-    except LocalError:  # a quart of nobody knows which size: --amount asks
+    except LocalError:  # such as an ambiguous quart, which `--amount` can ask about
         return words, None
     rest = (*much.text.split(), *ids)
     return (rest, much.amount) if rest else (words, None)

@@ -1,4 +1,7 @@
-"""pay, and the money's receipt: who has paid sees how, and who gets it says that it has come."""
+"""The `pay` and `refund` commands, and helpers for reporting and confirming payments.
+
+passby does not transfer money. It shows the buyer how to pay, and the seller confirms receipt.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,7 @@ def pay_command(session: Session, *, words: tuple[str, ...]) -> None:
 
 
 def how_to_pay(session: Session, trade: dict[str, Any]) -> list[str]:
-    """Return how to pay what the reader owes in a trade, and who then says so."""
+    """Return lines that show what the user owes in a trade, how to pay, and who confirms it."""
     lines = []
     told = payment_lines(trade.get("payments", []))
     owed = [leg for leg in trade["legs"] if leg["total_minor"] and not (leg["paid"] or leg["own"])]
@@ -57,7 +60,10 @@ def how_to_pay(session: Session, trade: dict[str, Any]) -> list[str]:
 
 
 def tell_paid(session: Session, trade_id: str, text: str) -> None:
-    """Tell who gets the money that it is paid; only they can confirm that."""
+    """Send the seller the message `text` to report a payment, which only the seller can confirm.
+
+    If the user has an open debt in the trade, the debt is also marked as reported paid.
+    """
     debts = session.get(f"/v1/trades/{trade_id}")["debts"]
     step = "pay" if any(not (one["to_you"] or one["refund"]) for one in debts) else "say"
     after = session.post(f"/v1/trades/{trade_id}/{step}", {"text": text})
@@ -72,12 +78,13 @@ def tell_paid(session: Session, trade_id: str, text: str) -> None:
 def paid_trade(
     session: Session, words: Sequence[str], price: TypedPrice | None = None
 ) -> tuple[str, bool]:
-    """Return the trade whose money is spoken of, and whether it comes to the reader.
+    """Resolve the trade that a payment refers to. Return its id and whether the user is the payee.
 
-    Of several, it is the one that costs as much as `price`.
+    If `price` is given and exactly one matching trade has that sum outstanding to the user, that
+    trade is chosen.
     """
     if len(words) == 1 and is_id(words[0]):
-        # Who names a trade by its id means that one; the node says what cannot be.
+        # An explicit id is taken as it is. The node rejects the step if it is not possible.
         return which(session, "paid", words), True
     if not can_be_done(session, "paid", words) and can_be_done(session, "pay", words):
         return which(session, "pay", words), False
@@ -89,7 +96,7 @@ def paid_trade(
 
 
 def _of_price(session: Session, words: Sequence[str], price: TypedPrice) -> str | None:
-    """Return the only trade that the words may mean in which just so much is owed."""
+    """Return the id of the only matching trade with `price` owed to the user, or else None."""
     there = session.get("/v1/which", **{"for": "paid"}, words=" ".join(words))["found"]
     owed = (price.minor, price.currency)
     found = [
@@ -101,7 +108,7 @@ def _of_price(session: Session, words: Sequence[str], price: TypedPrice) -> str 
     return found[0] if len(found) == 1 else None
 
 
-# refund: whoever was paid says how much of it they have given back.
+# `refund`: a seller records how much of a payment they have given back.
 
 
 @command("refund", "passby refund ida 10 euro", "passby refund sledge 5 euro")
@@ -124,7 +131,7 @@ def refund_command(session: Session, *, words: tuple[str, ...], reason: str | No
     if not most:
         raise RefusedError(_("You have given all of it back."))
     if (price := named.price) is None or price.minor > most or price.currency != currency:
-        # What is said cannot be unsaid, so the sum is not guessed.
+        # A recorded refund cannot be retracted, so never guess the sum.
         line = session.line(
             f"refund {formatting.short(trade['id'])} {formatting.money(most, currency)}"
         )
@@ -140,10 +147,11 @@ def refund_command(session: Session, *, words: tuple[str, ...], reason: str | No
 
 
 def _refunded(session: Session, words: Sequence[str]) -> tuple[str, str]:
-    """Return the trade that money goes back for, and the reason if one is said.
+    """Resolve the trade that a refund refers to, and return its id and the typed reason or "".
 
-    "Bo, for the missing egg" names no thing. It is the reason where Bo has paid for only one, and
-    where it names nothing else that is or was on offer: what is told cannot be taken back.
+    In "Bo, for the missing egg", the words after the name match no trade. They count as the reason
+    only if Bo has exactly one refundable trade and they mention no other item that the user offers
+    or has traded. This is strict because a recorded refund cannot be retracted.
     """
     try:
         return which(session, "refund", words), ""

@@ -1,4 +1,4 @@
-"""peers, join, invite, vouch: to whom this node is connected, and for whom you vouch."""
+"""Commands for peers and trust: `peers`, `join`, `invite`, `vouch`, `follow`, `block` and more."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def peers_command(session: Session) -> None:
 
 
 def _missed_lines(session: Session, answer: dict[str, Any]) -> list[str]:
-    """Return which known people your node has not found again, and what helps."""
+    """Return lines listing the contacts that the node cannot reconnect to, followed by advice."""
     lines = [
         _(
             "Missed for {span}: {name}",
@@ -75,7 +75,7 @@ def _missed_lines(session: Session, answer: dict[str, Any]) -> list[str]:
 
 
 def _ban_lines(answer: dict[str, Any]) -> list[str]:
-    """Return who is kept out for a while, since it broke the rules."""
+    """Return one line for each peer or subnet that is temporarily banned for misbehaviour."""
     return [
         _(
             "Banned for {span}: {whom}",
@@ -87,7 +87,7 @@ def _ban_lines(answer: dict[str, Any]) -> list[str]:
 
 
 def _ledger_state(peer: dict[str, Any]) -> str:
-    """Return whether a peer and this node hold the same entries."""
+    """Return a label for a peer's sync state: "N chains behind", "in step" or "starting"."""
     behind = peer.get("chains_behind") or 0
     if behind:
         return _("{count} behind", count=formatting.count(behind, "chain"))
@@ -118,7 +118,7 @@ def join_command(session: Session, *, words: tuple[str, ...]) -> None:
 
 
 def _joined(address: str, answer: dict[str, Any]) -> str:
-    """Return who was joined, with the name in an invite that they have honoured."""
+    """Return the joined peer's ID, preceded by the inviter's name if they accepted the invite."""
     from passby.node.trust.invite_link import Invite
 
     peer = clean(answer["peer_id"])
@@ -130,7 +130,10 @@ def _joined(address: str, answer: dict[str, Any]) -> str:
 
 
 def _remember(session: Session, address: str) -> None:
-    """Add an address to those that the node calls when it starts."""
+    """Add a multiaddr, or an invite's addresses, to the `bootstrap` setting.
+
+    Prints a note instead if the list would exceed `BOOTSTRAP_MAX`.
+    """
     from passby.node.cli.option_parsers import change
     from passby.node.home.config import BOOTSTRAP_MAX
     from passby.node.trust.invite_link import Invite
@@ -241,7 +244,7 @@ def _vouch_lines(session: Session, answer: dict[str, Any]) -> list[str]:
     return [*table, *others]
 
 
-# follow, unfollow: people of other places whose chains this node keeps.
+# `follow`, `unfollow`: replicate a person's chain regardless of where they live.
 
 
 @command("follow", "passby follow Ben", "passby follow 7f0c2a91", "passby follow --list")
@@ -293,7 +296,7 @@ def _followed_lines(session: Session, answer: dict[str, Any]) -> list[str]:
     return formatting.table(["name", "author", ">entries", "chain", ">for"], rows, squeeze=0)
 
 
-# block, unblock, unban: whom you keep out, and whom your node keeps out for a while.
+# `block`, `unblock`, `unban`: the user's own blocks, and the node's temporary bans.
 
 
 @command(
@@ -353,7 +356,7 @@ def unblock_command(session: Session, *, who: tuple[str, ...]) -> None:
     """Unblock somebody: you see them again."""
     text = " ".join(who)
     held = [folded(str(one["name"])) for one in session.get("/v1/blocked")["blocked"]]
-    # Of somebody who is kept out, the key that a name has here may no longer tell who it is.
+    # Pass a blocked person's name as it is: their device key may no longer identify them here.
     whom = text if folded(text) in held else which_person(session, who)
     answer = session.post("/v1/blocked", {"who": whom, "blocks": False})
     session.out(
@@ -395,11 +398,14 @@ def _blocked_lines(session: Session, answer: dict[str, Any]) -> list[str]:
     return formatting.table(["name", "kind", "blocked", ">for"], rows, squeeze=0)
 
 
-# QR codes as pictures in files.
+# Saving QR codes as image files.
 
 
 def check_picture(picture: Path | None, example: str) -> None:
-    """Check that a file can be written as a picture, before anything else is done."""
+    """Raise `UsageError` unless `picture` is None or ends in .svg or .png.
+
+    Call this before doing any other work. `example` is the command line to show in the hint.
+    """
     if picture is not None and picture.suffix.lower() not in {".svg", ".png"}:
         raise UsageError(
             _("{picture} does not end in .svg or .png.", picture=picture),
@@ -408,7 +414,7 @@ def check_picture(picture: Path | None, example: str) -> None:
 
 
 def save_qr(link: str, picture: Path) -> None:
-    """Write the QR code large enough to print, with the margin that scanners need."""
+    """Save a link as a QR code image, large enough to print and with the margin scanners need."""
     import segno
 
     with writing(picture, Exit.FAILED):

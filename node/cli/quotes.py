@@ -1,4 +1,8 @@
-"""bid, quote, quotes: two neighbours agree on a price."""
+"""The `bid`, `quote` and `quotes` commands, for negotiating a price.
+
+A bid is a buyer's non-binding price suggestion. A quote is a seller's time-limited promise of a
+price to one buyer.
+"""
 
 from __future__ import annotations
 
@@ -100,7 +104,12 @@ def quote_command(
 
 
 def _asked_anew(session: Session, about: str, to: str | None) -> str:
-    """Return what is answered, where it may not be what the person has read; else ""."""
+    """Describe the bid or request being quoted for, in case it changed since the user read it.
+
+    For the user's own offer, this is the latest bid, from `to` if given. For another person's
+    request, it is the current quantity if the request was edited. Returns "" if there is no such
+    bid or edit.
+    """
     lot = session.get(f"/v1/lots/{about}")
     if not lot["own"]:
         told = {"amount": formatting.amount(lot["amount"], lot["unit"]), "what": clean(lot["name"])}
@@ -112,7 +121,7 @@ def _asked_anew(session: Session, about: str, to: str | None) -> str:
         if bid["about"] == lot["entry"]
         and (to is None or bid["other"].startswith(to) or bid["other_name"] == to)
     ]
-    return price_line(bids[0]) if bids else ""  # a newer bid takes the place of the one before
+    return price_line(bids[0]) if bids else ""  # bids are sorted newest first
 
 
 @command("bid", "passby bid sofa 30 euro", 'passby bid ab12cd34 --price "1.50"')
@@ -152,7 +161,7 @@ def bid_command(
 
 
 def _each(session: Session, price: str) -> TypedPrice | None:
-    """Return a price that names what it is for: "2 euro a jar"."""
+    """Parse a per-unit price such as "2 euro a jar", or return None if the price is a total."""
     from passby.node.parsing.prices import parse_price
 
     typed = parse_price(price, session.home.config().currency)
@@ -162,7 +171,11 @@ def _each(session: Session, price: str) -> TypedPrice | None:
 def offer_price(
     session: Session, lot: str, total_minor: int, currency: str, much: int | None, text: str | None
 ) -> None:
-    """Ask somebody whether they would take a price, and say what comes next."""
+    """Send a bid of `total_minor` for the offer with the id `lot`, and print the result.
+
+    `much` is the quantity, or None for the whole offer. An interactive session asks for
+    confirmation if the bid exceeds the current asking price.
+    """
     if session.can_ask:
         found = session.get(f"/v1/lots/{lot}")
         (asked,) = seen_in_lot(found, much or found["remaining"], formatting.now_ms())
@@ -185,7 +198,10 @@ def offer_price(
 
 
 def take_bid(session: Session, words: Sequence[str]) -> bool:
-    """Say yes to the price that somebody offers for what the words name, if there is one."""
+    """Accept the bid that `words` name by sending a quote at the same price.
+
+    Returns False if there is no such bid.
+    """
     named = price_in(session, words).rest
     if not can_be_done(session, "bid", named):
         return False
@@ -208,7 +224,10 @@ def take_bid(session: Session, words: Sequence[str]) -> bool:
 
 
 def take_quote(session: Session, words: Sequence[str]) -> dict[str, Any]:
-    """Return what takes the price that somebody has answered with, as the API takes it."""
+    """Resolve a seller's quote by name and return the `POST /v1/trades` body that accepts it.
+
+    An interactive session asks the user to confirm the price first.
+    """
     one = which(session, "quote", words)
     found = session.get("/v1/quotes")["quotes"]
     for quote in found:
@@ -218,7 +237,10 @@ def take_quote(session: Session, words: Sequence[str]) -> dict[str, Any]:
 
 
 def check_price(session: Session, said: dict[str, Any]) -> None:
-    """Show a price before the yes to it: a newer one may have taken the place of the one known."""
+    """In an interactive session, show the bid or quote `said` and ask the user to confirm it.
+
+    A newer price may have replaced the one that the user last saw.
+    """
     if session.can_ask:
         click.echo(price_line(said))
         price = formatting.money(said["total_minor"], said["currency"])
@@ -228,13 +250,14 @@ def check_price(session: Session, said: dict[str, Any]) -> None:
 def refuse_bid(
     session: Session, words: Sequence[str], reason: str | None, *, is_asked: bool
 ) -> bool:
-    """Say no to the price that somebody offers, if the words mean one.
+    """Reject the unanswered bid that `words` name, and return whether there was one.
 
     Args:
-        session: this call.
-        words: its id; or who, or for what, and why.
-        reason: what the bidder reads.
-        is_asked: it can only be about what waits for a yes or no.
+        session: the current CLI invocation.
+        words: the bid's id, or the bidder's or listing's name, optionally followed by a reason.
+        reason: the message for the bidder, which overrides a reason in `words`.
+        is_asked: whether the user is declining something that awaits their decision. Only then is a
+            bid looked up by name, and only if no trade proposal matches.
     """
     said = " ".join(words).split()
     if {plain(word) for word in said} <= BIDDEN:
@@ -313,14 +336,14 @@ def quotes_command(session: Session) -> None:
 
 
 def command_to_take(session: Session, quote: dict[str, Any]) -> str:
-    """Return the line that takes a price."""
+    """Return the `passby propose` command line that accepts a quote."""
     return session.line(
         f"propose {formatting.short(quote['lot'])} --quote {formatting.short(quote['id'])}"
     )
 
 
 def price_line(message: dict[str, Any]) -> str:
-    """Return who offers or asks how much for what."""
+    """Format a sent or received bid or quote, such as "Bo offers 3.00 EUR for jam, 2 pc"."""
     told = {
         "who": formatting.who(message.get("other_name"), message["other"]),
         "price": formatting.money(message["total_minor"], message["currency"]),
@@ -347,7 +370,13 @@ def price_line(message: dict[str, Any]) -> str:
 def _with_price(
     session: Session, words: tuple[str, ...], price: str | None
 ) -> tuple[tuple[str, ...], str]:
-    """Return what says which one is meant, and the price behind it."""
+    """Split typed words into the words that name a listing, and the price text.
+
+    If the `--price` value `price` is given, the words are returned unchanged.
+
+    Raises:
+        UsageError: there is no price.
+    """
     from passby.node.parsing.prices import parse_price
 
     if price is not None:
