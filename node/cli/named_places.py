@@ -26,14 +26,14 @@ place_command.examples = ("passby place add school 52.37,4.88",)
 def place_add(session: Session, *, name: str, place: str) -> None:
     """Give a place a name. Only you see it: it stays in your home folder and in your backups."""
     places = _places(session)
-    added = places.add(name, place)
+    landmark = places.add(name, place)
     session.out(
-        _record(added),
+        _record(landmark),
         lambda: [
             _(
                 "{name} is in or near {town}. Nobody else learns this name.",
-                name=clean(added.name),
-                town=_town(added),
+                name=clean(landmark.name),
+                town=_town(landmark),
             )
         ],
     )
@@ -42,12 +42,15 @@ def place_add(session: Session, *, name: str, place: str) -> None:
 @place_command.add("list", "passby place list")
 def place_list(session: Session) -> None:
     """Show the places that you have named."""
-    held = _places(session).landmarks()
+    landmarks = _places(session).landmarks()
     session.out(
-        {"places": [_record(one) for one in held]},
+        {"places": [_record(landmark) for landmark in landmarks]},
         lambda: formatting.table(
             ["name", "in or near"],
-            [[_("home") if one.name == "home" else clean(one.name), _town(one)] for one in held],
+            [
+                [_("home") if landmark.name == "home" else clean(landmark.name), _town(landmark)]
+                for landmark in landmarks
+            ],
         ),
     )
 
@@ -56,8 +59,8 @@ def place_list(session: Session) -> None:
 @click.argument("name")
 def place_remove(session: Session, *, name: str) -> None:
     """Forget a name."""
-    gone = _places(session).remove(name)
-    session.out(_record(gone), lambda: [_("{name} is removed.", name=clean(gone.name))])
+    removed = _places(session).remove(name)
+    session.out(_record(removed), lambda: [_("{name} is removed.", name=clean(removed.name))])
 
 
 def _places(session: Session) -> OwnPlaces:

@@ -41,45 +41,45 @@ def tell_nobody_came(session: Session, trade_id: str) -> None:
     """
     trade = session.get(f"/v1/trades/{trade_id}")
     (leg, *__), other = seen(trade)
-    thing = clean(leg["name"] or "?")
+    name = clean(leg["name"] or "?")
     if trade["state"] == "NO_SHOW":
         if leg["own"]:
-            _offer_again(session, leg["lot"])
-        session.out(trade, lambda: [_told(leg, thing)])
+            _relist_if_expired(session, leg["lot"])
+        session.out(trade, lambda: [_told(leg, name)])
         return
     if not trade["can_ask_later"]:
         raise RefusedError(
-            _("Nobody is to come for “{thing}”.", thing=thing),
+            _("Nobody is to come for “{thing}”.", thing=name),
             session.line(f"trade show {formatting.short(trade_id)}"),
         )
-    text = _("Nobody came for “{thing}”. Shall we find another day?", thing=thing)
-    after = session.post(f"/v1/trades/{trade_id}/say", {"text": text})
+    text = _("Nobody came for “{thing}”. Shall we find another day?", thing=name)
+    updated = session.post(f"/v1/trades/{trade_id}/say", {"text": text})
     until = formatting.hour(trade["put_off_until_ms"] or leg["handover_until_ms"])
-    identity = formatting.short(trade_id)
+    short_id = formatting.short(trade_id)
     session.out(
-        after,
+        updated,
         lambda: [
             _("Sent to {name}: {text}", name=formatting.who(*other), text=text),
             _(
                 "If you do not meet by {until}, nobody is blamed, and “{thing}” is free again.",
                 until=until,
-                thing=thing,
+                thing=name,
             ),
             _(
                 "To free it now, and be seen to have called it off: {command}",
-                command=session.line(f'cancel {identity} --reason "no time to wait"'),
+                command=session.line(f'cancel {short_id} --reason "no time to wait"'),
             ),
         ],
     )
 
 
-def _told(leg: dict[str, Any], thing: str) -> str:
+def _told(leg: dict[str, Any], name: str) -> str:
     if leg["own"]:
-        return _("Nobody came, and nobody is blamed. “{thing}” is on offer again.", thing=thing)
-    return _("Nobody came, and nobody is blamed. You can ask for “{thing}” again.", thing=thing)
+        return _("Nobody came, and nobody is blamed. “{thing}” is on offer again.", thing=name)
+    return _("Nobody came, and nobody is blamed. You can ask for “{thing}” again.", thing=name)
 
 
-def _offer_again(session: Session, lot_id: str) -> None:
+def _relist_if_expired(session: Session, lot_id: str) -> None:
     """Extend an offer to end `OFFERED_FOR_MS` from now, if it has expired."""
     lot = session.get(f"/v1/lots/{lot_id}")
     if lot["until_ms"] and lot["until_ms"] <= formatting.now_ms():

@@ -29,21 +29,21 @@ def _lines(session: Session, news: dict[str, Any]) -> list[str]:
         lines.append(click.style(_("Your turn:"), bold=True))
     for trade in news["your_turn"]:
         leg, turn = trade["legs"][0], trade["your_turn"][0]
-        who = trade["taker_name"] if leg["own"] else leg["lister_name"]
+        other_name = trade["taker_name"] if leg["own"] else leg["lister_name"]
         lines.append(
-            f"  {clean(leg['name'] or '?')}, {clean(who or '?')}, {clean(turn['words'])}:"
+            f"  {clean(leg['name'] or '?')}, {clean(other_name or '?')}, {clean(turn['words'])}:"
             f" {session.line(turn['command'].removeprefix('passby '))}"
         )
-    new = [notice for notice in news["notices"] if notice["new"]]
+    unseen = [notice for notice in news["notices"] if notice["new"]]
     since = (
         _(" since {moment}", moment=formatting.moment(news["seen_ms"])) if news["seen_ms"] else ""
     )
-    if not new:
+    if not unseen:
         return [*lines, _("Nothing new{since}.", since=since)]
     lines.append(click.style(_("New{since}:", since=since), bold=True))
     return [
         *lines,
-        *(f"  {formatting.moment(notice['at_ms'])}  {clean(notice['text'])}" for notice in new),
+        *(f"  {formatting.moment(notice['at_ms'])}  {clean(notice['text'])}" for notice in unseen),
     ]
 
 
@@ -53,14 +53,14 @@ _OFFERS_SHOWN = 5
 def _offer_lines(session: Session, seen_ms: int | None) -> list[str]:
     """Return lines listing other people's newest offers since `seen_ms`, or no lines if none."""
     lots = session.get("/v1/book", side="offer", own=0, limit=1000)["lots"]
-    new = sorted(
+    recent = sorted(
         (lot for lot in lots if lot["at_ms"] > (seen_ms or 0)), key=lambda lot: -lot["at_ms"]
     )
-    if not new:
+    if not recent:
         return []
-    lines = [f"  {named(lot)}, {price_of(lot)}, {listed_by(lot)}" for lot in new[:_OFFERS_SHOWN]]
-    more = _("See everything: {command}", command=session.line("book"))
-    return [click.style(_("New offers:"), bold=True), *lines, more]
+    lines = [f"  {named(lot)}, {price_of(lot)}, {listed_by(lot)}" for lot in recent[:_OFFERS_SHOWN]]
+    hint = _("See everything: {command}", command=session.line("book"))
+    return [click.style(_("New offers:"), bold=True), *lines, hint]
 
 
 @click.group("notify", cls=CommandGroup)
@@ -91,13 +91,13 @@ def notify_off(session: Session) -> None:
 @notify_command.add("status", "passby notify status")
 def notify_status(session: Session) -> None:
     """Show how you are told, and whether that works."""
-    found = session.get("/v1/notify")
+    status = session.get("/v1/notify")
     session.out(
-        found,
+        status,
         lambda: [
-            _("You are told {detail}.", detail=clean(found["detail"]))
-            if found["ok"]
-            else clean(found["detail"])
+            _("You are told {detail}.", detail=clean(status["detail"]))
+            if status["ok"]
+            else clean(status["detail"])
         ],
     )
 
@@ -105,18 +105,19 @@ def notify_status(session: Session) -> None:
 @notify_command.add("test", "passby notify test")
 def notify_test(session: Session) -> int:
     """Be told something now, to see that it works. The exit code is 1 if it does not."""
-    told = session.post("/v1/notify/test")["told"]
+    results = session.post("/v1/notify/test")["told"]
     lines = [
-        f"{one['way']}: {clean(one['fault']) if one['fault'] else _('told')}" for one in told
+        f"{result['way']}: {clean(result['fault']) if result['fault'] else _('told')}"
+        for result in results
     ] or [_("You are told nowhere: `passby notify on` changes that.")]
-    session.out({"told": told}, lambda: lines)
-    return Exit.DONE if told and not any(one["fault"] for one in told) else Exit.FAILED
+    session.out({"told": results}, lambda: lines)
+    return Exit.DONE if results and not any(result["fault"] for result in results) else Exit.FAILED
 
 
 # `remind`: send a polite reminder to a party who has yet to return, pay or hand over.
 
 
-_AGAIN_AFTER_MS: Final = 86_400_000
+_REMINDER_INTERVAL_MS: Final = 86_400_000
 """Minimum number of milliseconds before the same reminder can be sent again: one day."""
 
 
@@ -125,26 +126,30 @@ _AGAIN_AFTER_MS: Final = 86_400_000
 def remind_command(session: Session, *, words: tuple[str, ...]) -> None:
     """Remind somebody, in friendly words, of what you wait for from them."""
     trade = session.get(f"/v1/trades/{which(session, 'remind', words)}")
-    who, text = reminder_for(trade)
-    if (last_ms := _last_said(trade, text)) and formatting.now_ms() - last_ms < _AGAIN_AFTER_MS:
+    recipient, text = reminder_for(trade)
+    if (
+        last_ms := _last_sent_ms(trade, text)
+    ) and formatting.now_ms() - last_ms < _REMINDER_INTERVAL_MS:
         raise RefusedError(
             _(
                 "You have reminded {name} already, at {moment}.",
-                name=who,
+                name=recipient,
                 moment=formatting.moment(last_ms),
             ),
             _("`passby say {id} TEXT` sends words of yours.", id=formatting.short(trade["id"])),
         )
     if session.can_ask:
-        click.echo(_("To {name}: {text}", name=who, text=text))
+        click.echo(_("To {name}: {text}", name=recipient, text=text))
         agree(_("Send it?"), default=True)
-    answer = session.post(f"/v1/trades/{trade['id']}/say", {"text": text})
-    session.out(answer, lambda: [_("Sent to {name}: {text}", name=who, text=text)])
+    response = session.post(f"/v1/trades/{trade['id']}/say", {"text": text})
+    session.out(response, lambda: [_("Sent to {name}: {text}", name=recipient, text=text)])
 
 
-def _last_said(trade: dict[str, Any], text: str) -> int:
+def _last_sent_ms(trade: dict[str, Any], text: str) -> int:
     """Return when a message with exactly `text` was last sent in a trade (Unix ms), or 0."""
-    return max((said["at_ms"] for said in trade["talk"] if said.get("text") == text), default=0)
+    return max(
+        (message["at_ms"] for message in trade["talk"] if message.get("text") == text), default=0
+    )
 
 
 def reminder_for(trade: dict[str, Any]) -> tuple[str, str]:
@@ -153,50 +158,54 @@ def reminder_for(trade: dict[str, Any]) -> tuple[str, str]:
     Raises:
         RefusedError: the user is not waiting for anything in this trade.
     """
-    awaited = {one["step"]: one for one in reversed(trade["waiting_for"])}
-    step = next((one for one in ("return", "handover", "reserve") if one in awaited), "")
+    awaited = {pending["step"]: pending for pending in reversed(trade["waiting_for"])}
+    step = next((name for name in ("return", "handover", "reserve") if name in awaited), "")
     leg = _leg(trade, awaited[step]["number"] if step else 0)
-    thing = clean(leg["name"] or "?")
-    owed = next((one for one in trade["legs"] if is_owed(one)), None)
+    item_name = clean(leg["name"] or "?")
+    unpaid_leg = next((candidate for candidate in trade["legs"] if is_owed(candidate)), None)
     if step == "return" and leg["back_by_ms"]:
-        who, day = _name(awaited[step]), formatting.hour(leg["back_by_ms"])
+        recipient, day = _name(awaited[step]), formatting.hour(leg["back_by_ms"])
         text = _(
             "Hello {name}, do you think of “{thing}”? We agreed that it comes back by {day}.",
-            name=who,
-            thing=thing,
+            name=recipient,
+            thing=item_name,
             day=day,
         )
-    elif owed is not None:
-        who = formatting.who(trade["taker_name"], trade["taker"])
-        money = formatting.money(owed["total_minor"], owed["currency"])
+    elif unpaid_leg is not None:
+        recipient = formatting.who(trade["taker_name"], trade["taker"])
+        money = formatting.money(unpaid_leg["total_minor"], unpaid_leg["currency"])
         text = _(
             "Hello {name}, do you think of the {money} for “{thing}”?",
-            name=who,
+            name=recipient,
             money=money,
-            thing=clean(owed["name"] or "?"),
+            thing=clean(unpaid_leg["name"] or "?"),
         )
     elif step == "handover":
-        who = _name(awaited[step])
-        text = _("Hello {name}, when can I come for “{thing}”?", name=who, thing=thing)
+        recipient = _name(awaited[step])
+        text = _("Hello {name}, when can I come for “{thing}”?", name=recipient, thing=item_name)
     elif step == "reserve":
-        who = _name(awaited[step])
-        text = _("Hello {name}, I have asked for “{thing}”. Can I have it?", name=who, thing=thing)
+        recipient = _name(awaited[step])
+        text = _(
+            "Hello {name}, I have asked for “{thing}”. Can I have it?",
+            name=recipient,
+            thing=item_name,
+        )
     elif trade["state"] == "CONFIRMED" and leg["own"]:
-        who = formatting.who(trade["taker_name"], trade["taker"])
-        text = _("Hello {name}, when do you come for “{thing}”?", name=who, thing=thing)
+        recipient = formatting.who(trade["taker_name"], trade["taker"])
+        text = _("Hello {name}, when do you come for “{thing}”?", name=recipient, thing=item_name)
     elif not awaited:
         raise RefusedError(
-            _("You wait for nothing about “{thing}”.", thing=thing),
+            _("You wait for nothing about “{thing}”.", thing=item_name),
             _("`passby say {id} TEXT` sends words of yours.", id=formatting.short(trade["id"])),
         )
     else:
-        who = _name(next(iter(awaited.values())))
+        recipient = _name(next(iter(awaited.values())))
         text = _(
             "Hello {name}, did “{thing}” arrive well? Then please confirm it.",
-            name=who,
-            thing=thing,
+            name=recipient,
+            thing=item_name,
         )
-    return who, text
+    return recipient, text
 
 
 def is_owed(leg: dict[str, Any]) -> bool:

@@ -28,11 +28,13 @@ def program() -> str:
     import shutil
     from pathlib import Path
 
-    typed = Path(sys.argv[0])
-    found = shutil.which("passby")
-    if typed.name != "passby" or (found and Path(found).absolute() == typed.absolute()):
+    invoked_as = Path(sys.argv[0])
+    on_path = shutil.which("passby")
+    if invoked_as.name != "passby" or (
+        on_path and Path(on_path).absolute() == invoked_as.absolute()
+    ):
         return "passby"
-    return shlex.quote(str(typed))
+    return shlex.quote(str(invoked_as))
 
 
 def offered_at_once(args: list[str]) -> int | None:
@@ -42,11 +44,11 @@ def offered_at_once(args: list[str]) -> int | None:
         The exit code, or None if the full CLI must handle `args`, for example because the node is
         not running or the sentence has no price.
     """
-    told = args[args.index("--home") + 1 :][:1] if "--home" in args else []
-    at = args.index("--home") if told else len(args)
-    words = " ".join([*args[:at], *args[at + 2 :]]).split()
-    is_said = len(words) >= _SENTENCE_MIN and words[0].casefold() in _SELLING
-    if not is_said or any(word.startswith("--") for word in words):
+    home_args = args[args.index("--home") + 1 :][:1] if "--home" in args else []
+    home_index = args.index("--home") if home_args else len(args)
+    words = " ".join([*args[:home_index], *args[home_index + 2 :]]).split()
+    is_offer = len(words) >= _SENTENCE_MIN and words[0].casefold() in _SELLING
+    if not is_offer or any(word.startswith("--") for word in words):
         return None
     from pathlib import Path
 
@@ -54,38 +56,38 @@ def offered_at_once(args: list[str]) -> int | None:
     from passby.node.home.data_directory import Home, default_path
     from passby.protocol.errors import LocalError
 
-    path = Path(told[0]) if told else default_path()
+    path = Path(home_args[0]) if home_args else default_path()
     try:
         node = Client(Home.open(path), "", args)
-        said = node.call("POST", "/v1/read", body={"words": " ".join(words)})
-        lot = said.get("lot")
-        if not lot or "price" not in lot or said["has_borrowed"]:
+        parsed = node.call("POST", "/v1/read", body={"words": " ".join(words)})
+        lot = parsed.get("lot")
+        if not lot or "price" not in lot or parsed["has_borrowed"]:
             return None
         (result,) = node.call("POST", "/v1/lots", body={"lots": [lot]})["results"]
     except LocalError:
         return None  # the full CLI will report the error
     if "error" in result:
         return None
-    if every_s := said["every_s"]:
+    if every_s := parsed["every_s"]:
         node.call("POST", f"/v1/lots/{result['id']}/repeat", body={"every_s": every_s})
-    _tell(path, said, result, is_told=bool(told))
+    _tell(path, parsed, result, is_told=bool(home_args))
     return 0
 
 
-def _tell(path: Path, said: dict[str, Any], result: dict[str, Any], *, is_told: bool) -> None:
+def _tell(path: Path, parsed: dict[str, Any], result: dict[str, Any], *, is_told: bool) -> None:
     """Print the published offer as the node parsed it, with a hint on how to edit it."""
     from passby.node.i18n.catalogue import catalogue, system_language
     from passby.protocol.i18n import gettext as _
     from passby.protocol.i18n import use_catalogue
 
     text = (path / "config.toml").read_text("utf-8")
-    found = re.search(r'(?m)^language *= *"([^"]+)"', text)
+    language_match = re.search(r'(?m)^language *= *"([^"]+)"', text)
     home = f" --home {path}" if is_told else ""
-    change = f"{program()} edit {result['id'][:8]} {{}}{home}"
-    with use_catalogue(catalogue(found[1] if found else system_language())):
+    edit_template = f"{program()} edit {result['id'][:8]} {{}}{home}"
+    with use_catalogue(catalogue(language_match[1] if language_match else system_language())):
         lines = [
-            _("On offer: {what}.", what=", ".join(said["understood"])),
-            *said["notes"],
-            f"  {_('to change it')}  {change.format(_('10% cheaper'))}",
+            _("On offer: {what}.", what=", ".join(parsed["understood"])),
+            *parsed["notes"],
+            f"  {_('to change it')}  {edit_template.format(_('10% cheaper'))}",
         ]
     sys.stdout.write("".join(f"{line}\n" for line in lines))

@@ -66,13 +66,13 @@ def typed_gtin(text: str) -> str:
     """
     from passby.node.parsing.gtin import product_gtin
 
-    found = product_gtin(text)
-    if found is None:
+    gtin = product_gtin(text)
+    if gtin is None:
         raise UsageError(
             _("{text} is a shop's own number: elsewhere it is another product.", text=text),
             "Leave it out, or give the number that the maker has printed.",
         )
-    return found
+    return gtin
 
 
 def amount_option(session: Session, text: str, told: str | None) -> TypedAmount:
@@ -96,9 +96,9 @@ def ask_measure(session: Session, error: AmbiguousMeasure) -> str:
     if not session.can_ask:
         raise error
     click.echo(error.message)
-    told: str = click.prompt("Which do you mean?", type=click.Choice(["us", "imperial"]))
-    change(session, "measure", told)
-    return told
+    measure: str = click.prompt("Which do you mean?", type=click.Choice(["us", "imperial"]))
+    change(session, "measure", measure)
+    return measure
 
 
 def in_unit(amount: TypedAmount, unit: str) -> int:
@@ -167,7 +167,7 @@ def place_option(session: Session, text: str) -> TypedPlace:
     name = ""
     while True:
         try:
-            found = places.find(text)
+            place = places.find(text)
         except UsageError as error:
             if not session.can_ask:
                 raise
@@ -178,9 +178,9 @@ def place_option(session: Session, text: str) -> TypedPlace:
             continue
         if name:
             places.add(name, text)
-        if found.note:
-            session.note(session.addressed(found.note))
-        return found
+        if place.note:
+            session.note(session.addressed(place.note))
+        return place
 
 
 def about_here() -> tuple[float, float] | None:
@@ -192,11 +192,11 @@ def about_here() -> tuple[float, float] | None:
 
 def published_place(session: Session, text: str) -> str:
     """Resolve a typed place to its H3 cell, and note that others see only an approximate area."""
-    found = place_option(session, text)
+    place = place_option(session, text)
     session.note(
-        _("Place: {place}. Others see only an area of 0.7 km² around it.", place=found.name)
+        _("Place: {place}. Others see only an area of 0.7 km² around it.", place=place.name)
     )
-    return found.cell
+    return place.cell
 
 
 def home_cell(cell: str) -> str:
@@ -215,23 +215,25 @@ def change(session: Session, key: str, value: str) -> None:
 
     home = session.home
     text = read_settings(home.config_path)
-    typed = unicodedata.normalize("NFC", value)
+    normalised = unicodedata.normalize("NFC", value)
     match key:
         case "currency":
-            typed = typed.upper()
+            normalised = normalised.upper()
         case "measure" | "log_level":
-            typed = typed.lower()
-        case "cell" if not re.fullmatch("[0-9a-f]{15}", typed):
-            typed = home_cell(published_place(session, typed))
+            normalised = normalised.lower()
+        case "cell" if not re.fullmatch("[0-9a-f]{15}", normalised):
+            normalised = home_cell(published_place(session, normalised))
         case _:
             pass
-    home.write_config(with_value(text, key, typed))
+    home.write_config(with_value(text, key, normalised))
 
 
 # Extracting a price from other words: `buy sofa for 45 euro`, `pay anna 40`.
 
 
-_AT: Final = frozenset({"at", "for", "für", "fuer", "um", "voor", "pour", "por", "à"})
+_PRICE_PREPOSITIONS: Final = frozenset(
+    {"at", "for", "für", "fuer", "um", "voor", "pour", "por", "à"}
+)
 
 
 class WithPrice(NamedTuple):
@@ -251,27 +253,31 @@ def price_in(session: Session, words: Sequence[str], *, bare: bool = False) -> W
     A plain number without a currency counts as a price only after a word such as "for" or, if
     `bare` is true, at the end of the words.
     """
-    if not any(letter.isdecimal() for letter in "".join(words)):
+    if not any(char.isdecimal() for char in "".join(words)):
         return WithPrice(tuple(words), None)
     from passby.node.parsing.prices import parse_price
 
-    said, currency = tuple(words), session.home.config().currency
-    behind = {at for at in range(1, len(said)) if said[at - 1].casefold() in _AT}
-    for at in sorted(range(len(said)), key=lambda at: at not in behind):
-        is_behind = at in behind
-        for end in range(len(said), at, -1):
-            text = " ".join(said[at:end])
+    tokens, currency = tuple(words), session.home.config().currency
+    after_preposition = {
+        start
+        for start in range(1, len(tokens))
+        if tokens[start - 1].casefold() in _PRICE_PREPOSITIONS
+    }
+    for index in sorted(range(len(tokens)), key=lambda index: index not in after_preposition):
+        follows_preposition = index in after_preposition
+        for end in range(len(tokens), index, -1):
+            text = " ".join(tokens[index:end])
             is_number = text.replace(" ", "").isdecimal()
-            may_be_bare = bare and end == len(said) and len(text) < SHOWN_DIGITS
-            if text[0].isalpha() or (is_number and not (is_behind or may_be_bare)):
+            may_be_bare = bare and end == len(tokens) and len(text) < SHOWN_DIGITS
+            if text[0].isalpha() or (is_number and not (follows_preposition or may_be_bare)):
                 continue
-            if any(map(is_surely_id, said[at:end])):
+            if any(map(is_surely_id, tokens[index:end])):
                 continue
             with suppress(UsageError):
                 price = parse_price(text, currency)
-                rest = (*said[: at - is_behind], *said[end:])
+                rest = (*tokens[: index - follows_preposition], *tokens[end:])
                 return WithPrice(rest, price, text)
-    return WithPrice(said, None)
+    return WithPrice(tokens, None)
 
 
 # Extracting the item, quantity and price from the words of a purchase.
@@ -288,10 +294,10 @@ class TypedDeal(NamedTuple):
 def deal_in(session: Session, words: Sequence[str]) -> TypedDeal:
     """Split words like `2 jars of jam for 3 euro` into the item name, quantity and price."""
     rest, price, _ = price_in(session, words)
-    return TypedDeal(*_with_amount(session, rest), price)
+    return TypedDeal(*_split_amount(session, rest), price)
 
 
-def _with_amount(
+def _split_amount(
     session: Session, words: tuple[str, ...]
 ) -> tuple[tuple[str, ...], TypedAmount | None]:
     from passby.node.parsing.quantity_phrase import take_amount
@@ -301,8 +307,8 @@ def _with_amount(
     if len(words) < 2 or not text:
         return words, None
     try:
-        much = take_amount(text, measure_of(session, None), None)
+        extracted = take_amount(text, measure_of(session, None), None)
     except LocalError:  # such as an ambiguous quart, which `--amount` can ask about
         return words, None
-    rest = (*much.text.split(), *ids)
-    return (rest, much.amount) if rest else (words, None)
+    rest = (*extracted.text.split(), *ids)
+    return (rest, extracted.amount) if rest else (words, None)

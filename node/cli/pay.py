@@ -33,29 +33,33 @@ def pay_command(session: Session, *, words: tuple[str, ...]) -> None:
 
     passby moves no money. Whoever gets it says that it has come.
     """
-    named = price_in(session, words, bare=True).rest
-    trade = session.get(f"/v1/trades/{which(session, 'pay', named)}")
+    name_words = price_in(session, words, bare=True).rest
+    trade = session.get(f"/v1/trades/{which(session, 'pay', name_words)}")
     session.out(trade, lambda: how_to_pay(session, trade))
 
 
 def how_to_pay(session: Session, trade: dict[str, Any]) -> list[str]:
     """Return lines that show what the user owes in a trade, how to pay, and who confirms it."""
     lines = []
-    told = payment_lines(trade.get("payments", []))
-    owed = [leg for leg in trade["legs"] if leg["total_minor"] and not (leg["paid"] or leg["own"])]
-    for leg in owed:
-        who = formatting.who(leg["lister_name"], leg["lister"])
-        price, thing = (
+    instructions = payment_lines(trade.get("payments", []))
+    unpaid_legs = [
+        leg for leg in trade["legs"] if leg["total_minor"] and not (leg["paid"] or leg["own"])
+    ]
+    for leg in unpaid_legs:
+        seller = formatting.who(leg["lister_name"], leg["lister"])
+        price, name = (
             formatting.money(leg["total_minor"], leg["currency"]),
             clean(leg["name"] or "?"),
         )
-        lines.append(_("You owe {who} {price} for {thing}.", who=who, price=price, thing=thing))
-        if not told:
-            ask = session.line(f"say {formatting.short(trade['id'])} how shall I pay?")
-            lines.append(_("Pay in cash when you meet, or ask: {line}", line=ask))
-    lines += told
-    for who in dict.fromkeys(formatting.who(leg["lister_name"], leg["lister"]) for leg in owed):
-        lines.append(_("Once it has come, {who} confirms it: passby paid", who=who))
+        lines.append(_("You owe {who} {price} for {thing}.", who=seller, price=price, thing=name))
+        if not instructions:
+            ask_line = session.line(f"say {formatting.short(trade['id'])} how shall I pay?")
+            lines.append(_("Pay in cash when you meet, or ask: {line}", line=ask_line))
+    lines += instructions
+    for seller in dict.fromkeys(
+        formatting.who(leg["lister_name"], leg["lister"]) for leg in unpaid_legs
+    ):
+        lines.append(_("Once it has come, {who} confirms it: passby paid", who=seller))
     return lines or [_("Nothing is left to pay here.")]
 
 
@@ -65,14 +69,14 @@ def tell_paid(session: Session, trade_id: str, text: str) -> None:
     If the user has an open debt in the trade, the debt is also marked as reported paid.
     """
     debts = session.get(f"/v1/trades/{trade_id}")["debts"]
-    step = "pay" if any(not (one["to_you"] or one["refund"]) for one in debts) else "say"
-    after = session.post(f"/v1/trades/{trade_id}/{step}", {"text": text})
-    who = formatting.who(*seen(after)[1])
+    step = "pay" if any(not (debt["to_you"] or debt["refund"]) for debt in debts) else "say"
+    trade = session.post(f"/v1/trades/{trade_id}/{step}", {"text": text})
+    seller = formatting.who(*seen(trade)[1])
     lines = [
-        _("Sent to {name}: {text}", name=who, text=text),
-        _("Once the money has come, {who} confirms it: passby paid", who=who),
+        _("Sent to {name}: {text}", name=seller, text=text),
+        _("Once the money has come, {who} confirms it: passby paid", who=seller),
     ]
-    session.out(after, lambda: lines)
+    session.out(trade, lambda: lines)
 
 
 def paid_trade(
@@ -88,24 +92,24 @@ def paid_trade(
         return which(session, "paid", words), True
     if not can_be_done(session, "paid", words) and can_be_done(session, "pay", words):
         return which(session, "pay", words), False
-    if price is not None and (one := _of_price(session, words, price)):
-        return one, True
-    found = which(session, "paid", words)
-    legs = session.get(f"/v1/trades/{found}")["legs"]
-    return found, any(leg["own"] for leg in legs)
+    if price is not None and (priced_trade := _trade_with_price(session, words, price)):
+        return priced_trade, True
+    trade_id = which(session, "paid", words)
+    legs = session.get(f"/v1/trades/{trade_id}")["legs"]
+    return trade_id, any(leg["own"] for leg in legs)
 
 
-def _of_price(session: Session, words: Sequence[str], price: TypedPrice) -> str | None:
+def _trade_with_price(session: Session, words: Sequence[str], price: TypedPrice) -> str | None:
     """Return the id of the only matching trade with `price` owed to the user, or else None."""
-    there = session.get("/v1/which", **{"for": "paid"}, words=" ".join(words))["found"]
+    candidates = session.get("/v1/which", **{"for": "paid"}, words=" ".join(words))["found"]
     owed = (price.minor, price.currency)
-    found = [
-        str(one["id"])
-        for one in there
-        for leg in session.get(f"/v1/trades/{one['id']}")["legs"]
+    trade_ids = [
+        str(candidate["id"])
+        for candidate in candidates
+        for leg in session.get(f"/v1/trades/{candidate['id']}")["legs"]
         if leg["own"] and not leg["paid"] and (leg["total_minor"], leg["currency"]) == owed
     ]
-    return found[0] if len(found) == 1 else None
+    return trade_ids[0] if len(trade_ids) == 1 else None
 
 
 # `refund`: a seller records how much of a payment they have given back.
@@ -119,34 +123,43 @@ def refund_command(session: Session, *, words: tuple[str, ...], reason: str | No
 
     passby moves no money. Both of you find it among the messages of the trade, and in your totals.
     """
-    named = price_in(session, words, bare=True)
-    one, why = _refunded(session, named.rest)
-    reason = reason or why
-    trade = session.get(f"/v1/trades/{one}")
-    paid = [leg for leg in trade["legs"] if leg["own"] and leg["paid_minor"]]
-    if not paid:
+    parsed = price_in(session, words, bare=True)
+    trade_id, typed_reason = _resolve_refund(session, parsed.rest)
+    reason = reason or typed_reason
+    trade = session.get(f"/v1/trades/{trade_id}")
+    paid_legs = [leg for leg in trade["legs"] if leg["own"] and leg["paid_minor"]]
+    if not paid_legs:
         raise UsageError(_("Nobody has paid you anything here."))
-    most = sum(leg["paid_minor"] - leg["refunded_minor"] for leg in paid)
-    currency = paid[0]["currency"]
-    if not most:
+    refundable_minor = sum(leg["paid_minor"] - leg["refunded_minor"] for leg in paid_legs)
+    currency = paid_legs[0]["currency"]
+    if not refundable_minor:
         raise RefusedError(_("You have given all of it back."))
-    if (price := named.price) is None or price.minor > most or price.currency != currency:
+    if (
+        (price := parsed.price) is None
+        or price.minor > refundable_minor
+        or price.currency != currency
+    ):
         # A recorded refund cannot be retracted, so never guess the sum.
         line = session.line(
-            f"refund {formatting.short(trade['id'])} {formatting.money(most, currency)}"
+            f"refund {formatting.short(trade['id'])} {formatting.money(refundable_minor, currency)}"
         )
-        raise UsageError(_("You got {money} for it.", money=formatting.money(most, currency)), line)
-    who, thing = formatting.who(trade["taker_name"], trade["taker"]), clean(paid[0]["name"] or "?")
+        raise UsageError(
+            _("You got {money} for it.", money=formatting.money(refundable_minor, currency)), line
+        )
+    buyer, name = (
+        formatting.who(trade["taker_name"], trade["taker"]),
+        clean(paid_legs[0]["name"] or "?"),
+    )
     money = formatting.money(price.minor, currency)
-    text = _("I have given you {money} back for “{thing}”.", money=money, thing=thing)
+    text = _("I have given you {money} back for “{thing}”.", money=money, thing=name)
     if reason:
         text = f"{text} ({reason})"
     body = {"text": text, "amount_minor": price.minor}
-    after = session.post(f"/v1/trades/{trade['id']}/refund", body)
-    session.out(after, lambda: [_("You told {who}: {text}", who=who, text=text)])
+    updated = session.post(f"/v1/trades/{trade['id']}/refund", body)
+    session.out(updated, lambda: [_("You told {who}: {text}", who=buyer, text=text)])
 
 
-def _refunded(session: Session, words: Sequence[str]) -> tuple[str, str]:
+def _resolve_refund(session: Session, words: Sequence[str]) -> tuple[str, str]:
     """Resolve the trade that a refund refers to, and return its id and the typed reason or "".
 
     In "Bo, for the missing egg", the words after the name match no trade. They count as the reason
@@ -161,16 +174,21 @@ def _refunded(session: Session, words: Sequence[str]) -> tuple[str, str]:
         from passby.node.api.resolve_matching import Candidate, mentioned
 
         text = " ".join(words)
-        paid = session.get("/v1/which", **{"for": "refund"}, words="")["found"]
-        with_them = mentioned(text, [Candidate(one["id"], "trade", "", one["who"]) for one in paid])
-        if len(with_them) != 1:
+        refundable = session.get("/v1/which", **{"for": "refund"}, words="")["found"]
+        buyer_trades = mentioned(
+            text,
+            [Candidate(candidate["id"], "trade", "", candidate["who"]) for candidate in refundable],
+        )
+        if len(buyer_trades) != 1:
             raise
-        traded = [leg for one in session.get("/v1/trades")["trades"] for leg in one["legs"]]
+        traded = [leg for trade in session.get("/v1/trades")["trades"] for leg in trade["legs"]]
         offered = session.get("/v1/which", **{"for": "own"}, words="")["found"]
-        this = next(one["name"] for one in paid if one["id"] == with_them[0].id)
-        others = {one["name"] or "" for one in (*traded, *offered)} - {this}
-        names = set(map(plain, with_them[0].who.split()))
-        reason = " ".join(word for word in words if plain(word) not in names)
-        if mentioned(reason, [Candidate(name, "offer", name, "") for name in others]):
+        item_name = next(
+            candidate["name"] for candidate in refundable if candidate["id"] == buyer_trades[0].id
+        )
+        other_item_names = {item["name"] or "" for item in (*traded, *offered)} - {item_name}
+        buyer_words = set(map(plain, buyer_trades[0].who.split()))
+        reason = " ".join(word for word in words if plain(word) not in buyer_words)
+        if mentioned(reason, [Candidate(name, "offer", name, "") for name in other_item_names]):
             raise
-        return with_them[0].id, reason
+        return buyer_trades[0].id, reason

@@ -23,7 +23,7 @@ def peers_command(session: Session) -> None:
 
     It always keeps those marked "kept", and calls them first when it starts.
     """
-    answer = session.get("/v1/peers")
+    response = session.get("/v1/peers")
 
     def lines() -> list[str]:
         rows = [
@@ -37,31 +37,31 @@ def peers_command(session: Session) -> None:
                 _ledger_state(peer),
                 f"{peer['score']:.0f}",
             ]
-            for peer in answer["peers"]
+            for peer in response["peers"]
         ]
-        head = ["name", "peer", "called by", ">for", ">answers in", "ledger", ">score"]
-        none = _(
+        headers = ["name", "peer", "called by", ">for", ">answers in", "ledger", ">score"]
+        empty_message = _(
             "No neighbour is connected now. To bring one in: {command}",
             command=session.line("invite"),
         )
         return [
-            *(formatting.table(head, rows, squeeze=0) if rows else [none]),
-            *_missed_lines(session, answer),
-            *_ban_lines(answer),
+            *(formatting.table(headers, rows, squeeze=0) if rows else [empty_message]),
+            *_missed_lines(session, response),
+            *_ban_lines(response),
         ]
 
-    session.out(answer, lines)
+    session.out(response, lines)
 
 
-def _missed_lines(session: Session, answer: dict[str, Any]) -> list[str]:
+def _missed_lines(session: Session, response: dict[str, Any]) -> list[str]:
     """Return lines listing the contacts that the node cannot reconnect to, followed by advice."""
     lines = [
         _(
             "Missed for {span}: {name}",
-            span=formatting.span((formatting.now_ms() - one["since_ms"]) / 1000),
-            name=clean(one["name"]),
+            span=formatting.span((formatting.now_ms() - contact["since_ms"]) / 1000),
+            name=clean(contact["name"]),
         )
-        for one in answer["missed"]
+        for contact in response["missed"]
     ]
     if lines:
         lines.append(
@@ -74,7 +74,7 @@ def _missed_lines(session: Session, answer: dict[str, Any]) -> list[str]:
     return lines
 
 
-def _ban_lines(answer: dict[str, Any]) -> list[str]:
+def _ban_lines(response: dict[str, Any]) -> list[str]:
     """Return one line for each peer or subnet that is temporarily banned for misbehaviour."""
     return [
         _(
@@ -82,7 +82,7 @@ def _ban_lines(answer: dict[str, Any]) -> list[str]:
             span=formatting.span((ban["until_ms"] - formatting.now_ms()) / 1000),
             whom=clean(ban["whom"]),
         )
-        for ban in answer["bans"]
+        for ban in response["bans"]
     ]
 
 
@@ -109,27 +109,28 @@ def join_command(session: Session, *, words: tuple[str, ...]) -> None:
     from passby.node.trust.invite_link import Invite
 
     address = Invite.link_in(" ".join(words))
-    answer = session.post("/v1/join", {"address": address})
-    _remember(session, address)
-    note = [clean(answer["note"])] if answer.get("note") else []
+    response = session.post("/v1/join", {"address": address})
+    _add_to_bootstrap(session, address)
+    note = [clean(response["note"])] if response.get("note") else []
     session.out(
-        answer, lambda: [_("Connected to {joined}.", joined=_joined(address, answer)), *note]
+        response,
+        lambda: [_("Connected to {joined}.", joined=_joined_label(address, response)), *note],
     )
 
 
-def _joined(address: str, answer: dict[str, Any]) -> str:
+def _joined_label(address: str, response: dict[str, Any]) -> str:
     """Return the joined peer's ID, preceded by the inviter's name if they accepted the invite."""
     from passby.node.trust.invite_link import Invite
 
-    peer = clean(answer["peer_id"])
+    peer = clean(response["peer_id"])
     return (
         _("{name}, peer {peer}", name=clean(Invite.parse(address).name), peer=peer)
-        if answer["vouched"]
+        if response["vouched"]
         else peer
     )
 
 
-def _remember(session: Session, address: str) -> None:
+def _add_to_bootstrap(session: Session, address: str) -> None:
     """Add a multiaddr, or an invite's addresses, to the `bootstrap` setting.
 
     Prints a note instead if the list would exceed `BOOTSTRAP_MAX`.
@@ -138,15 +139,15 @@ def _remember(session: Session, address: str) -> None:
     from passby.node.home.config import BOOTSTRAP_MAX
     from passby.node.trust.invite_link import Invite
 
-    known = session.home.config().bootstrap
+    existing = session.home.config().bootstrap
     joined = Invite.parse(address).addresses if Invite.is_link(address) else (address.strip(),)
-    kept = list(dict.fromkeys((*known, *joined)))
-    if len(kept) > BOOTSTRAP_MAX:
+    merged = list(dict.fromkeys((*existing, *joined)))
+    if len(merged) > BOOTSTRAP_MAX:
         session.note(
             _("  Not called at the next start: config.toml has too many addresses already.")
         )
-    elif len(kept) > len(known):
-        change(session, "bootstrap", ",".join(kept))
+    elif len(merged) > len(existing):
+        change(session, "bootstrap", ",".join(merged))
 
 
 @command("invite", "passby invite", "passby invite --qr", "passby invite --save invite.svg")
@@ -166,15 +167,15 @@ def invite_command(session: Session, *, drawn: bool, plain: bool, picture: Path 
     if drawn and (plain or session.as_json):
         raise UsageError("--qr does not go with --no-qr or --json.", "Leave one of them out.")
     check_picture(picture, session.line("invite --save invite.svg"))
-    answer = session.get("/v1/invite")
-    link = clean(answer["link"])
+    response = session.get("/v1/invite")
+    link = clean(response["link"])
     if picture is not None:
         save_qr(link, picture)
-    session.out(answer, lambda: [link])
-    if answer.get("note"):
-        session.note(f"  {clean(answer['note'])}")
-    for tell in () if session.as_json else command_hooks("invite"):
-        tell(session)
+    session.out(response, lambda: [link])
+    if response.get("note"):
+        session.note(f"  {clean(response['note'])}")
+    for hook in () if session.as_json else command_hooks("invite"):
+        hook(session)
     if picture is not None:
         session.note(_("  The QR code is in {picture}.", picture=picture))
     if drawn or (sys.stdout.isatty() and not session.as_json and not plain):
@@ -199,36 +200,36 @@ def vouch_command(session: Session, *, author: tuple[str, ...], off: bool, liste
     if listed or not author:
         if author or off:
             raise used_alone("--list", session.line("vouch --list"))
-        answer = session.get("/v1/vouches")
-        session.out(answer, lambda: _vouch_lines(session, answer))
+        response = session.get("/v1/vouches")
+        session.out(response, lambda: _vouch_lines(session, response))
         return
-    answer = session.post(
+    response = session.post(
         "/v1/vouches", {"author": which_person(session, author), "stands": not off}
     )
-    who = formatting.who(answer["name"], answer["author"])
-    said = (
-        _("You trust {who}.", who=who)
-        if answer["stands"]
-        else _("You no longer trust {who}.", who=who)
+    name = formatting.who(response["name"], response["author"])
+    message = (
+        _("You trust {who}.", who=name)
+        if response["stands"]
+        else _("You no longer trust {who}.", who=name)
     )
-    session.out(answer, lambda: [said])
+    session.out(response, lambda: [message])
 
 
-def _vouch_lines(session: Session, answer: dict[str, Any]) -> list[str]:
+def _vouch_lines(session: Session, response: dict[str, Any]) -> list[str]:
     rows = [
         [
-            clean(found["name"] or "-"),
-            formatting.short(found["author"]),
-            _("all") if found["entries_taken"] is None else f"{found['entries_taken']:,}",
-            whose,
+            clean(person["name"] or "-"),
+            formatting.short(person["author"]),
+            _("all") if person["entries_taken"] is None else f"{person['entries_taken']:,}",
+            trusted_by,
         ]
-        for whose, part in ((_("you"), "given"), (_("others"), "by_others"))
-        for found in answer[part]
+        for trusted_by, key in ((_("you"), "given"), (_("others"), "by_others"))
+        for person in response[key]
     ]
-    strangers = answer["strangers"]
+    strangers = response["strangers"]
     size = _("{bytes:.1f} MiB", bytes=strangers["bytes"] / 2**20)
     count = formatting.count(strangers["authors"], "stranger")
-    others = (
+    stranger_lines = (
         [_("Your node also keeps {size} of {count}.", size=size, count=count)]
         if strangers["authors"]
         else []
@@ -236,12 +237,12 @@ def _vouch_lines(session: Session, answer: dict[str, Any]) -> list[str]:
     if not rows:
         return [
             _("You trust nobody yet. To do so: {command}", command=session.line("vouch NAME")),
-            *others,
+            *stranger_lines,
         ]
     table = formatting.table(
         ["name", "author", _(">entries kept"), _("trusted by")], rows, squeeze=0
     )
-    return [*table, *others]
+    return [*table, *stranger_lines]
 
 
 # `follow`, `unfollow`: replicate a person's chain regardless of where they live.
@@ -260,36 +261,38 @@ def follow_command(session: Session, *, author: tuple[str, ...], listed: bool) -
     if listed or not author:
         if author:
             raise used_alone("--list", session.line("follow --list"))
-        answer = session.get("/v1/followed")
-        session.out(answer, lambda: _followed_lines(session, answer))
+        response = session.get("/v1/followed")
+        session.out(response, lambda: _followed_lines(session, response))
         return
-    answer = session.post("/v1/followed", {"author": which_person(session, author)})
-    who = formatting.who(answer["name"], answer["author"])
-    said = _("You follow {who}." if answer["changed"] else "You follow {who} already.", who=who)
-    session.out(answer, lambda: [said])
+    response = session.post("/v1/followed", {"author": which_person(session, author)})
+    name = formatting.who(response["name"], response["author"])
+    message = _(
+        "You follow {who}." if response["changed"] else "You follow {who} already.", who=name
+    )
+    session.out(response, lambda: [message])
 
 
 @command("unfollow", "passby unfollow Ben")
 @click.argument("author", nargs=-1, required=True, metavar="NAME|LOT")
 def unfollow_command(session: Session, *, author: tuple[str, ...]) -> None:
     """Follow somebody no longer. What your node holds of them stays."""
-    answer = session.post(
+    response = session.post(
         "/v1/followed", {"author": which_person(session, author), "follows": False}
     )
-    who = formatting.who(answer["name"], answer["author"])
-    session.out(answer, lambda: [_("You no longer follow {who}.", who=who)])
+    name = formatting.who(response["name"], response["author"])
+    session.out(response, lambda: [_("You no longer follow {who}.", who=name)])
 
 
-def _followed_lines(session: Session, answer: dict[str, Any]) -> list[str]:
+def _followed_lines(session: Session, response: dict[str, Any]) -> list[str]:
     rows = [
         [
-            clean(found["name"] or "-"),
-            formatting.short(found["author"]),
-            f"{found['entries']:,}",
-            _("behind" if found["behind"] else "in step" if found["entries"] else "awaited"),
-            formatting.span((formatting.now_ms() - found["since_ms"]) / 1000),
+            clean(person["name"] or "-"),
+            formatting.short(person["author"]),
+            f"{person['entries']:,}",
+            _("behind" if person["behind"] else "in step" if person["entries"] else "awaited"),
+            formatting.span((formatting.now_ms() - person["since_ms"]) / 1000),
         ]
-        for found in answer["followed"]
+        for person in response["followed"]
     ]
     if not rows:
         return [_("You follow nobody yet: {command}", command=session.line("follow NAME"))]
@@ -318,36 +321,36 @@ def block_command(session: Session, *, who: tuple[str, ...], device: bool, liste
     if listed or not who:
         if who or device:
             raise used_alone("--list", session.line("block --list"))
-        answer = session.get("/v1/blocked")
-        session.out(answer, lambda: _blocked_lines(session, answer))
+        response = session.get("/v1/blocked")
+        session.out(response, lambda: _blocked_lines(session, response))
         return
-    answer = session.post("/v1/blocked", {"who": which_person(session, who), "device": device})
+    response = session.post("/v1/blocked", {"who": which_person(session, who), "device": device})
 
     def lines() -> list[str]:
-        name = _blocked_name(answer)
-        found = [
+        name = _blocked_name(response)
+        output = [
             _("You have blocked {name}.", name=name)
-            if answer["changed"]
+            if response["changed"]
             else _("You have already blocked {name}.", name=name)
         ]
-        found += [
+        output += [
             _(
                 "You still say that you know them: {command}",
                 command=session.line(f"vouch {formatting.short(author)} --off"),
             )
-            for author in answer["vouched"]
+            for author in response["vouched"]
         ]
-        if answer["holds_mail"]:
-            other = session.line("mailbox use PEER")
-            found.append(
+        if response["holds_mail"]:
+            mailbox_line = session.line("mailbox use PEER")
+            output.append(
                 _(
                     "They hold your mail, and you cannot get it now. Choose another: {other}",
-                    other=other,
+                    other=mailbox_line,
                 )
             )
-        return found
+        return output
 
-    session.out(answer, lines)
+    session.out(response, lines)
 
 
 @command("unblock", "passby unblock Ben", "passby unblock 192.0.2.0/24")
@@ -355,13 +358,13 @@ def block_command(session: Session, *, who: tuple[str, ...], device: bool, liste
 def unblock_command(session: Session, *, who: tuple[str, ...]) -> None:
     """Unblock somebody: you see them again."""
     text = " ".join(who)
-    held = [folded(str(one["name"])) for one in session.get("/v1/blocked")["blocked"]]
+    blocked_names = [folded(str(block["name"])) for block in session.get("/v1/blocked")["blocked"]]
     # Pass a blocked person's name as it is: their device key may no longer identify them here.
-    whom = text if folded(text) in held else which_person(session, who)
-    answer = session.post("/v1/blocked", {"who": whom, "blocks": False})
+    target = text if folded(text) in blocked_names else which_person(session, who)
+    response = session.post("/v1/blocked", {"who": target, "blocks": False})
     session.out(
-        answer,
-        lambda: [_("You no longer block {name}.", name=_blocked_name(answer))],
+        response,
+        lambda: [_("You no longer block {name}.", name=_blocked_name(response))],
     )
 
 
@@ -372,26 +375,26 @@ def unban_command(session: Session, *, whom: str) -> None:
 
     `passby peers` shows who is banned.
     """
-    answer = session.post("/v1/bans/lift", {"whom": whom})
-    session.out(answer, lambda: [_("{whom} may connect again.", whom=clean(answer["whom"]))])
+    response = session.post("/v1/bans/lift", {"whom": whom})
+    session.out(response, lambda: [_("{whom} may connect again.", whom=clean(response["whom"]))])
 
 
-def _blocked_name(answer: dict[str, Any]) -> str:
-    value = clean(answer["value"])
-    if answer["kind"] in ("person", "author"):
-        return formatting.who(answer["name"], value)
+def _blocked_name(block: dict[str, Any]) -> str:
+    value = clean(block["value"])
+    if block["kind"] in ("person", "author"):
+        return formatting.who(block["name"], value)
     return value
 
 
-def _blocked_lines(session: Session, answer: dict[str, Any]) -> list[str]:
+def _blocked_lines(session: Session, response: dict[str, Any]) -> list[str]:
     rows = [
         [
-            clean(found["name"] or "-"),
-            clean(found["kind"]),
-            clean(found["value"] if found["kind"] in ("peer", "subnet") else found["value"][:8]),
-            formatting.span((formatting.now_ms() - found["since_ms"]) / 1000),
+            clean(block["name"] or "-"),
+            clean(block["kind"]),
+            clean(block["value"] if block["kind"] in ("peer", "subnet") else block["value"][:8]),
+            formatting.span((formatting.now_ms() - block["since_ms"]) / 1000),
         ]
-        for found in answer["blocked"]
+        for block in response["blocked"]
     ]
     if not rows:
         return [_("You have blocked nobody: {command}", command=session.line("block NAME"))]

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
     from passby.node.parsing.prices import TypedPrice
 
-_ARRIVES = "If their node is off, it arrives when their node is back."
+_DELIVERY_NOTE = "If their node is off, it arrives when their node is back."
 
 
 @command(
@@ -79,7 +79,7 @@ def quote_command(
     price: then the answer goes to the last of them, or to whom you say. Whoever asks for it at your
     price gets your yes at once, from your node.
     """
-    request, price = _with_price(session, request, price)
+    request, price = _split_price(session, request, price)
     about = which(session, "wanted", request)
     is_own = lot is None and session.get(f"/v1/lots/{about}")["own"]
     body = {
@@ -88,22 +88,24 @@ def quote_command(
         "text": text,
         "to": to,
     }
-    given = {**body, **_priced(session, price, amount, measure)}
-    price = formatting.money(given["total_minor"], given.pop("currency"))
-    if amount is None and session.can_ask and (line := _asked_anew(session, about, to)):
+    fields = {**body, **_priced(session, price, amount, measure)}
+    price = formatting.money(fields["total_minor"], fields.pop("currency"))
+    if amount is None and session.can_ask and (line := _current_demand_line(session, about, to)):
         click.echo(line)
         agree(_("Answer with {price}?", price=price))
     if valid is not None:
-        given["valid_within_s"] = max(1, (moment_option(valid) - formatting.now_ms()) // 1000)
+        fields["valid_within_s"] = max(1, (moment_option(valid) - formatting.now_ms()) // 1000)
     if place is not None:
-        given["at"] = list(place_option(session, place).at)
+        fields["at"] = list(place_option(session, place).at)
     if window is not None:
-        given["window"] = span_option(window)
-    answer = session.post("/v1/quotes", {k: v for k, v in given.items() if v is not None})
-    session.out(answer, lambda: [price_line(answer), _(_ARRIVES)])
+        fields["window"] = span_option(window)
+    response = session.post(
+        "/v1/quotes", {key: value for key, value in fields.items() if value is not None}
+    )
+    session.out(response, lambda: [price_line(response), _(_DELIVERY_NOTE)])
 
 
-def _asked_anew(session: Session, about: str, to: str | None) -> str:
+def _current_demand_line(session: Session, about: str, to: str | None) -> str:
     """Describe the bid or request being quoted for, in case it changed since the user read it.
 
     For the user's own offer, this is the latest bid, from `to` if given. For another person's
@@ -112,9 +114,12 @@ def _asked_anew(session: Session, about: str, to: str | None) -> str:
     """
     lot = session.get(f"/v1/lots/{about}")
     if not lot["own"]:
-        told = {"amount": formatting.amount(lot["amount"], lot["unit"]), "what": clean(lot["name"])}
+        placeholders = {
+            "amount": formatting.amount(lot["amount"], lot["unit"]),
+            "what": clean(lot["name"]),
+        }
         is_changed = lot["entry"] != lot["id"]
-        return _("They want {amount} of {what} now.", **told) if is_changed else ""
+        return _("They want {amount} of {what} now.", **placeholders) if is_changed else ""
     bids = [
         bid
         for bid in session.get("/v1/quotes")["bids"]
@@ -143,29 +148,31 @@ def bid_command(
 
     The other side may answer with a price at which you can take it.
     """
-    lot, price = _with_price(session, lot, price)
-    said = _priced(session, price, amount, measure)
+    lot, price = _split_price(session, lot, price)
+    terms = _priced(session, price, amount, measure)
     deal = deal_in(session, lot)
-    one = which(session, "take", deal.words)
-    much = said.get("amount")
-    if much is None and deal.amount is not None:
-        much = in_unit(deal.amount, session.get(f"/v1/lots/{one}")["unit"])
-    total = said["total_minor"]
-    if (each := _each(session, price)) is not None:
+    lot_id = which(session, "take", deal.words)
+    quantity = terms.get("amount")
+    if quantity is None and deal.amount is not None:
+        quantity = in_unit(deal.amount, session.get(f"/v1/lots/{lot_id}")["unit"])
+    total = terms["total_minor"]
+    if (unit_price := _unit_price(session, price)) is not None:
         from passby.node.parsing.amounts import TypedAmount
 
-        found = session.get(f"/v1/lots/{one}")
-        amounts = TypedAmount(found["remaining"] if much is None else much, Unit(found["unit"]))
-        total = each.price(amounts).total_minor(amounts.value, 0)
-    offer_price(session, one, total, said["currency"], much, text)
+        offer = session.get(f"/v1/lots/{lot_id}")
+        typed_amount = TypedAmount(
+            offer["remaining"] if quantity is None else quantity, Unit(offer["unit"])
+        )
+        total = unit_price.price(typed_amount).total_minor(typed_amount.value, 0)
+    offer_price(session, lot_id, total, terms["currency"], quantity, text)
 
 
-def _each(session: Session, price: str) -> TypedPrice | None:
+def _unit_price(session: Session, price: str) -> TypedPrice | None:
     """Parse a per-unit price such as "2 euro a jar", or return None if the price is a total."""
     from passby.node.parsing.prices import parse_price
 
-    typed = parse_price(price, session.home.config().currency)
-    return None if typed.per in {None, "all"} else typed
+    parsed = parse_price(price, session.home.config().currency)
+    return None if parsed.per in {None, "all"} else parsed
 
 
 def offer_price(
@@ -177,15 +184,15 @@ def offer_price(
     confirmation if the bid exceeds the current asking price.
     """
     if session.can_ask:
-        found = session.get(f"/v1/lots/{lot}")
-        (asked,) = seen_in_lot(found, much or found["remaining"], formatting.now_ms())
-        if total_minor > asked["total_minor"] and currency == asked["currency"]:
-            told = {
+        offer = session.get(f"/v1/lots/{lot}")
+        (asking_terms,) = seen_in_lot(offer, much or offer["remaining"], formatting.now_ms())
+        if total_minor > asking_terms["total_minor"] and currency == asking_terms["currency"]:
+            placeholders = {
                 "price": formatting.money(total_minor, currency),
-                "now": formatting.money(asked["total_minor"], currency),
+                "now": formatting.money(asking_terms["total_minor"], currency),
             }
-            question = _("It costs {now} now. Offer {price} all the same?", **told)
-            agree(f"{clean(found['name'] or '?')}: {question}")
+            question = _("It costs {now} now. Offer {price} all the same?", **placeholders)
+            agree(f"{clean(offer['name'] or '?')}: {question}")
     body = {
         "lot": lot,
         "total_minor": total_minor,
@@ -193,8 +200,10 @@ def offer_price(
         "amount": much,
         "text": text,
     }
-    answer = session.post("/v1/bids", {k: v for k, v in body.items() if v is not None})
-    session.out(answer, lambda: [price_line(answer), _(_ARRIVES)])
+    response = session.post(
+        "/v1/bids", {key: value for key, value in body.items() if value is not None}
+    )
+    session.out(response, lambda: [price_line(response), _(_DELIVERY_NOTE)])
 
 
 def take_bid(session: Session, words: Sequence[str]) -> bool:
@@ -202,11 +211,11 @@ def take_bid(session: Session, words: Sequence[str]) -> bool:
 
     Returns False if there is no such bid.
     """
-    named = price_in(session, words).rest
-    if not can_be_done(session, "bid", named):
+    name_words = price_in(session, words).rest
+    if not can_be_done(session, "bid", name_words):
         return False
-    one = which(session, "bid", named)
-    bid = next(bid for bid in session.get("/v1/quotes")["bids"] if bid["id"] == one)
+    bid_id = which(session, "bid", name_words)
+    bid = next(bid for bid in session.get("/v1/quotes")["bids"] if bid["id"] == bid_id)
     check_price(session, bid)
     body = {
         "about": bid["about"],
@@ -216,10 +225,10 @@ def take_bid(session: Session, words: Sequence[str]) -> bool:
         "to": bid["other"],
         "seen": [{"total_minor": bid["total_minor"], "amount": bid["amount"]}],
     }
-    answer = session.post("/v1/quotes", body)
-    who = formatting.who(bid["other_name"], bid["other"])
-    more = _("{who} only has to say yes now; your node then agrees by itself.", who=who)
-    session.out(answer, lambda: [price_line(answer), more])
+    response = session.post("/v1/quotes", body)
+    bidder = formatting.who(bid["other_name"], bid["other"])
+    next_step = _("{who} only has to say yes now; your node then agrees by itself.", who=bidder)
+    session.out(response, lambda: [price_line(response), next_step])
     return True
 
 
@@ -228,12 +237,12 @@ def take_quote(session: Session, words: Sequence[str]) -> dict[str, Any]:
 
     An interactive session asks the user to confirm the price first.
     """
-    one = which(session, "quote", words)
-    found = session.get("/v1/quotes")["quotes"]
-    for quote in found:
-        if quote["id"].startswith(one):
+    quote_id = which(session, "quote", words)
+    quotes = session.get("/v1/quotes")["quotes"]
+    for quote in quotes:
+        if quote["id"].startswith(quote_id):
             check_price(session, quote)
-    return {"quote": one}
+    return {"quote": quote_id}
 
 
 def check_price(session: Session, said: dict[str, Any]) -> None:
@@ -259,36 +268,36 @@ def refuse_bid(
         is_asked: whether the user is declining something that awaits their decision. Only then is a
             bid looked up by name, and only if no trade proposal matches.
     """
-    said = " ".join(words).split()
-    if {plain(word) for word in said} <= BIDDEN:
-        said = []
+    tokens = " ".join(words).split()
+    if {plain(word) for word in tokens} <= BIDDEN:
+        tokens = []
     bids = [bid for bid in session.get("/v1/quotes")["bids"] if not bid["answered"]]
-    if said and is_id(said[0]):
-        bid = next((bid for bid in bids if bid["id"].startswith(said[0].rstrip("…"))), None)
-        rest = said[1:]
-    elif is_asked and bids and not can_be_done(session, "decline", said):
-        thing = thing_in(session, "bid", said)
-        bid, rest = next((bid for bid in bids if bid["id"] == thing.id), None), thing.rest
+    if tokens and is_id(tokens[0]):
+        bid = next((bid for bid in bids if bid["id"].startswith(tokens[0].rstrip("…"))), None)
+        rest = tokens[1:]
+    elif is_asked and bids and not can_be_done(session, "decline", tokens):
+        target = thing_in(session, "bid", tokens)
+        bid, rest = next((bid for bid in bids if bid["id"] == target.id), None), target.rest
     else:
         return False
     if bid is None:
         return False
     text = reason or " ".join(rest).strip(" ,.;:-")
-    answer = session.post(f"/v1/bids/{bid['id']}/refuse", {"text": text} if text else {})
-    told = {
+    response = session.post(f"/v1/bids/{bid['id']}/refuse", {"text": text} if text else {})
+    placeholders = {
         "who": formatting.who(bid["other_name"], bid["other"]),
         "price": formatting.money(bid["total_minor"], bid["currency"]),
         "what": clean(bid["name"] or "?"),
-        "text": clean(answer["text"]),
+        "text": clean(response["text"]),
     }
-    step = session.line(
+    quote_line = session.line(
         f"quote {formatting.short(bid['about'])} --price PRICE --to {bid['other'][:12]}"
     )
     session.out(
-        answer,
+        response,
         lambda: [
-            _("You have said no to {price}. Sent to {who}, about {what}: {text}", **told),
-            _("    name another price: {step}", step=step),
+            _("You have said no to {price}. Sent to {who}, about {what}: {text}", **placeholders),
+            _("    name another price: {step}", step=quote_line),
         ],
     )
     return True
@@ -297,42 +306,46 @@ def refuse_bid(
 @command("quotes", "passby quotes")
 def quotes_command(session: Session) -> None:
     """List the prices that others ask from you, and what they offer for your things."""
-    answer = session.get("/v1/quotes")
+    response = session.get("/v1/quotes")
 
     def lines() -> list[str]:
-        bids = [bid for bid in answer["bids"] if not bid["answered"]]
-        if not answer["quotes"] and not bids:
+        bids = [bid for bid in response["bids"] if not bid["answered"]]
+        if not response["quotes"] and not bids:
             return [_("Nobody waits for a price, and nobody has offered you one.")]
-        shown = []
-        for quote in answer["quotes"]:
-            shown += [
+        output = []
+        for quote in response["quotes"]:
+            output += [
                 price_line(quote),
                 _(
                     "    take it: {command_to_take}",
                     command_to_take=command_to_take(session, quote),
                 ),
             ]
-        latest: dict[str, str] = {}
+        latest_bidder: dict[str, str] = {}
         for bid in bids:
             lot = formatting.short(bid["about"])
-            step = session.line(f"quote {lot} --price PRICE")
-            if latest.setdefault(bid["about"], bid["other"]) != bid["other"]:
-                step += f" --to {bid['other'][:12]}"
-            low = bid.get("reaches_lowest")
-            fits = (
+            quote_line = session.line(f"quote {lot} --price PRICE")
+            if latest_bidder.setdefault(bid["about"], bid["other"]) != bid["other"]:
+                quote_line += f" --to {bid['other'][:12]}"
+            reaches_lowest = bid.get("reaches_lowest")
+            lowest_note = (
                 ""
-                if low is None
-                else _(" (reaches your lowest price)" if low else " (below your lowest price)")
+                if reaches_lowest is None
+                else _(
+                    " (reaches your lowest price)"
+                    if reaches_lowest
+                    else " (below your lowest price)"
+                )
             )
-            refusal = session.line(f"cancel {formatting.short(bid['id'])}")
-            shown += [
-                price_line(bid) + fits,
-                _("    answer: {step}", step=step),
-                _("    say no: {step}", step=refusal),
+            cancel_line = session.line(f"cancel {formatting.short(bid['id'])}")
+            output += [
+                price_line(bid) + lowest_note,
+                _("    answer: {step}", step=quote_line),
+                _("    say no: {step}", step=cancel_line),
             ]
-        return shown
+        return output
 
-    session.out(answer, lines)
+    session.out(response, lines)
 
 
 def command_to_take(session: Session, quote: dict[str, Any]) -> str:
@@ -344,7 +357,7 @@ def command_to_take(session: Session, quote: dict[str, Any]) -> str:
 
 def price_line(message: dict[str, Any]) -> str:
     """Format a sent or received bid or quote, such as "Bo offers 3.00 EUR for jam, 2 pc"."""
-    told = {
+    placeholders = {
         "who": formatting.who(message.get("other_name"), message["other"]),
         "price": formatting.money(message["total_minor"], message["currency"]),
         "amount": formatting.amount(message["amount"], message["unit"]),
@@ -352,13 +365,13 @@ def price_line(message: dict[str, Any]) -> str:
     }
     match message["kind"], message["state"]:
         case "bid", "in":
-            line = _("{who} offers {price} for {what}, {amount}", **told)
+            line = _("{who} offers {price} for {what}, {amount}", **placeholders)
         case "bid", _:
-            line = _("You offer {who} {price} for {what}, {amount}", **told)
+            line = _("You offer {who} {price} for {what}, {amount}", **placeholders)
         case _, "in":
-            line = _("{who} asks {price} for {what}, {amount}", **told)
+            line = _("{who} asks {price} for {what}, {amount}", **placeholders)
         case _:
-            line = _("You ask {price} from {who} for {what}, {amount}", **told)
+            line = _("You ask {price} from {who} for {what}, {amount}", **placeholders)
     if "valid_until_ms" in message:
         line += _(", until {time}", time=formatting.hour(message["valid_until_ms"]))
     if message.get("at"):
@@ -367,7 +380,7 @@ def price_line(message: dict[str, Any]) -> str:
     return f"{line}: {clean(message['text'])}" if message.get("text") else line
 
 
-def _with_price(
+def _split_price(
     session: Session, words: tuple[str, ...], price: str | None
 ) -> tuple[tuple[str, ...], str]:
     """Split typed words into the words that name a listing, and the price text.
@@ -381,17 +394,21 @@ def _with_price(
 
     if price is not None:
         return words, price
-    said = " ".join(words).split()
-    for at in (at for at, word in enumerate(said[:-1]) if at and word.casefold() in {"for", "für"}):
+    tokens = " ".join(words).split()
+    for split in (
+        index
+        for index, word in enumerate(tokens[:-1])
+        if index and word.casefold() in {"for", "für"}
+    ):
         with suppress(UsageError):  # "30 euro for the sofa"
-            parse_price(" ".join(said[:at]), session.home.config().currency)
-            return tuple(said[at + 1 :]), " ".join(said[:at])
-    for at in range(len(words) - 1, -1, -1):
-        text = " ".join(words[at:])
+            parse_price(" ".join(tokens[:split]), session.home.config().currency)
+            return tuple(tokens[split + 1 :]), " ".join(tokens[:split])
+    for split in range(len(words) - 1, -1, -1):
+        text = " ".join(words[split:])
         with suppress(UsageError):
             parse_price(text, session.home.config().currency)
-            named = words[:at]
-            return (named[:-1] if named[-1:] == ("for",) else named), text
+            name_words = words[:split]
+            return (name_words[:-1] if name_words[-1:] == ("for",) else name_words), text
     raise UsageError(_("At what price?"), "Say it like this: `passby bid sofa 30 euro`")
 
 
@@ -400,8 +417,8 @@ def _priced(
 ) -> dict[str, Any]:
     from passby.node.parsing.prices import parse_price
 
-    typed = parse_price(price, session.home.config().currency)
-    given: dict[str, Any] = {"total_minor": typed.minor, "currency": typed.currency}
+    parsed = parse_price(price, session.home.config().currency)
+    terms: dict[str, Any] = {"total_minor": parsed.minor, "currency": parsed.currency}
     if amount is not None:
-        given["amount"] = amount_option(session, amount, measure).value
-    return given
+        terms["amount"] = amount_option(session, amount, measure).value
+    return terms
