@@ -1,4 +1,4 @@
-"""Lots and matches as lines that people read; several commands show them."""
+"""Text rendering of listings and matches, shared by several commands."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from passby.node.cli.framework import Session, clean
 from passby.protocol.i18n import gettext as _
 
 _WHY: Final = frozenset({"surplus", "expiry", "trust"})
-"""Reasons for a match that its first line does not tell."""
+"""Match reasons that get a line of their own, because a match's summary line omits them."""
 
 
 def named(lot: dict[str, Any]) -> str:
-    """Return the name of a lot; of a loan also how long, of a ride from where to where and when."""
+    """Return a listing's display name, with any warning, loan period and ride route added."""
     lent = f", {loan(lot)}" if lot.get("lent_s") else ""
     goes = _(", to {place}", place=formatting.place(lot["carry_to"])) if lot.get("carry_to") else ""
     goes = formatting.way(lot.get("way")) or goes
@@ -26,7 +26,10 @@ def named(lot: dict[str, Any]) -> str:
 
 
 def said_of(lot: dict[str, Any], every_s: int | None = None) -> str:
-    """Return what a lot says, in one line: name, amount, price, times and text."""
+    """Summarise a listing in one line: name, quantity, price, times and description.
+
+    `every_s` is the repeat interval to mention, in seconds.
+    """
     unit = lot["unit"]
     parts = [
         named(lot),
@@ -48,7 +51,7 @@ def said_of(lot: dict[str, Any], every_s: int | None = None) -> str:
 
 
 def loan(lot: dict[str, Any]) -> str:
-    """Return until when a thing is lent, or for how long from its hand-over."""
+    """Format a loan's terms as "to borrow until" a fixed time, or "to borrow for" a duration."""
     from passby.node.parsing.sentence_to_lot import lent_until_ms
 
     until_ms = lent_until_ms(lot, formatting.now_ms())
@@ -58,20 +61,20 @@ def loan(lot: dict[str, Any]) -> str:
 
 
 def listed_by(lot: dict[str, Any]) -> str:
-    """Return whose lot it is: yours, that of another device of yours, or a person's name."""
+    """Return a label for a listing's author: "you", "your other device ...", or their name."""
     if lot.get("other_device"):
         return _("your other device {author}", author=formatting.short(lot["author"]))
     return _("you") if lot["own"] else formatting.who(lot.get("author_name"), lot["author"])
 
 
 def is_single(lot: dict[str, Any]) -> bool:
-    """Return whether a lot is one thing, of which nobody says the number."""
+    """Return whether a listing has exactly one piece left, so that its quantity can be omitted."""
     much = lot["remaining"] if lot.get("remaining") is not None else lot["amount"]
     return bool(lot["unit"] == "H87" and much == 1)
 
 
 def price_of(lot: dict[str, Any]) -> str:
-    """Return what a lot costs, in money or in goods."""
+    """Format a listing's price, including any goods that its author accepts in a swap."""
     money = formatting.price(lot["price"], lot["unit"], is_single=is_single(lot))
     goods = _(" or ").join(
         _(
@@ -93,9 +96,10 @@ def price_of(lot: dict[str, Any]) -> str:
 def taking(
     session: Session, lot: dict[str, Any], options: str = "", amount: int | None = None
 ) -> str:
-    """Return the command that asks for a lot, or so much of it, if it costs no more than now.
+    """Return the `passby propose` command line for an offer, capped at its current price.
 
-    In a swap, it has what you give for it instead.
+    `amount` is the quantity used to compute the `--most` cap, by default the remaining stock.
+    `options` is inserted after the offer's id. A swap-only offer gets `--give` instead of `--most`.
     """
     price, line = lot["price"], f"propose {formatting.short(lot['id'])}{options}"
     if lot["swap"] and not (price["minor"] or any(minor for _, minor in price.get("knots", ()))):
@@ -110,7 +114,10 @@ def taking(
 
 
 def _to_give(session: Session, swap: list[dict[str, Any]]) -> str:
-    """Return an offer of your own that a swap asks for, and how much of it."""
+    """Return a `--give` value, "ID=AMOUNT", for an offer of the user's that satisfies a swap.
+
+    The id is the placeholder "YOURS" if this device has no suitable offer.
+    """
     for wanted in swap:
         own = session.get("/v1/book", side="offer", own=1, category=wanted["category"])["lots"]
         for lot in own:
@@ -123,7 +130,10 @@ def _to_give(session: Session, swap: list[dict[str, Any]]) -> str:
 
 
 def match_lines(session: Session, match: dict[str, Any]) -> list[str]:
-    """Return a match in lines: what, for how much, why, and the command to take it."""
+    """Format a match between an offer and a request, with its price, distance and reasons.
+
+    If the request is the user's, the lines include the command to buy the offer.
+    """
     offer, request = match["offer"], match["request"]
     amount = formatting.amount(match["amount"], offer["unit"])
     title = click.style(named(offer), bold=True)
@@ -171,7 +181,7 @@ def match_lines(session: Session, match: dict[str, Any]) -> list[str]:
 
 
 def together_lines(session: Session, matches: list[dict[str, Any]]) -> list[str]:
-    """Return the commands that fulfil a request of yours with several offers in one trade."""
+    """Return a hint for each request of the user's that several offers can fulfil in one trade."""
     shares: dict[str, list[str]] = {}
     for match in matches:
         if match["request"]["own"] and match.get("suggested"):

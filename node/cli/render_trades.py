@@ -1,4 +1,8 @@
-"""A trade as lines that people read: what was agreed, what has happened, and whose turn it is."""
+"""Text rendering of a trade: its terms, its progress and the next step.
+
+A "leg" is the part of a trade that concerns one listing. A "fact" is a `(label, value)` pair for
+`formatting.facts`.
+"""
 
 from __future__ import annotations
 
@@ -31,11 +35,11 @@ from passby.protocol.i18n import gettext as _
 _QUEUED: Final = "your node accepts it as soon as enough is free"
 
 
-# --- whose turn it is ----------------------------------------------------------------------
+# --- the next step -------------------------------------------------------------------------
 
 
 def whose_turn(trade: dict[str, Any]) -> str:
-    """Return what a trade waits for, with the command to type."""
+    """Return a hint that says what a trade is waiting for, with a command to run."""
     if (asked_ms := day_to_agree(trade)) is not None:
         line = f"`passby {agreeing(trade, asked_ms)}`"
         return _("They ask to move it to {day}. To agree: {line}", day=day(asked_ms), line=line)
@@ -53,12 +57,15 @@ def whose_turn(trade: dict[str, Any]) -> str:
 
 
 def _awaited(trade: dict[str, Any]) -> list[dict[str, Any]]:
-    """Return what the reader is to do, without what they only may."""
+    """Return the steps that the user needs to take in a trade, excluding optional ones."""
     return [step for step in trade["your_turn"] if not _is_optional(step)]
 
 
 def _is_optional(step: dict[str, Any]) -> bool:
-    """Return whether nobody waits for a step; what came back is the reader's own matter."""
+    """Return whether a trade step is optional, meaning that no other party is waiting for it.
+
+    Relisting returned goods (`adjust`) is not treated as optional, although only the user needs it.
+    """
     return not step["awaited"] and step["step"] != "adjust"
 
 
@@ -78,14 +85,14 @@ def _deadline(step: dict[str, Any]) -> str:
     return _(" (by {moment})", moment=formatting.moment(step["by_ms"])) if step.get("by_ms") else ""
 
 
-# --- a line in the list of trades ----------------------------------------------------------
+# --- a row in the trade list ---------------------------------------------------------------
 
 
 def trade_row(session: Session, trade: dict[str, Any]) -> list[str]:
-    """Return a trade as cells: id, state, what, how much, price, other side, next step."""
+    """Return a trade's table row: id, state, item, quantity, price, other party and next step."""
     legs, other = seen(trade)
     first = legs[0]
-    # Of what others bring, only what the taker gives is for something.
+    # Of the remaining legs, only goods from the buyer count as payment in a swap.
     swapped = [leg for leg in trade["legs"] if leg not in legs and _is_given(trade, leg)]
     is_swap = swapped and not any(leg["total_minor"] for leg in legs)
     more = f" +{len(legs) - 1}" if len(legs) > 1 else ""
@@ -101,7 +108,7 @@ def trade_row(session: Session, trade: dict[str, Any]) -> list[str]:
 
 
 def _is_given(trade: dict[str, Any], leg: dict[str, Any]) -> bool:
-    """Return whether the taker gives something in a swap."""
+    """Return whether a trade leg is one that the buyer gives in exchange, as part of a swap."""
     return bool(leg["lister"] == trade["taker"])
 
 
@@ -132,11 +139,11 @@ def _next_step(session: Session, trade: dict[str, Any]) -> str:
     return awaited
 
 
-# --- one trade, whole ----------------------------------------------------------------------
+# --- the detail view of a trade ------------------------------------------------------------
 
 
 def trade_lines(session: Session, trade: dict[str, Any]) -> list[str]:
-    """Return all that is known of a trade, and the next step."""
+    """Return the detail view of a trade: terms, state, next steps, history and messages."""
     is_swap = any(_is_given(trade, leg) for leg in trade["legs"])
     return [
         _title(trade),
@@ -144,7 +151,7 @@ def trade_lines(session: Session, trade: dict[str, Any]) -> list[str]:
         *formatting.facts(
             [
                 *_goods_facts(trade),
-                # What programs and the ledger call it, which is English.
+                # The protocol's name for the state is English, so omit it in other languages.
                 ("state", clean(trade["state"]) if current_language() == ENGLISH else ""),
                 *(("called off", mark) for mark in called_off(trade)),
                 *mark_facts(session, trade),
@@ -164,7 +171,7 @@ def trade_lines(session: Session, trade: dict[str, Any]) -> list[str]:
 
 
 def kept_lines(trade: dict[str, Any]) -> list[str]:
-    """Return what becomes of an own rating that waits for the end of a trade, if one does."""
+    """Return a note about the user's rating that awaits the end of the trade, or no lines."""
     if not (kept := trade.get("kept_rating")):
         return []
     told = _(
@@ -176,7 +183,7 @@ def kept_lines(trade: dict[str, Any]) -> list[str]:
 
 
 def rating_lines(ratings: list[dict[str, Any]]) -> list[str]:
-    """Return the ratings of a trade, a line each."""
+    """Format a trade's ratings, one per line."""
     lines = []
     for rating in ratings:
         author = formatting.who(rating.get("author_name"), rating["author"])
@@ -193,7 +200,7 @@ def rating_lines(ratings: list[dict[str, Any]]) -> list[str]:
 
 
 def _title(trade: dict[str, Any]) -> str:
-    """Return who gets what, and where that stands."""
+    """Return a trade's headline, such as "You get ladder from Anna: agreed"."""
     legs, other = seen(trade)
     more = f" +{len(legs) - 1}" if legs[1:] else ""
     told = {
@@ -230,7 +237,10 @@ def _leg_line(leg: dict[str, Any], *, is_swap: bool) -> str:
 
 
 def _done(leg: dict[str, Any]) -> list[str]:
-    """Return what has happened to a lot; with the amount, if it is not the agreed one."""
+    """Return labels for the completed steps of a trade leg, such as "handed over" and "paid".
+
+    The quantity received or sum paid is included if it differs from the agreed one.
+    """
     done = [
         words
         for key, words in (
@@ -262,7 +272,7 @@ def _done(leg: dict[str, Any]) -> list[str]:
 
 
 def _goods_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
-    """Return who has the goods, and which request they are for."""
+    """Return labelled lines for who has the goods after a handover, and any request they fulfil."""
     if not any(leg["handed_over"] or leg["received"] for leg in trade["legs"]):
         return _fulfilled(trade)
     holders = {held["number"]: clean(held["words"]) for held in trade.get("custody", [])}
@@ -272,7 +282,7 @@ def _goods_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
         ("the goods", f"{names[number]}: {words}" if are_apart else words)
         for number, words in holders.items()
     ]
-    # Several offers may have one name, and be in the same hands.
+    # Remove duplicates: several legs can have the same name and holder.
     return list(dict.fromkeys(facts)) + _fulfilled(trade)
 
 
@@ -286,7 +296,7 @@ def _fulfilled(trade: dict[str, Any]) -> list[tuple[str, str]]:
 
 
 def _step_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]:
-    """Return what the reader can do, and for whom the trade waits."""
+    """Return labelled lines for the user's possible steps and the steps awaited from others."""
     facts = []
     for step in trade["your_turn"]:
         is_optional = _is_optional(step)
@@ -304,7 +314,7 @@ def _step_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]
         ("waits for", _who_does_what(trade, step) + _deadline(step))
         for step in trade["waiting_for"]
     ]
-    # Several lots of one lister need the same steps.
+    # Remove duplicates: several legs with the same seller need the same steps.
     facts = list(dict.fromkeys(facts))
     if trade.get("queued"):
         facts.append(("queued", _(_QUEUED)))
@@ -314,7 +324,7 @@ def _step_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]
 
 
 def _code_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
-    """Return the words that the reader says when the goods change hands."""
+    """Return labelled lines with the user's handover and return codes, and when to reveal them."""
     facts = []
     codes = {leg["code"]: leg for leg in trade["legs"] if leg["code"]}
     for code, leg in codes.items():
@@ -330,7 +340,7 @@ def _code_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
 
 
 def _when_to_say(leg: dict[str, Any]) -> str:
-    """Return when the words are to be said: of a ride or a lesson nobody holds anything."""
+    """Return advice on when to reveal the handover code, worded for a ride, a service or goods."""
     if leg.get("way") and leg["unit"] == "IE":
         return _("say it when you get in, not before")
     if leg["unit"] == "MIN" or leg["category"].partition("/")[0] == "services":
@@ -339,7 +349,7 @@ def _when_to_say(leg: dict[str, Any]) -> str:
 
 
 def _warning_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
-    """Return what is proven against somebody in this trade."""
+    """Return labelled lines for proven misbehaviour by a party, in this trade or elsewhere."""
     facts = []
     for warning in trade["warnings"]:
         name = formatting.who(warning.get("name"), warning["author"])
@@ -373,7 +383,7 @@ def _entry_line(entry: dict[str, Any]) -> str:
 
 
 def _witnesses(found: dict[str, Any]) -> str:
-    """Return how many witnesses have cosigned what was set aside, and who is missing."""
+    """Describe how many witnesses have cosigned the seller's reservation, and which have not."""
     cosigned, lacking = found["cosigned"], found["lacking"]
     text = _(
         "{cosigned} of {asked} have cosigned",
@@ -406,7 +416,7 @@ def _cost(leg: dict[str, Any]) -> str:
 
 
 def _sum(legs: list[dict[str, Any]]) -> str:
-    """Return what several lots cost together, with a sum for each currency."""
+    """Format the total price of trade legs, with one sum per currency."""
     sums: dict[str, int] = {}
     for leg in legs:
         if leg["total_minor"] is None:

@@ -1,4 +1,4 @@
-"""answer: words for whoever has written, or the yes that somebody waits for."""
+"""The `answer` command, which replies to a message or accepts a pending proposal or quote."""
 
 from __future__ import annotations
 

@@ -21,31 +21,40 @@ _ASKING: Final = re.compile(
     r"|\b(?:instead|please|stattdessen|bitte)\b",
     re.IGNORECASE,
 )
-"""What goes around a day. Left there, "do" would be read as a Thursday."""
+"""Matches polite filler around a date, such as "can we do".
+
+It must be removed, or "do" would be parsed as the German abbreviation for Thursday.
+"""
 _ANOTHER: Final = re.compile(
     r"\b(?:an ?)?(?:other|different) (?:day|time|moment)\b"
     r"|\b(?:(?:einen )?anderen (?:tag|termin)|(?:een )?andere dag|(?:un )?autre jour|otro día)\b",
     re.IGNORECASE,
 )
 _JOINING: Final = frozenset({"to", "on", "at", "for", "auf", "am", "zu", "naar", "op", "au", "el"})
-"""Words before a day that are no reason."""
+"""Prepositions that can precede a date, and so are not a reason when left over alone."""
 
 
 def without_asking(words: Sequence[str]) -> tuple[tuple[str, ...], bool]:
-    """Return what is said beside "can we do another day", and whether another day is asked for."""
+    """Remove filler such as "can we do" and phrases such as "another day" from `words`.
+
+    Returns the remaining words, and whether the user asked for an unspecified other day.
+    """
     said = _ASKING.sub("", " ".join(words))
     bare = _ANOTHER.sub("", said)
     return tuple(bare.split()), bare != said
 
 
 def reason_in(text: str) -> str:
-    """Return why somebody wants another day, from what stands around the thing and the day."""
+    """Tidy leftover words into a reason for rescheduling. A lone preposition becomes ""."""
     reason = " ".join(text.split()).strip(" ,.;:-?")
     return "" if reason.casefold() in _JOINING else reason
 
 
 def meant_in(session: Session, why: str) -> str | None:
-    """Return the trade of which a reason speaks, where several could be put off."""
+    """Return the id of the one reschedulable trade that the reason `why` mentions, or None.
+
+    Also returns None if fewer than two trades can be rescheduled.
+    """
     from passby.node.api.resolve_matching import Candidate, mentioned
 
     answer = session.get("/v1/which", **{"for": "later"}, words="")
@@ -55,7 +64,11 @@ def meant_in(session: Session, why: str) -> str | None:
 
 
 def moment_of(trade: dict[str, Any], when: str) -> int:
-    """Return the moment that somebody names for a trade; an hour by itself is on its day."""
+    """Parse the new handover time `when` for a trade into Unix milliseconds.
+
+    A time of day without a date refers to the day already requested or planned for the trade,
+    provided that the result is in the future.
+    """
     asked = trade["day_asked"]
     windows = [leg["window"]["from_ms"] for leg in trade["legs"] if leg["window"]]
     days = [asked and asked["until_ms"], trade["put_off_until_ms"], *windows]
@@ -67,11 +80,11 @@ def moment_of(trade: dict[str, Any], when: str) -> int:
 
 
 _HOUR_MAX: Final = 2
-"""Digits of an hour: "7" is at seven."""
+"""Maximum length of a bare number that is read as an hour, so that "7" means "at 7"."""
 
 
 def ask_another_day(session: Session, trade_id: str, why: str) -> None:
-    """Ask the other side of a trade for another day."""
+    """Send the other party of a trade a message that asks for another day, without naming one."""
     trade = session.get(f"/v1/trades/{trade_id}")
     legs, other = seen(trade)
     who, thing = formatting.who(*other), clean(legs[0]["name"] or "?")
@@ -87,22 +100,24 @@ def ask_another_day(session: Session, trade_id: str, why: str) -> None:
     )
 
 
-# An hour by itself, said about something that has its day already: "make it 7 instead".
+# A time of day for an event that already has a date: "make it 7 instead".
 
 
 _EXACT: Final = re.compile(r"\b0?[0-9][:.][0-9]{2}\b|\b0[0-9]\b")
-"""An hour as on a clock of 24 hours: 7:00 is in the morning."""
+"""Matches a morning time in 24-hour notation, such as "7:00" or "07", which never means pm."""
 _NOON: Final = 12
 
 
 def on_that_day(text: str, day_ms: int, tz: tzinfo) -> int | None:
-    """Return the moment of a day that has an hour's name; None if more or less is named.
+    """Return the Unix milliseconds of the time of day `text` on the date of `day_ms`.
+
+    Returns None if `text` has no time of day, or includes a date.
 
     Args:
-        text: "7pm", "at seven", "19 Uhr".
-        day_ms: Unix milliseconds, when it was to be so far. Who is to come at six, and says seven,
-            means the evening if six is in the evening.
-        tz: of the clock on the wall.
+        text: a time such as "7pm", "at seven" or "19 Uhr".
+        day_ms: the previously planned time, in Unix milliseconds. An hour that could be am or pm
+            resolves to whichever is closer to this time.
+        tz: the local time zone.
     """
     plain = " ".join(text.casefold().split())
     if plain[:1].isdecimal():

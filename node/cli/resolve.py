@@ -1,7 +1,9 @@
-"""Which one is meant: what a person types for an offer, a trade or a person becomes its id.
+"""Resolution of typed names, such as "the ladder", to the id of a listing, trade or person.
 
-An id goes through as it is. Words go to the node, which decides for all commands in the same way.
-If several fit, a terminal asks, and elsewhere the refusal shows a command for each.
+An id is passed through unchecked against the ledger. Names are sent to `GET /v1/which`, so that
+every command resolves them in the same way. If several candidates match, an interactive session
+asks the user to choose. A non-interactive session fails with an error that shows a command line for
+each candidate.
 """
 
 from __future__ import annotations
@@ -20,22 +22,23 @@ from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 _MARKS: Final = frozenset({"--ask", "--said", "--moved", "--lent"})
-"""Options that no person types: a command that says which one is meant needs them no more."""
+"""Hidden options that are added by sentence routing, and omitted from suggested command lines."""
 _SHOWN_MAX: Final = 9
-"""Choices that a person can look over."""
+"""Maximum number of candidates offered to the user, so that the list stays easy to scan."""
 
 
 def which(session: Session, purpose: str, typed: Sequence[str] | str | None) -> str:
-    """Return the id of what the words mean.
+    """Resolve a typed name or id to the id of a listing, trade, person or other object.
 
     Args:
-        session: this call.
-        purpose: what is to be done with it, as `GET /v1/which` takes it.
-        typed: an id, words of a name, or nothing if there is only one.
+        session: the current CLI invocation.
+        purpose: the intended action, such as "accept", as in the `for` parameter of `GET
+            /v1/which`.
+        typed: an id or id prefix, words from a name, or nothing to consider every candidate.
 
     Raises:
-        RefusedError: nothing is called so.
-        UsageError: several are, and nobody can be asked.
+        RefusedError: nothing matches.
+        UsageError: the match is ambiguous or uncertain, and the session is not interactive.
     """
     words = [typed] if isinstance(typed, str) else list(typed or ())
     text = " ".join(words).strip()
@@ -48,12 +51,12 @@ def which(session: Session, purpose: str, typed: Sequence[str] | str | None) -> 
 
 
 class NamedThing(NamedTuple):
-    """Something that a sentence begins with.
+    """The object named at the start of a sentence, and the rest of the sentence.
 
     Attributes:
-        id: what the API takes.
-        name: the words that name it.
-        rest: what is said about it.
+        id: the object's id or id prefix, for use in API requests.
+        name: the words that name the object.
+        rest: the words after the name.
     """
 
     id: str
@@ -64,9 +67,10 @@ class NamedThing(NamedTuple):
 def thing_in(
     session: Session, purpose: str, typed: Sequence[str], name_max: int = 100
 ) -> NamedThing:
-    """Return what a sentence begins with, "the ladder for 3 euro", and the words behind its name.
+    """Resolve the name at the start of a sentence, like "the ladder" in "the ladder for 3 euro".
 
-    The name is as long as it surely is one, and has at most `name_max` words.
+    The name is the longest prefix of at most `name_max` words that clearly identifies a candidate.
+    `purpose` and the errors are as for `which`.
     """
     words = " ".join(typed).split()
     if words and is_id(words[0]):
@@ -79,7 +83,10 @@ def thing_in(
 
 
 def is_named(session: Session, purpose: str, typed: Sequence[str]) -> bool:
-    """Return whether a sentence surely begins with the name of something."""
+    """Return whether a sentence starts with the name of one or more candidates for `purpose`.
+
+    A single uncertain match, or any error from the node, counts as no match.
+    """
     try:
         answer = session.get(
             "/v1/which", **{"for": purpose}, words=" ".join(typed), name_max=len(typed)
@@ -90,7 +97,10 @@ def is_named(session: Session, purpose: str, typed: Sequence[str]) -> bool:
 
 
 def can_be_done(session: Session, purpose: str, typed: Sequence[str]) -> bool:
-    """Return whether something can be done now with what the words may mean."""
+    """Return whether `typed` matches an object for which the action `purpose` is possible now.
+
+    Always true if `typed` is an id, which is not checked.
+    """
     if len(typed) == 1 and is_id(typed[0]):
         return True
     try:
@@ -103,7 +113,11 @@ def can_be_done(session: Session, purpose: str, typed: Sequence[str]) -> bool:
 
 
 def which_person(session: Session, typed: Sequence[str] | str) -> str:
-    """Return the key of whom the words mean; the words themselves if they may mean a node."""
+    """Resolve a person's typed name to their key.
+
+    The text is returned unchanged if it matches nobody, is an id, or contains characters such as
+    digits that suggest a peer ID or subnet.
+    """
     text = typed if isinstance(typed, str) else " ".join(typed)
     if is_id(text) or any(not letter.isalpha() and letter not in " '’-" for letter in text):
         return text
@@ -112,14 +126,17 @@ def which_person(session: Session, typed: Sequence[str] | str) -> str:
     except LocalError as error:
         if error.exit_code != Exit.REFUSED:
             raise
-        return text  # the command says what else it takes
+        return text  # the API accepts other forms, or explains the error
 
 
 def chosen(session: Session, answer: dict[str, Any], words: Sequence[str]) -> dict[str, Any]:
-    """Return the one that the person chooses.
+    """Ask the user to choose or confirm a candidate from a `GET /v1/which` response.
+
+    `words` are the typed words that were ambiguous. Returns the chosen candidate.
 
     Raises:
-        UsageError: nobody can be asked.
+        UsageError: the session is not interactive. The hint has a command line for each candidate.
+        Abort: the user chooses none.
     """
     found: list[dict[str, Any]] = answer["found"][:_SHOWN_MAX]
     question = clean(answer["question"])
@@ -138,10 +155,10 @@ def chosen(session: Session, answer: dict[str, Any], words: Sequence[str]) -> di
 
 
 def number_chosen(most: int) -> int:
-    """Return the number that the person chooses.
+    """Prompt until the user enters a number from 1 to `most`, and return that number.
 
     Raises:
-        Abort: they choose none, by Enter or "n".
+        Abort: the user enters nothing, or a word for "no".
     """
     from passby.node.nlu.reply_words import NO
 
@@ -159,10 +176,11 @@ def number_chosen(most: int) -> int:
 def chosen_line(
     session: Session, question: str, found: Sequence[tuple[str, list[str]]]
 ) -> list[str]:
-    """Return which of several command lines the person chooses, each shown with what it is about.
+    """Ask the user to choose among `(description, command line)` pairs, and return the line.
 
     Raises:
-        UsageError: nobody can be asked.
+        UsageError: the session is not interactive. The hint lists the command lines.
+        Abort: the user chooses none.
     """
     shown = [(clean(about), line) for about, line in found[:_SHOWN_MAX]]
     if not session.can_ask:
@@ -174,7 +192,7 @@ def chosen_line(
 
 
 def choice_lines(session: Session, found: Iterable[tuple[str, list[str]]]) -> list[str]:
-    """Return command lines to copy, each with what it is about."""
+    """Format `(description, arguments)` pairs as copyable command lines with short ids."""
     return [
         session.line(shlex.join(w[:8] if is_id(w) else w for w in line)) + f"  {clean(about)}"
         for about, line in found
@@ -187,13 +205,16 @@ def _said(one: dict[str, Any]) -> str:
 
 
 def retyped(session: Session, words: Sequence[str], better: Sequence[str]) -> str:
-    """Return the command that was typed, with better words in place of some."""
+    """Return the current command line with `words` replaced by `better`, for use in a hint.
+
+    If `words` do not occur in sequence, `better` becomes the first argument instead.
+    """
     ctx = click.get_current_context()
     typed = [word for word in ctx.meta.get(TYPED, ()) if word not in _MARKS]
     for at, one in enumerate(typed):
         is_within = f" {' '.join(words)} " in f" {one} " and one not in words
         if is_within and not one.startswith("-") and " " in one:
-            typed[at : at + 1] = one.split()  # the name is a part of what stood in quotes
+            typed[at : at + 1] = one.split()  # the words are part of a quoted argument
             break
     for at in range(len(typed)):
         if words and typed[at : at + len(words)] == list(words):
@@ -209,7 +230,7 @@ def retyped(session: Session, words: Sequence[str], better: Sequence[str]) -> st
     return session.line(shlex.join([*ctx.command_path.split()[1:], *typed]))
 
 
-# A thing and what is said about it, typed in one go: `ask kommode is it still there`.
+# Splitting a subject from a message typed with it: `ask kommode is it still there`.
 
 
 _JOINING: Final = frozenset(
@@ -217,15 +238,15 @@ _JOINING: Final = frozenset(
     | {"the", "this", "to", "with", "your", "das", "dem", "den", "der", "die", "für", "mein"}
     | {"meine", "meinen", "über", "vom", "von", "wegen", "zu", "zum", "zur", "het", "van", "voor"}
 )
-"""Words that may stand before the name of a thing or a person."""
+"""Articles, possessives and prepositions that can precede the name of an item or person."""
 
 
 class SpokenOf(NamedTuple):
-    """What a longer line is about, and what it says.
+    """A typed message and the listing or trade that it is about.
 
     Attributes:
-        id: of the thing or the trade.
-        text: all that was said, without the name at its beginning; empty if that was all.
+        id: the id of the listing or trade.
+        text: the message, usually without a leading name. Empty if only a name was typed.
     """
 
     id: str
@@ -233,14 +254,15 @@ class SpokenOf(NamedTuple):
 
 
 def spoken_of(session: Session, purpose: str, typed: Sequence[str]) -> SpokenOf:
-    """Return what is meant, and what is said about it.
+    """Split typed words into the listing or trade that they are about, and the message.
 
-    Quotes and a colon part the two. Otherwise the thing may be named anywhere.
+    The name can be set apart by a leading id, by quoting the message, or by a colon. Otherwise it
+    may appear anywhere in the message.
 
     Args:
-        session: this call.
-        purpose: as `which` takes it.
-        typed: all words.
+        session: the current CLI invocation.
+        purpose: the intended action, as for `which`.
+        typed: the command's positional arguments.
     """
     *before, last = typed
     if before and (" " in last or is_id(typed[0])):
@@ -255,7 +277,7 @@ def spoken_of(session: Session, purpose: str, typed: Sequence[str]) -> SpokenOf:
     there = [Candidate(**one) for one in _all(session, purpose)]
     found = mentioned(said, there)
     if not found:
-        # It may be known by another word, or not be there; the node says which.
+        # No name occurs in the text, so let the node look for a synonym or report the error.
         name, *rest = without_joining(said.split())
         if is_question(typed):
             return SpokenOf(_asked_about(session, purpose, [name, *rest]), said)
@@ -269,8 +291,12 @@ def spoken_of(session: Session, purpose: str, typed: Sequence[str]) -> SpokenOf:
 
 
 def _asked_about(session: Session, purpose: str, said: Sequence[str]) -> str:
-    """Return what a question is about whose words are no names here: “Leiter” for a ladder."""
-    for word in reversed(said):  # the thing comes last
+    """Resolve a question's subject word by word, which also finds "Leiter" for a ladder.
+
+    Raises:
+        UsageError: no word of the question matches a candidate.
+    """
+    for word in reversed(said):  # the subject usually comes last
         name = word.strip(" ,.;:!?")
         if len(name) > _SHORT and can_be_done(session, purpose, [name]):
             return which(session, purpose, name)
@@ -282,7 +308,7 @@ def _asked_about(session: Session, purpose: str, said: Sequence[str]) -> str:
 
 
 _SHORT: Final = 3
-"""Letters of words that say how things belong together: in, the, can."""
+"""Maximum length of words such as "in", "the" and "can", which are never tried as a name."""
 
 
 def _all(session: Session, purpose: str) -> list[dict[str, Any]]:
@@ -291,7 +317,7 @@ def _all(session: Session, purpose: str) -> list[dict[str, Any]]:
 
 
 def without_joining(words: list[str]) -> list[str]:
-    """Return the words from the first one on that may be a name."""
+    """Drop leading articles and prepositions from `words`, always keeping the last word."""
     at = 0
     while at < len(words) - 1 and words[at].casefold() in _JOINING:
         at += 1
@@ -299,7 +325,11 @@ def without_joining(words: list[str]) -> list[str]:
 
 
 def behind(words: list[str], name: str) -> str:
-    """Return what stands behind a name at the beginning; all of it where no name stands there."""
+    """Return the text of `words` after any leading words that belong to `name`.
+
+    Articles and prepositions before those words are dropped too, and plural and possessive forms
+    match.
+    """
     from passby.node.api.resolve_matching import plain_words
 
     named = plain_words(name)

@@ -41,21 +41,21 @@ __all__ = [
 
 
 SHELL_WORDS: Final = frozenset({"passby", "chmod", "sudo", "kill", "pip"})
-"""The first words of hints that are commands to copy."""
+"""First words that mark a hint as a shell command, which must not be capitalised."""
 INTERRUPTED: Final = 130
-"""128 + SIGINT, as in shells."""
+"""Exit code after Ctrl-C or a declined prompt: 128 + SIGINT, as in shells."""
 
 
 class Commands(LocalisedCommand, click.Group):
-    """All commands. The module of one is imported when it is asked for."""
+    """The root command group, which imports a command's module only when it is needed."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Return all names, in the order of the help."""
+        """Return the names of the listed commands, in the order of the help."""
         del ctx
         return list(COMMANDS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        """Import and return the command, or None."""
+        """Import and return the command `cmd_name`, or None if there is no such command."""
         del ctx
         module_name = COMMANDS.get(cmd_name) or UNLISTED.get(cmd_name)
         if module_name is None:
@@ -68,14 +68,17 @@ class Commands(LocalisedCommand, click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Find the command, also by another name, or say which one was probably meant."""
+        """Resolve the arguments to a command by its name, by an alias or as a sentence.
+
+        If a sentence contains several steps, all but the last are run here.
+        """
         args, home = unquoted(args), _home_of(ctx, args)
         if is_sentence(args):
             from passby.node.cli.sentence_actions import last_line
 
             session = Session(home, as_json="--json" in args)
             args = last_line(session, args, {*COMMANDS, *UNLISTED}, line_to_run)
-        elif args[0] != "read":  # which takes any sentence as it is
+        elif args[0] != "read":  # `read` takes its sentence unparsed
             args = line_to_run(args, home)
         if args[0] == "help":
             click.echo(ctx.get_help())
@@ -83,12 +86,12 @@ class Commands(LocalisedCommand, click.Group):
         return super().resolve_command(ctx, args)
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the commands, then the options: all of it fits one screen."""
+        """Write the command list before the options in `passby --help`."""
         self.format_commands(ctx, formatter)
         click.Command.format_options(self, ctx, formatter)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Explain the commands of every day in a sentence each, and name all others."""
+        """Write the everyday commands with a summary each, then the other listed commands' names."""
         del ctx
         column = max(len(name) for names in DAILY.values() for name in names)
         for task, names in DAILY.items():
@@ -99,7 +102,7 @@ class Commands(LocalisedCommand, click.Group):
 
 
 def _home_of(ctx: click.Context, args: list[str]) -> Path | None:
-    """Return what stands behind --home, wherever that is."""
+    """Return the path given with `--home` before or after the command name, or None."""
     told = args[args.index("--home") + 1 :][:1] if "--home" in args else []
     return Path(told[0]) if told else ctx.params.get("home_path")
 
@@ -133,15 +136,20 @@ def passby(ctx: click.Context, home_path: Path | None) -> None:
 
 
 def run(args: list[str]) -> int:
-    """Run one command and return its exit code. An error takes two lines on stderr."""
+    """Run the command line `args` and return its exit code, reporting any error on stderr.
+
+    If the `PASSBY_DEBUG` environment variable is set, a `LocalError` or an unexpected exception
+    propagates instead.
+    """
     as_json = "--json" in (args[: args.index("--")] if "--" in args else args)
-    # Programs read English, and so do those who look for what a message means.
+    # JSON output is always English, so that programs can match messages and users can search for
+    # them.
     with use_catalogue(None if as_json else catalogue(_language(args))):
         return _run(args, as_json=as_json)
 
 
 def _language(args: list[str]) -> str:
-    """Return the language of the home that a command is for; without one, the system's."""
+    """Return the `language` setting of the selected data directory, or else the system's language."""
     told = args[args.index("--home") + 1 :][:1] if "--home" in args else []
     path = Path(told[0]).expanduser() if told else default_path()
     try:
@@ -166,7 +174,7 @@ def _run(args: list[str], *, as_json: bool) -> int:
         fault = _usage_error(error, args)
         return complain(fault if as_json else _hinted(fault, args), as_json=as_json)
     except click.Abort:
-        # The terminal shows ^C; the prompt shall stand on the next line.
+        # The terminal has echoed ^C, so move the shell prompt to a new line.
         click.echo(err=True)
         return INTERRUPTED
     except Exception as error:
@@ -177,7 +185,7 @@ def _run(args: list[str], *, as_json: bool) -> int:
 
 
 def _hinted(error: LocalError, args: list[str]) -> LocalError:
-    """Return an error with the line that was meant, if the sentence is clearly another deed."""
+    """Return a "Did you mean" error if `args` clearly mean another command, or else `error`."""
     command = None
     with suppress(LocalError, IndexError):
         command = line_of(args)[0]
@@ -185,7 +193,7 @@ def _hinted(error: LocalError, args: list[str]) -> LocalError:
 
 
 def complain(error: LocalError, *, as_json: bool) -> int:
-    """Write on stderr what is wrong and what to do; return the exit code."""
+    """Print an error's message and hint to stderr, as text or JSON, and return its exit code."""
     message, hint = _sentence(_(error.message)), _sentence(_(error.hint), hint=True)
     if as_json:
         fault: dict[str, Any] = {
@@ -207,7 +215,10 @@ def complain(error: LocalError, *, as_json: bool) -> int:
 
 
 def _sentence(text: str, *, hint: bool = False) -> str:
-    """Return `text` as a sentence. A hint that is a command stays as it must be typed."""
+    """Capitalise a message and end it with a full stop.
+
+    A hint gets no full stop, and is not capitalised if it starts with a shell command.
+    """
     first = text.split(" ", 1)[0]
     if first.isalpha() and not (hint and first in SHELL_WORDS):
         text = text[0].upper() + text[1:]
@@ -216,7 +227,7 @@ def _sentence(text: str, *, hint: bool = False) -> str:
 
 
 def _usage_error(error: click.ClickException, args: list[str]) -> LocalError:
-    """Return what click could not read as an error of ours, with the help to look at."""
+    """Convert a click exception into a `LocalError` with a clearer message and a usage hint."""
     name = next((word for word in args if word in COMMANDS), None)
     command = f"passby {name}" if name else "passby"
     if isinstance(error, click.UsageError) and error.ctx is not None:
@@ -246,12 +257,12 @@ def _usage_error(error: click.ClickException, args: list[str]) -> LocalError:
     if "unexpected extra argument" in message:
         message = " (".join(map(_, message.split(" (", 1)))
         hint = _('Put words that belong together in quotes: "two words". {hint}', hint=hint)
-    # What click calls a number that has limits.
+    # Replace click's jargon for a bounded integer.
     return LocalError(message.replace("a valid integer range", "a whole number"), hint, code)
 
 
 def _option_meant(error: click.NoSuchOption) -> str | None:
-    """Return the option of the command that is nearest to one that it does not have."""
+    """Return the command's option that an unknown option probably stands for, or None."""
     import difflib
 
     assert error.ctx is not None
@@ -262,11 +273,11 @@ def _option_meant(error: click.NoSuchOption) -> str | None:
     return next(iter(difflib.get_close_matches(error.option_name, known, n=1)), None)
 
 
-# What a person is told of an error that nobody foresaw.
+# Reporting unexpected exceptions.
 
 
 def unexpected(error: Exception) -> LocalError:
-    """Return an error that nobody foresaw: the system's, or a bug of passby."""
+    """Wrap an unexpected exception in a `LocalError`, as either a system error or a passby bug."""
     if isinstance(error, OSError) and error.strerror:
         what = f"{error.filename}: {error.strerror}" if error.filename else error.strerror
         return LocalError(_("The system refused: {what}.", what=what), "", Exit.IO)

@@ -1,4 +1,4 @@
-"""Takes the steps that the node reads in a sentence, one by one; asks where it may mean several."""
+"""Execution of the steps in a free-form sentence, asking the user if a step is ambiguous."""
 
 from __future__ import annotations
 
@@ -29,27 +29,31 @@ _SHOWN_BY_THEMSELVES: Final = frozenset(
     {"cancel", "accept", "edit", "later", "offer", "give", "lend", "request", "bid"}
     | {"buy", "rate"}
 )
-"""Commands of which `shown_first` has words for all that they may send."""
+"""Commands whose requests are always previewed, so a guessed one needs no extra confirmation."""
 
 
 def last_line(
     session: Session, args: list[str], commands: Collection[str], line_to_run: _LineToRun
 ) -> list[str]:
-    """Take all steps of a sentence but the last, and return the command line of that one.
+    """Run all steps of a sentence except the last, and return the last step's command line.
 
-    At a terminal each is shown before it is sent, unless the sentence is a command and plain words.
+    In an interactive session, a step's request is previewed for confirmation. The preview is
+    skipped with `--yes`, for most steps that the user picked from a list, and for an unambiguous
+    sentence that starts with the command's name or alias.
 
     Args:
-        session: this call.
-        args: all that was typed.
-        commands: every first word that is a command.
-        line_to_run: returns the command line that words mean by themselves, in a home.
+        session: the current CLI invocation.
+        args: the command-line arguments.
+        commands: the names of all commands.
+        line_to_run: resolves arguments and a `--home` path to a command line, without considering
+            open trades and listings.
 
     Raises:
-        UsageError: nobody can be asked; the hint has a line for each step, or each meaning.
-        Abort: the person leaves it.
+        UsageError: a choice or confirmation is needed and the session is not interactive. The hint
+            has a command line for each step or meaning.
+        Abort: the user cancels.
     """
-    end = words_end([word if word != "-" else "" for word in args])  # a dash parts a sentence
+    end = words_end([word if word != "-" else "" for word in args])  # a lone dash is punctuation
     words, options, is_agreed = args[:end], args[end:], "--yes" in args
     answer = heard(session, words, commands, steps=True) if session.is_running else {}
     *before, last = parts = answer.get("steps") or [None]
@@ -63,7 +67,8 @@ def last_line(
             is_needed=not is_agreed and not (is_named and is_whole and "question" not in answer)
         )
         return line
-    # Nothing is begun that would stop half way. "Got it and paid" only tells what is so.
+    # Do not start a sequence that would stop halfway at a prompt. Steps that only confirm receipt,
+    # as in "got it and paid", need no `--yes`.
     is_news = all(part["choices"][0]["line"][:1] == ["receive"] for part in parts)
     is_clear = (is_agreed or is_news) and all(part["sure"] for part in parts)
     if before and not (session.can_ask or is_clear):
@@ -80,7 +85,7 @@ def last_line(
         line = found[0][1] if part["sure"] else chosen_line(session, question, found)
         if line[:2] == ["trade", "show"]:
             session.note(_("Nothing is recorded by this. So it stands:"))
-        # What is chosen from a list has been seen there, unless its words are still to be read.
+        # A step picked from a list needs no preview, unless its words have yet to be parsed.
         is_seen = not part["sure"] and line[0] not in _PUBLISHING and line != part["words"].split()
         _tell_left_out(session, [one for one in answer["besides"] if one in part["words"]], line)
         show_first(is_needed=not (is_seen or is_agreed))
@@ -95,7 +100,7 @@ _PUBLISHING: Final = frozenset({"offer", "give", "lend", "request", "ride", "edi
 
 
 def _tell_left_out(session: Session, besides: Iterable[str], line: list[str]) -> None:
-    """Show at a terminal what was taken for a reason and goes nowhere."""
+    """In an interactive session, print the side remarks that the command line `line` omits."""
     left = [one for one in besides if session.can_ask and one not in " ".join(line)]
     if left:
         click.echo(_("Nothing is done about these words: “{text}”", text=clean(", ".join(left))))
@@ -109,7 +114,11 @@ def _line(
     *,
     is_seen: bool = False,
 ) -> list[str]:
-    """Return the command line of words; one that is not sure only for a person to say yes to."""
+    """Resolve words to a command line, accepting an uncertain guess only with user confirmation.
+
+    An interactive session also prints any message text that will be sent along, unless `is_seen` is
+    true. `--yes` is removed for a command that does not have that option.
+    """
     try:
         line = line_to_run([*words, *options], session.told)
     except CommandSuggestionError as error:

@@ -36,18 +36,21 @@ _BEGIN_SENTENCES: Final = frozenset(
     | {"accept", "cancel", "later", "handover", "receive", "return", "pay", "refund", "rate"}
     | {"close", "say", "ask", "answer", "pause", "resume", "move"}
 )
-"""Commands behind which people go on as they speak."""
+"""Commands whose arguments are often a free-form sentence."""
 
 
 def unquoted(args: list[str]) -> list[str]:
-    """Return a line whose first words stood in quotes as if they had not: no command has two."""
+    """Split the first argument into words, so that a sentence in quotes works like one without.
+
+    This is safe because no command name contains a space.
+    """
     return [*args[0].split(), *args[1:]] if args[0].split() else args
 
 
 def is_sentence(args: list[str]) -> bool:
-    """Tell whether words are to be read against what is open.
+    """Return whether `args` should be parsed as a sentence about open trades and listings.
 
-    Who names an id or an option behind a command says what they mean, and so does a program.
+    A command followed by an id, by `--json` or by most other options is taken literally instead.
     """
     end, first = words_end(args), args[0].casefold()
     if len(" ".join(args[:end]).split()) < 2 or first in NO_SENTENCE:
@@ -61,27 +64,36 @@ def is_sentence(args: list[str]) -> bool:
 
 
 def line_to_run(args: list[str], home: Path | None) -> list[str]:
-    """Return what `line_of` does; words that begin with no command are about an offer."""
+    """Resolve arguments like `line_of`, but route words without a command to `edit --said`.
+
+    That command treats input such as "drill 28 euro" as an edit to an offer or as a new offer.
+
+    Raises:
+        LocalError: the input is an unknown word, either alone or followed by an id.
+    """
     line = line_of(args, home)
     if line[0] in {*COMMANDS, *UNLISTED, "help"} or line[0].startswith("-"):
         return line
     said = " ".join(line[: words_end(line)]).split()
-    # An id follows a command, and not the name of a thing.
+    # A word followed by an id is a mistyped command, not an item's name.
     if len(said) < 2 or (len(said) == 2 and _ID.fullmatch(said[1])):
         raise no_command(line[0])
     return ["edit", "--said", *line]  # "drill 28 euro"
 
 
 def line_of(args: list[str], home: Path | None = None) -> list[str]:
-    """Return a call with the command's own name: `sell` is `offer`, `help offer` its help.
+    """Translate typed arguments into a command line that starts with a real command name.
+
+    For example, `sell` becomes `offer`, and `help offer` becomes `offer --help`. Arguments that
+    match no command are returned without one.
 
     Args:
-        args: as they were typed.
-        home: whose node knows the names in it; None for the usual one.
+        args: the arguments as typed.
+        home: the data directory whose node resolves names, or None for the default.
 
     Raises:
-        UsageError: it has two meanings, or words that belong to nothing; or it is less sure, and
-            the hint has the line to copy.
+        UsageError: the sentence is ambiguous or has unrecognised words, or the best guess is
+            uncertain. In the last case the hint contains the suggested command line.
     """
     args = unquoted(args)
     first = args[0].casefold().rstrip(".!")
@@ -96,7 +108,7 @@ def line_of(args: list[str], home: Path | None = None) -> list[str]:
         from difflib import get_close_matches
 
         if get_close_matches(first, COMMANDS, cutoff=0.8):
-            return args  # a misspelt command is no sentence: it is asked about
+            return args  # a misspelt command gets a suggestion instead of being parsed
     if first == "import" and (file := file_typed(args[1:end])):
         return [first, file, *args[end:]]
     is_command = first in COMMANDS or first in UNLISTED
@@ -109,7 +121,7 @@ def line_of(args: list[str], home: Path | None = None) -> list[str]:
 
 
 SAID_BESIDES: Final = frozenset({"--yes", "--json", "--home", "--text"})
-"""Options that change nothing of what a sentence says."""
+"""Options that do not stop the other arguments from being parsed as a sentence."""
 
 
 def _options(args: list[str]) -> set[str]:
@@ -121,8 +133,8 @@ def _has_id(args: list[str]) -> bool:
 
 
 def _meant(first: str, words: list[str], home: Path | None) -> list[str]:
-    """Return the command line that words mean; as they are, if they only name a thing."""
-    # Many words, which a command by itself does not need: `passby status` must answer at once.
+    """Parse words into a command line, returning them unchanged if they only name an item."""
+    # Imported lazily: these load large word lists, and `passby status` must start quickly.
     from passby.node.cli.interpret import heard_line
     from passby.node.nlu.phrase_commands import SPEAKERS, is_question
     from passby.node.parsing.money_words import CURRENCIES
@@ -159,12 +171,12 @@ def _meant(first: str, words: list[str], home: Path | None) -> list[str]:
         return ["rule", "add", *words]
     has_price = not CURRENCIES.keys().isdisjoint(" ".join(words).casefold().split())
     if heard.question and first in SPEAKERS and heard.is_left == has_price:
-        raise OpenSentenceError(heard.question)  # no ad; and no menu settles it
+        raise OpenSentenceError(heard.question)  # not an ad, and a menu would not resolve it
     return ["ask", *line] if is_question(words) else line
 
 
 def _is_open(command: str, words: list[str], heard: InterpretedLine) -> bool:
-    """Tell whether a command would leave out, or misread, a part of a sentence."""
+    """Return whether running `command` on the raw words could ignore or misread some of them."""
     rest = " ".join(words).split()[1:]
     if heard.do or (command in BINDING and EITHER.intersection(map(str.casefold, rest))):
         return True
@@ -182,10 +194,10 @@ def _is_open(command: str, words: list[str], heard: InterpretedLine) -> bool:
 
 
 NO_NAME: Final = frozenset({"to", "why", "how", "when", "if", "or", "whether"})
-"""Words with which no name of a thing begins."""
+"""Words that cannot start an item's name."""
 EITHER: Final = frozenset({"or", "oder"})
 PUBLISHING: Final = frozenset({"offer", "give", "lend", "request"})
 BINDING: Final = frozenset(
     {"buy", "bid", "accept", "cancel", "later", "receive", "refund", "close"}
 )
-"""Commands by which somebody agrees to something: no word may be left over in what they take."""
+"""Commands that commit the user to something, so their arguments must be unambiguous."""
