@@ -12,17 +12,19 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
 from passby.protocol.i18n import gettext as _
 
-_WHY: Final = frozenset({"surplus", "expiry", "trust"})
+_SHOWN_REASONS: Final = frozenset({"surplus", "expiry", "trust"})
 """Match reasons that get a line of their own, because a match's summary line omits them."""
 
 
 def named(lot: dict[str, Any]) -> str:
     """Return a listing's display name, with any warning, loan period and ride route added."""
-    lent = f", {loan(lot)}" if lot.get("lent_s") else ""
-    goes = _(", to {place}", place=formatting.place(lot["carry_to"])) if lot.get("carry_to") else ""
-    goes = formatting.way(lot.get("way")) or goes
+    loan_terms = f", {loan(lot)}" if lot.get("lent_s") else ""
+    route = (
+        _(", to {place}", place=formatting.place(lot["carry_to"])) if lot.get("carry_to") else ""
+    )
+    route = formatting.way(lot.get("way")) or route
     warning = f"({lot['warning']}) " if lot.get("warning") else ""
-    return warning + clean(lot["name"] or "?") + lent + clean(goes)
+    return warning + clean(lot["name"] or "?") + loan_terms + clean(route)
 
 
 def said_of(lot: dict[str, Any], every_s: int | None = None) -> str:
@@ -69,8 +71,8 @@ def listed_by(lot: dict[str, Any]) -> str:
 
 def is_single(lot: dict[str, Any]) -> bool:
     """Return whether a listing has exactly one piece left, so that its quantity can be omitted."""
-    much = lot["remaining"] if lot.get("remaining") is not None else lot["amount"]
-    return bool(lot["unit"] == "H87" and much == 1)
+    quantity = lot["remaining"] if lot.get("remaining") is not None else lot["amount"]
+    return bool(lot["unit"] == "H87" and quantity == 1)
 
 
 def price_of(lot: dict[str, Any]) -> str:
@@ -79,10 +81,10 @@ def price_of(lot: dict[str, Any]) -> str:
     goods = _(" or ").join(
         _(
             "{amount} of {category}",
-            amount=formatting.amount(one["amount"], one["unit"]),
-            category=formatting.category(one["category"]),
+            amount=formatting.amount(wanted["amount"], wanted["unit"]),
+            category=formatting.category(wanted["category"]),
         )
-        for one in lot.get("swap") or ()
+        for wanted in lot.get("swap") or ()
     )
     if not goods:
         return money
@@ -103,7 +105,7 @@ def taking(
     """
     price, line = lot["price"], f"propose {formatting.short(lot['id'])}{options}"
     if lot["swap"] and not (price["minor"] or any(minor for _, minor in price.get("knots", ()))):
-        line += f' --give "{_to_give(session, lot["swap"])}"'
+        line += f' --give "{_give_argument(session, lot["swap"])}"'
     else:
         (seen,) = seen_in_lot(
             lot, lot["remaining"] if amount is None else amount, formatting.now_ms()
@@ -113,7 +115,7 @@ def taking(
     return session.line(line)
 
 
-def _to_give(session: Session, swap: list[dict[str, Any]]) -> str:
+def _give_argument(session: Session, swap: list[dict[str, Any]]) -> str:
     """Return a `--give` value, "ID=AMOUNT", for an offer of the user's that satisfies a swap.
 
     The id is the placeholder "YOURS" if this device has no suitable offer.
@@ -121,8 +123,8 @@ def _to_give(session: Session, swap: list[dict[str, Any]]) -> str:
     for wanted in swap:
         own = session.get("/v1/book", side="offer", own=1, category=wanted["category"])["lots"]
         for lot in own:
-            is_here = not lot.get("other_device")
-            fits = is_here and lot["minimum"] <= wanted["amount"] <= lot["remaining"]
+            is_this_device = not lot.get("other_device")
+            fits = is_this_device and lot["minimum"] <= wanted["amount"] <= lot["remaining"]
             if fits and lot["unit"] == wanted["unit"]:
                 amount = formatting.amount(wanted["amount"], wanted["unit"])
                 return f"{formatting.short(lot['id'])}={amount}"
@@ -137,38 +139,41 @@ def match_lines(session: Session, match: dict[str, Any]) -> list[str]:
     offer, request = match["offer"], match["request"]
     amount = formatting.amount(match["amount"], offer["unit"])
     title = click.style(named(offer), bold=True)
-    giver, asker = (
+    seller, buyer = (
         _("you") if lot["own"] else formatting.who(lot.get("author_name"), lot["author"])
         for lot in (offer, request)
     )
-    paid = formatting.money(match["total_minor"], match["currency"])
-    away = formatting.distance(match["distance_m"])
+    total = formatting.money(match["total_minor"], match["currency"])
+    distance = formatting.distance(match["distance_m"])
     lines = [
         _(
             "{title}: {amount} for {paid}, from {giver} to {asker}, {away} away",
             title=title,
             amount=amount,
-            paid=paid,
-            giver=giver,
-            asker=asker,
-            away=away,
+            paid=total,
+            giver=seller,
+            asker=buyer,
+            away=distance,
         )
     ]
-    if why := [
-        clean(one["words"]) for one in match["reasons"] if one["points"] and one["part"] in _WHY
+    if reasons := [
+        clean(reason["words"])
+        for reason in match["reasons"]
+        if reason["points"] and reason["part"] in _SHOWN_REASONS
     ]:
-        lines.append(f"    {'; '.join(why)}")
+        lines.append(f"    {'; '.join(reasons)}")
     suggested = match.get("suggested")
     if suggested is not None and suggested != match["amount"]:
         share = formatting.amount(suggested, offer["unit"]) if suggested else _("nothing")
         lines.append(_("    others want it too; your share of it would be {share}", share=share))
     lines += [
-        _("    fits your {thing}", thing=clean(thing)) for thing in offer.get("fits_yours") or ()
+        _("    fits your {thing}", thing=clean(item_name))
+        for item_name in offer.get("fits_yours") or ()
     ]
     if request["own"]:
-        fulfilled = f" --for {formatting.short(request['id'])}"
-        step = taking(session, offer, fulfilled, match["amount"])
-        lines.append(_("    take it: {step}", step=step))
+        for_option = f" --for {formatting.short(request['id'])}"
+        propose_line = taking(session, offer, for_option, match["amount"])
+        lines.append(_("    take it: {step}", step=propose_line))
     else:
         lines.append(
             _(

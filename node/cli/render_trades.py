@@ -40,20 +40,20 @@ _QUEUED: Final = "your node accepts it as soon as enough is free"
 
 def whose_turn(trade: dict[str, Any]) -> str:
     """Return a hint that says what a trade is waiting for, with a command to run."""
-    if (asked_ms := day_to_agree(trade)) is not None:
-        line = f"`passby {agreeing(trade, asked_ms)}`"
-        return _("They ask to move it to {day}. To agree: {line}", day=day(asked_ms), line=line)
-    if own := _awaited(trade):
-        return _("Next: `{command}`", command=clean(own[0]["command"]))
-    look = _("`passby trade show {id}`", id=formatting.short(trade["id"]))
-    if others := trade["waiting_for"]:
+    if (requested_ms := day_to_agree(trade)) is not None:
+        line = f"`passby {agreeing(trade, requested_ms)}`"
+        return _("They ask to move it to {day}. To agree: {line}", day=day(requested_ms), line=line)
+    if own_steps := _awaited(trade):
+        return _("Next: `{command}`", command=clean(own_steps[0]["command"]))
+    show_hint = _("`passby trade show {id}`", id=formatting.short(trade["id"]))
+    if other_steps := trade["waiting_for"]:
         return _(
             "It waits for {who_does_what}{deadline}: {look}",
-            who_does_what=_who_does_what(trade, others[0]),
-            deadline=_deadline(others[0]),
-            look=look,
+            who_does_what=_describe_awaited_step(trade, other_steps[0]),
+            deadline=_deadline(other_steps[0]),
+            look=show_hint,
         )
-    return _("See where it stands: {look}", look=look)
+    return _("See where it stands: {look}", look=show_hint)
 
 
 def _awaited(trade: dict[str, Any]) -> list[dict[str, Any]]:
@@ -69,10 +69,10 @@ def _is_optional(step: dict[str, Any]) -> bool:
     return not step["awaited"] and step["step"] != "adjust"
 
 
-def _who_does_what(trade: dict[str, Any], step: dict[str, Any]) -> str:
+def _describe_awaited_step(trade: dict[str, Any], step: dict[str, Any]) -> str:
     is_own = step["party"] == trade.get("other_device")
-    who = _other_device(trade) if is_own else formatting.who(step.get("name"), step["party"])
-    return _("{who} {to_do}", who=who, to_do=clean(step["words"]))
+    party = _other_device(trade) if is_own else formatting.who(step.get("name"), step["party"])
+    return _("{who} {to_do}", who=party, to_do=clean(step["words"]))
 
 
 def _other_device(trade: dict[str, Any]) -> str:
@@ -93,21 +93,21 @@ def trade_row(session: Session, trade: dict[str, Any]) -> list[str]:
     legs, other = seen(trade)
     first = legs[0]
     # Of the remaining legs, only goods from the buyer count as payment in a swap.
-    swapped = [leg for leg in trade["legs"] if leg not in legs and _is_given(trade, leg)]
+    swapped = [leg for leg in trade["legs"] if leg not in legs and _is_swap_leg(trade, leg)]
     is_swap = swapped and not any(leg["total_minor"] for leg in legs)
-    more = f" +{len(legs) - 1}" if len(legs) > 1 else ""
+    extra_count = f" +{len(legs) - 1}" if len(legs) > 1 else ""
     return [
         formatting.short(trade["id"]),
         lateness(trade) or state_words(trade),
-        clean((first["name"] or "-") + formatting.way(first.get("way"))) + more,
+        clean((first["name"] or "-") + formatting.way(first.get("way"))) + extra_count,
         formatting.amount(first["amount"], first["unit"]),
-        _goods(swapped) if is_swap else _sum(legs),
+        _swap_goods(swapped) if is_swap else _total_cost(legs),
         formatting.who(*other),
         _next_step(session, trade),
     ]
 
 
-def _is_given(trade: dict[str, Any], leg: dict[str, Any]) -> bool:
+def _is_swap_leg(trade: dict[str, Any], leg: dict[str, Any]) -> bool:
     """Return whether a trade leg is one that the buyer gives in exchange, as part of a swap."""
     return bool(leg["lister"] == trade["taker"])
 
@@ -115,23 +115,24 @@ def _is_given(trade: dict[str, Any], leg: dict[str, Any]) -> bool:
 def _next_step(session: Session, trade: dict[str, Any]) -> str:
     if trade.get("queued"):
         return _("queued: {queued}", queued=_(_QUEUED))
-    if (asked_ms := day_to_agree(trade)) is not None:
-        line = session.line(agreeing(trade, asked_ms))
-        until = day(asked_ms)
+    if (requested_ms := day_to_agree(trade)) is not None:
+        line = session.line(agreeing(trade, requested_ms))
+        until = day(requested_ms)
         return click.style(_("you: {line}", line=line), fg="yellow") + _(
             " (to move it to {until})", until=until
         )
     until = _(" (by {day})", day=day(trade["put_off_until_ms"])) if is_put_off(trade) else ""
-    if late := reminder(session, trade):
-        return late
-    if own := _awaited(trade):
+    if reminder_text := reminder(session, trade):
+        return reminder_text
+    if own_steps := _awaited(trade):
         awaited = (
-            click.style(_("you: {line}", line=step_line(session, own[0])), fg="yellow") + until
+            click.style(_("you: {line}", line=step_line(session, own_steps[0])), fg="yellow")
+            + until
         )
-        if "--queue" in own[0]["command"]:
+        if "--queue" in own_steps[0]["command"]:
             awaited += _(" (not free yet: so it waits in line)")
-    elif others := trade["waiting_for"]:
-        awaited = _who_does_what(trade, others[0]) + until
+    elif other_steps := trade["waiting_for"]:
+        awaited = _describe_awaited_step(trade, other_steps[0]) + until
     else:
         awaited = "; ".join(called_off(trade)) or "-"
     if trade.get("other_device") and _other_device(trade) not in awaited:
@@ -144,7 +145,7 @@ def _next_step(session: Session, trade: dict[str, Any]) -> str:
 
 def trade_lines(session: Session, trade: dict[str, Any]) -> list[str]:
     """Return the detail view of a trade: terms, state, next steps, history and messages."""
-    is_swap = any(_is_given(trade, leg) for leg in trade["legs"])
+    is_swap = any(_is_swap_leg(trade, leg) for leg in trade["legs"])
     return [
         _title(trade),
         *(_leg_line(leg, is_swap=is_swap) for leg in trade["legs"]),
@@ -172,14 +173,14 @@ def trade_lines(session: Session, trade: dict[str, Any]) -> list[str]:
 
 def kept_lines(trade: dict[str, Any]) -> list[str]:
     """Return a note about the user's rating that awaits the end of the trade, or no lines."""
-    if not (kept := trade.get("kept_rating")):
+    if not (rating := trade.get("kept_rating")):
         return []
-    told = _(
+    note = _(
         "Your {stars} are kept here, and published once the trade is finished and paid. "
         "Until then you can rate anew; if the trade goes wrong, they are dropped.",
-        stars="★" * kept["stars"],
+        stars="★" * rating["stars"],
     )
-    return [told]
+    return [note]
 
 
 def rating_lines(ratings: list[dict[str, Any]]) -> list[str]:
@@ -202,37 +203,39 @@ def rating_lines(ratings: list[dict[str, Any]]) -> list[str]:
 def _title(trade: dict[str, Any]) -> str:
     """Return a trade's headline, such as "You get ladder from Anna: agreed"."""
     legs, other = seen(trade)
-    more = f" +{len(legs) - 1}" if legs[1:] else ""
-    told = {
-        "what": clean(legs[0]["name"] or _("something")) + more,
+    extra_count = f" +{len(legs) - 1}" if legs[1:] else ""
+    placeholders = {
+        "what": clean(legs[0]["name"] or _("something")) + extra_count,
         "who": formatting.who(*other),
         "state": click.style(state_words(trade), bold=True),
     }
     match trade["role"]:
         case "taker":
-            title = _("You get {what} from {who}: {state}", **told)
+            title = _("You get {what} from {who}: {state}", **placeholders)
         case "lister":
-            title = _("You give {what} to {who}: {state}", **told)
+            title = _("You give {what} to {who}: {state}", **placeholders)
         case "carrier":
-            title = _("You carry {what} to {who}: {state}", **told)
+            title = _("You carry {what} to {who}: {state}", **placeholders)
         case _:
-            told["who"] = formatting.who(trade.get("taker_name"), trade["taker"])
-            title = _("{who} gets {what}: {state}", **told)
+            placeholders["who"] = formatting.who(trade.get("taker_name"), trade["taker"])
+            title = _("{who} gets {what}: {state}", **placeholders)
     return f"{title} ({_other_device(trade)})" if trade.get("other_device") else title
 
 
 def _leg_line(leg: dict[str, Any], *, is_swap: bool) -> str:
-    giver = formatting.who(leg.get("lister_name"), leg["lister"])
-    part = _("carried by") if leg.get("carries") else _("from")
+    seller = formatting.who(leg.get("lister_name"), leg["lister"])
+    preposition = _("carried by") if leg.get("carries") else _("from")
     amount = formatting.amount(leg["amount"], leg["unit"])
     price = (
         _("in a swap") if is_swap and leg["total_minor"] == 0 else _("for {cost}", cost=_cost(leg))
     )
-    lent = _(", lent for {span}", span=formatting.span(leg["lent_s"])) if leg["lent_s"] else ""
-    done = _done(leg)
+    loan_period = (
+        _(", lent for {span}", span=formatting.span(leg["lent_s"])) if leg["lent_s"] else ""
+    )
+    progress = _done(leg)
     name = clean((leg["name"] or _("something")) + formatting.way(leg.get("way")))
-    return f"  {name}: {amount} {price}, {part} {giver}{lent}" + (
-        f"; {', '.join(done)}" if done else ""
+    return f"  {name}: {amount} {price}, {preposition} {seller}{loan_period}" + (
+        f"; {', '.join(progress)}" if progress else ""
     )
 
 
@@ -241,9 +244,9 @@ def _done(leg: dict[str, Any]) -> list[str]:
 
     The quantity received or sum paid is included if it differs from the agreed one.
     """
-    done = [
-        words
-        for key, words in (
+    labels = [
+        label
+        for key, label in (
             ("reserved", _("set aside")),
             ("committed", _("promised")),
             ("handed_over", _("handed over")),
@@ -252,41 +255,45 @@ def _done(leg: dict[str, Any]) -> list[str]:
         if leg[key]
     ]
     if leg["released"] and not leg["handed_over"]:
-        done = [_("no longer set aside")]
-    got, paid = leg["received_amount"], leg["paid_minor"]
+        labels = [_("no longer set aside")]
+    received_amount, paid_minor = leg["received_amount"], leg["paid_minor"]
     if leg["received"]:
-        differs = got is not None and leg["goods_unit"] and got != leg["goods_amount"]
-        done.append(
-            _("{amount} received", amount=formatting.amount(got, leg["goods_unit"]))
+        differs = (
+            received_amount is not None
+            and leg["goods_unit"]
+            and received_amount != leg["goods_amount"]
+        )
+        labels.append(
+            _("{amount} received", amount=formatting.amount(received_amount, leg["goods_unit"]))
             if differs
             else _("received")
         )
-    if leg["paid"] and (leg["total_minor"] or paid):
-        differs = paid is not None and leg["currency"] and paid != leg["total_minor"]
-        done.append(
-            _("{money} paid", money=formatting.money(paid, leg["currency"]))
+    if leg["paid"] and (leg["total_minor"] or paid_minor):
+        differs = paid_minor is not None and leg["currency"] and paid_minor != leg["total_minor"]
+        labels.append(
+            _("{money} paid", money=formatting.money(paid_minor, leg["currency"]))
             if differs
             else _("paid")
         )
-    return done
+    return labels
 
 
 def _goods_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
     """Return labelled lines for who has the goods after a handover, and any request they fulfil."""
     if not any(leg["handed_over"] or leg["received"] for leg in trade["legs"]):
-        return _fulfilled(trade)
-    holders = {held["number"]: clean(held["words"]) for held in trade.get("custody", [])}
+        return _request_facts(trade)
+    holders = {custody["number"]: clean(custody["words"]) for custody in trade.get("custody", [])}
     names = {leg["number"]: clean(leg["name"] or _("something")) for leg in trade["legs"]}
-    are_apart = len(set(holders.values())) > 1
+    holders_differ = len(set(holders.values())) > 1
     facts = [
-        ("the goods", f"{names[number]}: {words}" if are_apart else words)
-        for number, words in holders.items()
+        ("the goods", f"{names[number]}: {holder_text}" if holders_differ else holder_text)
+        for number, holder_text in holders.items()
     ]
     # Remove duplicates: several legs can have the same name and holder.
-    return list(dict.fromkeys(facts)) + _fulfilled(trade)
+    return list(dict.fromkeys(facts)) + _request_facts(trade)
 
 
-def _fulfilled(trade: dict[str, Any]) -> list[tuple[str, str]]:
+def _request_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
     request = trade["request"]
     return (
         [("fulfils", _("your request {request}", request=formatting.short(request)))]
@@ -311,7 +318,7 @@ def _step_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]
         device = formatting.short(trade["other_device"])
         facts.append(("device lost?", session.line(f"device take-over {device}")))
     facts += [
-        ("waits for", _who_does_what(trade, step) + _deadline(step))
+        ("waits for", _describe_awaited_step(trade, step) + _deadline(step))
         for step in trade["waiting_for"]
     ]
     # Remove duplicates: several legs with the same seller need the same steps.
@@ -319,7 +326,7 @@ def _step_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]
     if trade.get("queued"):
         facts.append(("queued", _(_QUEUED)))
     if (witnesses := trade.get("witnesses")) is not None:
-        facts.append(("witnesses", _witnesses(witnesses)))
+        facts.append(("witnesses", _witness_summary(witnesses)))
     return facts
 
 
@@ -328,18 +335,18 @@ def _code_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
     facts = []
     codes = {leg["code"]: leg for leg in trade["legs"] if leg["code"]}
     for code, leg in codes.items():
-        giver = formatting.who(leg["lister_name"], leg["lister"])
-        for_whom = _(", for {giver}", giver=giver) if len(codes) > 1 else ""
-        facts.append(("your code", click.style(clean(code), bold=True) + for_whom))
+        seller = formatting.who(leg["lister_name"], leg["lister"])
+        seller_note = _(", for {giver}", giver=seller) if len(codes) > 1 else ""
+        facts.append(("your code", click.style(clean(code), bold=True) + seller_note))
     if codes:
-        facts.append(("", _when_to_say(next(iter(codes.values())))))
+        facts.append(("", _code_advice(next(iter(codes.values())))))
     if trade.get("return_code"):
         facts.append(("return code", click.style(clean(trade["return_code"]), bold=True)))
         facts.append(("", _("say it when what you gave is back in your hands, not before")))
     return facts
 
 
-def _when_to_say(leg: dict[str, Any]) -> str:
+def _code_advice(leg: dict[str, Any]) -> str:
     """Return advice on when to reveal the handover code, worded for a ride, a service or goods."""
     if leg.get("way") and leg["unit"] == "IE":
         return _("say it when you get in, not before")
@@ -382,9 +389,9 @@ def _entry_line(entry: dict[str, Any]) -> str:
     )
 
 
-def _witnesses(found: dict[str, Any]) -> str:
+def _witness_summary(witnesses: dict[str, Any]) -> str:
     """Describe how many witnesses have cosigned the seller's reservation, and which have not."""
-    cosigned, lacking = found["cosigned"], found["lacking"]
+    cosigned, lacking = witnesses["cosigned"], witnesses["lacking"]
     text = _(
         "{cosigned} of {asked} have cosigned",
         cosigned=len(cosigned),
@@ -392,13 +399,13 @@ def _witnesses(found: dict[str, Any]) -> str:
     )
     if lacking:
         text += _("; lacking: {names}", names=", ".join(map(clean, lacking)))
-    return text + (f" ({clean(found['why'])})" if found["why"] else "")
+    return text + (f" ({clean(witnesses['why'])})" if witnesses["why"] else "")
 
 
 # --- goods and money -----------------------------------------------------------------------
 
 
-def _goods(legs: list[dict[str, Any]]) -> str:
+def _swap_goods(legs: list[dict[str, Any]]) -> str:
     return " + ".join(
         _(
             "{amount} of {thing}",
@@ -415,12 +422,12 @@ def _cost(leg: dict[str, Any]) -> str:
     return formatting.money(leg["total_minor"], leg["currency"])
 
 
-def _sum(legs: list[dict[str, Any]]) -> str:
+def _total_cost(legs: list[dict[str, Any]]) -> str:
     """Format the total price of trade legs, with one sum per currency."""
     sums: dict[str, int] = {}
     for leg in legs:
         if leg["total_minor"] is None:
             return _("not known yet")
         sums[leg["currency"]] = sums.get(leg["currency"], 0) + leg["total_minor"]
-    paid = {currency: minor for currency, minor in sums.items() if minor} or sums
-    return " + ".join(formatting.money(minor, currency) for currency, minor in paid.items())
+    nonzero_sums = {currency: minor for currency, minor in sums.items() if minor} or sums
+    return " + ".join(formatting.money(minor, currency) for currency, minor in nonzero_sums.items())

@@ -13,7 +13,7 @@ from passby.node.cli.trade_steps import accept_command
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
 
-_YES: Final = frozenset({"yes", "ja", "oui", "si", "sí", "ok", "okay"})
+_YES_WORDS: Final = frozenset({"yes", "ja", "oui", "si", "sí", "ok", "okay"})
 
 
 @command("answer", 'passby answer "yes, 45 cm"', 'passby answer bo "yes, 45 cm"')
@@ -23,19 +23,23 @@ def answer_command(session: Session, *, words: tuple[str, ...]) -> None:
 
     A yes to somebody who wants your offer is what `passby accept` says.
     """
-    who, last = words[:-1], words[-1].casefold().strip(" .!")
-    if who and last in _YES and any(is_named(session, one, who) for one in ("accept", "quote")):
-        run_instead(session, accept_command, trade=who, queue=False)
+    recipient_words, last_word = words[:-1], words[-1].casefold().strip(" .!")
+    if (
+        recipient_words
+        and last_word in _YES_WORDS
+        and any(is_named(session, purpose, recipient_words) for purpose in ("accept", "quote"))
+    ):
+        run_instead(session, accept_command, trade=recipient_words, queue=False)
         return
-    to, text = addressed(session, words)
-    if to:
-        say_in(session, thread_named(session, to, text), text)
+    recipient, text = addressed(session, words)
+    if recipient:
+        say_in(session, thread_named(session, recipient, text), text)
         return
-    waiting = [
+    unanswered = [
         thread
         for thread in session.get("/v1/threads")["threads"]
         if thread["last"]["state"] == "in" and thread["last"]["kind"] == "say"
     ]
-    if not waiting:
+    if not unanswered:
         raise LocalError("Nobody waits for an answer.", "`passby messages` shows what was said.")
-    say_in(session, chosen_thread(session, _("Whom do you answer?"), waiting, (), text), text)
+    say_in(session, chosen_thread(session, _("Whom do you answer?"), unanswered, (), text), text)

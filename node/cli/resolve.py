@@ -21,7 +21,7 @@ from passby.node.parsing.ids import is_id
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
-_MARKS: Final = frozenset({"--ask", "--said", "--moved", "--lent"})
+_HIDDEN_OPTIONS: Final = frozenset({"--ask", "--said", "--moved", "--lent"})
 """Hidden options that are added by sentence routing, and omitted from suggested command lines."""
 _SHOWN_MAX: Final = 9
 """Maximum number of candidates offered to the user, so that the list stays easy to scan."""
@@ -44,10 +44,10 @@ def which(session: Session, purpose: str, typed: Sequence[str] | str | None) -> 
     text = " ".join(words).strip()
     if is_id(text):
         return session.identity(text)
-    answer = session.get("/v1/which", **{"for": purpose}, words=text)
-    found: list[dict[str, Any]] = answer["found"]
-    one = found[0] if answer["question"] is None else chosen(session, answer, words)
-    return str(one["id"])
+    response = session.get("/v1/which", **{"for": purpose}, words=text)
+    candidates: list[dict[str, Any]] = response["found"]
+    candidate = candidates[0] if response["question"] is None else chosen(session, response, words)
+    return str(candidate["id"])
 
 
 class NamedThing(NamedTuple):
@@ -75,11 +75,15 @@ def thing_in(
     words = " ".join(typed).split()
     if words and is_id(words[0]):
         return NamedThing(session.identity(words[0]), words[:1], words[1:])
-    answer = session.get("/v1/which", **{"for": purpose}, words=" ".join(words), name_max=name_max)
-    rest = answer["rest"].split()
+    response = session.get(
+        "/v1/which", **{"for": purpose}, words=" ".join(words), name_max=name_max
+    )
+    rest = response["rest"].split()
     name = words[: len(words) - len(rest)]
-    one = answer["found"][0] if answer["question"] is None else chosen(session, answer, name)
-    return NamedThing(str(one["id"]), name, rest)
+    candidate = (
+        response["found"][0] if response["question"] is None else chosen(session, response, name)
+    )
+    return NamedThing(str(candidate["id"]), name, rest)
 
 
 def is_named(session: Session, purpose: str, typed: Sequence[str]) -> bool:
@@ -88,12 +92,12 @@ def is_named(session: Session, purpose: str, typed: Sequence[str]) -> bool:
     A single uncertain match, or any error from the node, counts as no match.
     """
     try:
-        answer = session.get(
+        response = session.get(
             "/v1/which", **{"for": purpose}, words=" ".join(typed), name_max=len(typed)
         )
     except LocalError:
         return False
-    return answer["question"] is None or len(answer["found"]) > 1
+    return response["question"] is None or len(response["found"]) > 1
 
 
 def can_be_done(session: Session, purpose: str, typed: Sequence[str]) -> bool:
@@ -104,12 +108,12 @@ def can_be_done(session: Session, purpose: str, typed: Sequence[str]) -> bool:
     if len(typed) == 1 and is_id(typed[0]):
         return True
     try:
-        answer = session.get("/v1/which", **{"for": purpose}, words=" ".join(typed))
+        response = session.get("/v1/which", **{"for": purpose}, words=" ".join(typed))
     except LocalError as error:
         if error.exit_code != Exit.REFUSED:
             raise
         return False
-    return bool(answer["now"])
+    return bool(response["now"])
 
 
 def which_person(session: Session, typed: Sequence[str] | str) -> str:
@@ -119,7 +123,7 @@ def which_person(session: Session, typed: Sequence[str] | str) -> str:
     digits that suggest a peer ID or subnet.
     """
     text = typed if isinstance(typed, str) else " ".join(typed)
-    if is_id(text) or any(not letter.isalpha() and letter not in " '’-" for letter in text):
+    if is_id(text) or any(not char.isalpha() and char not in " '’-" for char in text):
         return text
     try:
         return which(session, "person", text)
@@ -138,20 +142,23 @@ def chosen(session: Session, answer: dict[str, Any], words: Sequence[str]) -> di
         UsageError: the session is not interactive. The hint has a command line for each candidate.
         Abort: the user chooses none.
     """
-    found: list[dict[str, Any]] = answer["found"][:_SHOWN_MAX]
+    candidates: list[dict[str, Any]] = answer["found"][:_SHOWN_MAX]
     question = clean(answer["question"])
     if not session.can_ask:
-        lines = [retyped(session, words, [one["id"][:8]]) for one in found]
-        wide = max(map(len, lines))
-        shown = [f"{line:<{wide}}  {_said(one)}" for line, one in zip(lines, found, strict=True)]
-        raise UsageError(question, "\n".join(shown))
-    if len(found) == 1:
+        lines = [retyped(session, words, [candidate["id"][:8]]) for candidate in candidates]
+        width = max(map(len, lines))
+        hint_lines = [
+            f"{line:<{width}}  {_said(candidate)}"
+            for line, candidate in zip(lines, candidates, strict=True)
+        ]
+        raise UsageError(question, "\n".join(hint_lines))
+    if len(candidates) == 1:
         click.confirm(question, abort=True)
-        return found[0]
+        return candidates[0]
     click.echo(question)
-    for number, one in enumerate(found, 1):
-        click.echo(f"  {number}  {_said(one)}")
-    return found[number_chosen(len(found)) - 1]
+    for number, candidate in enumerate(candidates, 1):
+        click.echo(f"  {number}  {_said(candidate)}")
+    return candidates[number_chosen(len(candidates)) - 1]
 
 
 def number_chosen(most: int) -> int:
@@ -165,10 +172,10 @@ def number_chosen(most: int) -> int:
     question = _("Number; Enter leaves it")
     while True:
         typed: str = click.prompt(question, default="", show_default=False)
-        said = typed.strip(" .").casefold()
-        if said.isdecimal() and 1 <= int(said) <= most:
-            return int(said)
-        if not said or said == "n" or said in NO:
+        reply = typed.strip(" .").casefold()
+        if reply.isdecimal() and 1 <= int(reply) <= most:
+            return int(reply)
+        if not reply or reply == "n" or reply in NO:
             raise click.Abort
         click.echo(_("Type a number from 1 to {most}.", most=most))
 
@@ -182,26 +189,33 @@ def chosen_line(
         UsageError: the session is not interactive. The hint lists the command lines.
         Abort: the user chooses none.
     """
-    shown = [(clean(about), line) for about, line in found[:_SHOWN_MAX]]
+    choices = [(clean(description), line) for description, line in found[:_SHOWN_MAX]]
     if not session.can_ask:
-        raise UsageError(question, "\n".join(choice_lines(session, shown)))
+        raise UsageError(question, "\n".join(choice_lines(session, choices)))
     click.echo(question)
-    for at, (about, __) in enumerate(shown, 1):
-        click.echo(f"  {at}  {about}")
-    return shown[number_chosen(len(shown)) - 1][1]
+    for number, (description, __) in enumerate(choices, 1):
+        click.echo(f"  {number}  {description}")
+    return choices[number_chosen(len(choices)) - 1][1]
 
 
 def choice_lines(session: Session, found: Iterable[tuple[str, list[str]]]) -> list[str]:
     """Format `(description, arguments)` pairs as copyable command lines with short ids."""
     return [
-        session.line(shlex.join(w[:8] if is_id(w) else w for w in line)) + f"  {clean(about)}"
-        for about, line in found
+        session.line(shlex.join(word[:8] if is_id(word) else word for word in line))
+        + f"  {clean(description)}"
+        for description, line in found
     ]
 
 
-def _said(one: dict[str, Any]) -> str:
-    who = f"{_('for' if one['gives'] else 'from')} {one['who']}" if one["who"] else ""
-    return clean(", ".join(part for part in (one["name"], who, one["detail"]) if part))
+def _said(candidate: dict[str, Any]) -> str:
+    party = (
+        f"{_('for' if candidate['gives'] else 'from')} {candidate['who']}"
+        if candidate["who"]
+        else ""
+    )
+    return clean(
+        ", ".join(part for part in (candidate["name"], party, candidate["detail"]) if part)
+    )
 
 
 def retyped(session: Session, words: Sequence[str], better: Sequence[str]) -> str:
@@ -210,18 +224,18 @@ def retyped(session: Session, words: Sequence[str], better: Sequence[str]) -> st
     If `words` do not occur in sequence, `better` becomes the first argument instead.
     """
     ctx = click.get_current_context()
-    typed = [word for word in ctx.meta.get(TYPED, ()) if word not in _MARKS]
-    for at, one in enumerate(typed):
-        is_within = f" {' '.join(words)} " in f" {one} " and one not in words
-        if is_within and not one.startswith("-") and " " in one:
-            typed[at : at + 1] = one.split()  # the words are part of a quoted argument
+    typed = [word for word in ctx.meta.get(TYPED, ()) if word not in _HIDDEN_OPTIONS]
+    for index, argument in enumerate(typed):
+        contains_words = f" {' '.join(words)} " in f" {argument} " and argument not in words
+        if contains_words and not argument.startswith("-") and " " in argument:
+            typed[index : index + 1] = argument.split()  # the words are part of a quoted argument
             break
-    for at in range(len(typed)):
-        if words and typed[at : at + len(words)] == list(words):
-            typed[at : at + len(words)] = better
+    for index in range(len(typed)):
+        if words and typed[index : index + len(words)] == list(words):
+            typed[index : index + len(words)] = better
             break
-        if len(words) == 1 and typed[at].endswith(f"={words[0]}"):
-            typed[at] = typed[at].removesuffix(words[0]) + " ".join(better)
+        if len(words) == 1 and typed[index].endswith(f"={words[0]}"):
+            typed[index] = typed[index].removesuffix(words[0]) + " ".join(better)
             break
     else:
         for word in set(words).intersection(typed):
@@ -233,7 +247,7 @@ def retyped(session: Session, words: Sequence[str], better: Sequence[str]) -> st
 # Splitting a subject from a message typed with it: `ask kommode is it still there`.
 
 
-_JOINING: Final = frozenset(
+_FUNCTION_WORDS: Final = frozenset(
     {"a", "about", "an", "at", "for", "from", "in", "my", "of", "on", "over", "regarding", "that"}
     | {"the", "this", "to", "with", "your", "das", "dem", "den", "der", "die", "für", "mein"}
     | {"meine", "meinen", "über", "vom", "von", "wegen", "zu", "zum", "zur", "het", "van", "voor"}
@@ -264,64 +278,69 @@ def spoken_of(session: Session, purpose: str, typed: Sequence[str]) -> SpokenOf:
         purpose: the intended action, as for `which`.
         typed: the command's positional arguments.
     """
-    *before, last = typed
-    if before and (" " in last or is_id(typed[0])):
-        named, text = (before, last) if " " in last else (typed[:1], " ".join(typed[1:]))
-        return SpokenOf(which(session, purpose, named), text)
-    said = " ".join(typed)
-    named_as, colon, text = said.partition(": ")
+    *leading, last = typed
+    if leading and (" " in last or is_id(typed[0])):
+        name_words, text = (leading, last) if " " in last else (typed[:1], " ".join(typed[1:]))
+        return SpokenOf(which(session, purpose, name_words), text)
+    sentence = " ".join(typed)
+    name_text, colon, text = sentence.partition(": ")
     if colon:
-        return SpokenOf(which(session, purpose, named_as.split()), text.strip())
+        return SpokenOf(which(session, purpose, name_text.split()), text.strip())
     from passby.node.api.resolve_matching import Candidate, mentioned, question
 
-    there = [Candidate(**one) for one in _all(session, purpose)]
-    found = mentioned(said, there)
-    if not found:
+    candidates = [Candidate(**fields) for fields in _all(session, purpose)]
+    mentions = mentioned(sentence, candidates)
+    if not mentions:
         # No name occurs in the text, so let the node look for a synonym or report the error.
-        name, *rest = without_joining(said.split())
+        name, *rest = without_joining(sentence.split())
         if is_question(typed):
-            return SpokenOf(_asked_about(session, purpose, [name, *rest]), said)
+            return SpokenOf(_question_subject(session, purpose, [name, *rest]), sentence)
         return SpokenOf(which(session, purpose, name), " ".join(rest))
-    text = behind(said.split(), f"{found[0].name} {found[0].who}")
-    if len(found) == 1:
-        return SpokenOf(found[0].id, text)
-    asked = {"question": question(found, ""), "found": [one._asdict() for one in found]}
+    text = behind(sentence.split(), f"{mentions[0].name} {mentions[0].who}")
+    if len(mentions) == 1:
+        return SpokenOf(mentions[0].id, text)
+    prompt = {
+        "question": question(mentions, ""),
+        "found": [candidate._asdict() for candidate in mentions],
+    }
     words = typed[: len(typed) - len(text.split())]
-    return SpokenOf(str(chosen(session, asked, words)["id"]), text)
+    return SpokenOf(str(chosen(session, prompt, words)["id"]), text)
 
 
-def _asked_about(session: Session, purpose: str, said: Sequence[str]) -> str:
+def _question_subject(session: Session, purpose: str, words: Sequence[str]) -> str:
     """Resolve a question's subject word by word, which also finds "Leiter" for a ladder.
 
     Raises:
         UsageError: no word of the question matches a candidate.
     """
-    for word in reversed(said):  # the subject usually comes last
+    for word in reversed(words):  # the subject usually comes last
         name = word.strip(" ,.;:!?")
-        if len(name) > _SHORT and can_be_done(session, purpose, [name]):
+        if len(name) > _SHORT_WORD_MAX and can_be_done(session, purpose, [name]):
             return which(session, purpose, name)
-    text = " ".join(said)
+    text = " ".join(words)
     raise UsageError(
         _("What do you ask about?"),
         "\n".join(session.line(line) for line in (f"ask LADDER {text}", f"say {text}")),
     )
 
 
-_SHORT: Final = 3
+_SHORT_WORD_MAX: Final = 3
 """Maximum length of words such as "in", "the" and "can", which are never tried as a name."""
 
 
 def _all(session: Session, purpose: str) -> list[dict[str, Any]]:
-    found: list[dict[str, Any]] = session.get("/v1/which", **{"for": purpose}, words="")["found"]
-    return found
+    candidates: list[dict[str, Any]] = session.get("/v1/which", **{"for": purpose}, words="")[
+        "found"
+    ]
+    return candidates
 
 
 def without_joining(words: list[str]) -> list[str]:
     """Drop leading articles and prepositions from `words`, always keeping the last word."""
-    at = 0
-    while at < len(words) - 1 and words[at].casefold() in _JOINING:
-        at += 1
-    return words[at:]
+    start = 0
+    while start < len(words) - 1 and words[start].casefold() in _FUNCTION_WORDS:
+        start += 1
+    return words[start:]
 
 
 def behind(words: list[str], name: str) -> str:
@@ -332,15 +351,17 @@ def behind(words: list[str], name: str) -> str:
     """
     from passby.node.api.resolve_matching import plain_words
 
-    named = plain_words(name)
+    name_words = plain_words(name)
     while words:
         rest = without_joining(words)
-        said = plain_words(re.sub(r"['’]s$", "", rest[0]))
-        if not said or not all(any(_is_form(word, each) for each in named) for word in said):
+        next_words = plain_words(re.sub(r"['’]s$", "", rest[0]))
+        if not next_words or not all(
+            any(_is_same_stem(word, name_word) for name_word in name_words) for word in next_words
+        ):
             break
         words = rest[1:]
     return " ".join(words).lstrip(",:;- ")
 
 
-def _is_form(word: str, other: str) -> bool:
+def _is_same_stem(word: str, other: str) -> bool:
     return word.rstrip("se") == other.rstrip("se")

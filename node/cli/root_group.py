@@ -62,8 +62,8 @@ class Commands(LocalisedCommand, click.Group):
             return None
         is_feature = "." in module_name
         module = import_module(module_name if is_feature else f"passby.node.cli.{module_name}")
-        found = getattr(module, f"{cmd_name}_command")
-        return found if isinstance(found, click.Command) else None
+        command = getattr(module, f"{cmd_name}_command")
+        return command if isinstance(command, click.Command) else None
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -103,12 +103,12 @@ class Commands(LocalisedCommand, click.Group):
 
 def _home_of(ctx: click.Context, args: list[str]) -> Path | None:
     """Return the path given with `--home` before or after the command name, or None."""
-    told = args[args.index("--home") + 1 :][:1] if "--home" in args else []
-    return Path(told[0]) if told else ctx.params.get("home_path")
+    home_args = args[args.index("--home") + 1 :][:1] if "--home" in args else []
+    return Path(home_args[0]) if home_args else ctx.params.get("home_path")
 
 
-def _show_version(ctx: click.Context, _option: click.Parameter, is_asked: object) -> None:
-    if is_asked and not ctx.resilient_parsing:
+def _show_version(ctx: click.Context, _option: click.Parameter, is_set: object) -> None:
+    if is_set and not ctx.resilient_parsing:
         from passby.node.version import own_version
 
         click.echo(f"passby {own_version()}")
@@ -150,13 +150,15 @@ def run(args: list[str]) -> int:
 
 def _language(args: list[str]) -> str:
     """Return the `language` setting of the selected data directory, or else the system's language."""
-    told = args[args.index("--home") + 1 :][:1] if "--home" in args else []
-    path = Path(told[0]).expanduser() if told else default_path()
+    home_args = args[args.index("--home") + 1 :][:1] if "--home" in args else []
+    path = Path(home_args[0]).expanduser() if home_args else default_path()
     try:
-        found = re.search(r'(?m)^language *= *"([^"]+)"', (path / "config.toml").read_text("utf-8"))
+        language_match = re.search(
+            r'(?m)^language *= *"([^"]+)"', (path / "config.toml").read_text("utf-8")
+        )
     except (OSError, UnicodeDecodeError):
-        found = None
-    return found[1] if found else system_language()
+        language_match = None
+    return language_match[1] if language_match else system_language()
 
 
 def _run(args: list[str], *, as_json: bool) -> int:
@@ -166,13 +168,15 @@ def _run(args: list[str], *, as_json: bool) -> int:
     except LocalError as error:
         if debug:
             raise
-        return complain(error if as_json else _hinted(error, args), as_json=as_json)
+        return complain(error if as_json else _with_suggestion(error, args), as_json=as_json)
     except click.exceptions.NoArgsIsHelpError as error:
         click.echo(error.format_message())
         return Exit.USAGE
     except click.ClickException as error:
-        fault = _usage_error(error, args)
-        return complain(fault if as_json else _hinted(fault, args), as_json=as_json)
+        usage_error = _usage_error(error, args)
+        return complain(
+            usage_error if as_json else _with_suggestion(usage_error, args), as_json=as_json
+        )
     except click.Abort:
         # The terminal has echoed ^C, so move the shell prompt to a new line.
         click.echo(err=True)
@@ -184,7 +188,7 @@ def _run(args: list[str], *, as_json: bool) -> int:
     return code if isinstance(code, int) else 0
 
 
-def _hinted(error: LocalError, args: list[str]) -> LocalError:
+def _with_suggestion(error: LocalError, args: list[str]) -> LocalError:
     """Return a "Did you mean" error if `args` clearly mean another command, or else `error`."""
     command = None
     with suppress(LocalError, IndexError):
@@ -194,16 +198,16 @@ def _hinted(error: LocalError, args: list[str]) -> LocalError:
 
 def complain(error: LocalError, *, as_json: bool) -> int:
     """Print an error's message and hint to stderr, as text or JSON, and return its exit code."""
-    message, hint = _sentence(_(error.message)), _sentence(_(error.hint), hint=True)
+    message, hint = _as_sentence(_(error.message)), _as_sentence(_(error.hint), hint=True)
     if as_json:
-        fault: dict[str, Any] = {
+        record: dict[str, Any] = {
             "message": message,
             "hint": hint,
             "exit_code": int(error.exit_code),
         }
         if isinstance(error, ChangedError):
-            fault["now"] = error.now
-        click.echo(json.dumps({"error": fault}), err=True)
+            record["now"] = error.now
+        click.echo(json.dumps({"error": record}), err=True)
         return error.exit_code
     # The click context, which applies NO_COLOR to all other output, is closed by now.
     prefix = "passby: " if os.environ.get("NO_COLOR") else click.style("passby: ", fg="red")
@@ -214,7 +218,7 @@ def complain(error: LocalError, *, as_json: bool) -> int:
     return error.exit_code
 
 
-def _sentence(text: str, *, hint: bool = False) -> str:
+def _as_sentence(text: str, *, hint: bool = False) -> str:
     """Capitalise a message and end it with a full stop.
 
     A hint gets no full stop, and is not capitalised if it starts with a shell command.
@@ -246,14 +250,16 @@ def _usage_error(error: click.ClickException, args: list[str]) -> LocalError:
             hint = _("Like this: {examples}", examples=examples[0])
     if isinstance(error, click.BadOptionUsage) and "requires" in message:
         message = _("Something is missing behind {option_name}.", option_name=error.option_name)
-        meant_by = passby.get_command(click.Context(passby), name) if name else None
-        examples = getattr(meant_by, "examples", ())
-        if like := next((one for one in examples if f"{error.option_name} " in one), None):
-            hint = _("Like this: {examples}", examples=like)
+        typed_command = passby.get_command(click.Context(passby), name) if name else None
+        examples = getattr(typed_command, "examples", ())
+        if example := next(
+            (candidate for candidate in examples if f"{error.option_name} " in candidate), None
+        ):
+            hint = _("Like this: {examples}", examples=example)
     if isinstance(error, click.NoSuchOption):
         message = _("There is no option {option_name}.", option_name=error.option_name)
-        if meant := _option_meant(error):
-            hint = _("Did you mean {meant}? {hint}", meant=meant, hint=hint)
+        if suggestion := _suggested_option(error):
+            hint = _("Did you mean {meant}? {hint}", meant=suggestion, hint=hint)
     if "unexpected extra argument" in message:
         message = " (".join(map(_, message.split(" (", 1)))
         hint = _('Put words that belong together in quotes: "two words". {hint}', hint=hint)
@@ -261,16 +267,18 @@ def _usage_error(error: click.ClickException, args: list[str]) -> LocalError:
     return LocalError(message.replace("a valid integer range", "a whole number"), hint, code)
 
 
-def _option_meant(error: click.NoSuchOption) -> str | None:
+def _suggested_option(error: click.NoSuchOption) -> str | None:
     """Return the command's option that an unknown option probably stands for, or None."""
     import difflib
 
     assert error.ctx is not None
-    known = [flag for one in error.ctx.command.get_params(error.ctx) for flag in one.opts]
-    meant = OPTIONS.get(error.option_name, "")
-    if meant.split(" ")[0] in known:
-        return meant
-    return next(iter(difflib.get_close_matches(error.option_name, known, n=1)), None)
+    flags = [
+        flag for parameter in error.ctx.command.get_params(error.ctx) for flag in parameter.opts
+    ]
+    suggestion = OPTIONS.get(error.option_name, "")
+    if suggestion.split(" ")[0] in flags:
+        return suggestion
+    return next(iter(difflib.get_close_matches(error.option_name, flags, n=1)), None)
 
 
 # Reporting unexpected exceptions.
@@ -279,8 +287,8 @@ def _option_meant(error: click.NoSuchOption) -> str | None:
 def unexpected(error: Exception) -> LocalError:
     """Wrap an unexpected exception in a `LocalError`, as either a system error or a passby bug."""
     if isinstance(error, OSError) and error.strerror:
-        what = f"{error.filename}: {error.strerror}" if error.filename else error.strerror
-        return LocalError(_("The system refused: {what}.", what=what), "", Exit.IO)
+        reason = f"{error.filename}: {error.strerror}" if error.filename else error.strerror
+        return LocalError(_("The system refused: {what}.", what=reason), "", Exit.IO)
     return LocalError(
         _("This is a bug in passby: {name}: {error}", name=type(error).__name__, error=error),
         "Please report it. With PASSBY_DEBUG=1 before the command you see where it happened.",

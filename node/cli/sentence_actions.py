@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     _LineToRun = Callable[[list[str], Path | None], list[str]]
 
-_SHOWN_BY_THEMSELVES: Final = frozenset(
+_PREVIEWED_COMMANDS: Final = frozenset(
     {"cancel", "accept", "edit", "later", "offer", "give", "lend", "request", "bid"}
     | {"buy", "rate"}
 )
@@ -54,44 +54,46 @@ def last_line(
         Abort: the user cancels.
     """
     end = words_end([word if word != "-" else "" for word in args])  # a lone dash is punctuation
-    words, options, is_agreed = args[:end], args[end:], "--yes" in args
-    answer = heard(session, words, commands, steps=True) if session.is_running else {}
-    *before, last = parts = answer.get("steps") or [None]
+    words, options, has_yes = args[:end], args[end:], "--yes" in args
+    parsed = heard(session, words, commands, steps=True) if session.is_running else {}
+    *earlier_steps, last = parts = parsed.get("steps") or [None]
     if last is None:
         line, first = _line(session, words, options, line_to_run), words[0].casefold()
-        is_named = first not in VAGUE and line[0] in (first, *ALIASES.get(first, ())[:1])
-        is_named = is_named and answer.get("sure", True)
-        _tell_left_out(session, answer.get("besides", ()), line)
-        is_whole = not answer.get("besides")
+        is_explicit = first not in VAGUE and line[0] in (first, *ALIASES.get(first, ())[:1])
+        is_explicit = is_explicit and parsed.get("sure", True)
+        _print_ignored_words(session, parsed.get("besides", ()), line)
+        is_complete = not parsed.get("besides")
         show_first(
-            is_needed=not is_agreed and not (is_named and is_whole and "question" not in answer)
+            is_needed=not has_yes and not (is_explicit and is_complete and "question" not in parsed)
         )
         return line
     # Do not start a sequence that would stop halfway at a prompt. Steps that only confirm receipt,
     # as in "got it and paid", need no `--yes`.
-    is_news = all(part["choices"][0]["line"][:1] == ["receive"] for part in parts)
-    is_clear = (is_agreed or is_news) and all(part["sure"] for part in parts)
-    if before and not (session.can_ask or is_clear):
+    only_receipts = all(part["choices"][0]["line"][:1] == ["receive"] for part in parts)
+    needs_no_prompt = (has_yes or only_receipts) and all(part["sure"] for part in parts)
+    if earlier_steps and not (session.can_ask or needs_no_prompt):
         lines = (line for part in parts for line in choice_lines(session, choices_of(part)))
         raise UsageError(_("Those are several steps:"), "\n".join(lines))
 
     def line_of(number: int, part: Json) -> list[str]:
-        if before:
+        if earlier_steps:
             session.note(click.style(f"{number}/{len(parts)}  {clean(part['words'])}", bold=True))
-        found = choices_of(part)
+        choices = choices_of(part)
         question = _("What do you mean?")
         if session.can_ask:
             question += " " + _("Only the step that you choose is taken.")
-        line = found[0][1] if part["sure"] else chosen_line(session, question, found)
+        line = choices[0][1] if part["sure"] else chosen_line(session, question, choices)
         if line[:2] == ["trade", "show"]:
             session.note(_("Nothing is recorded by this. So it stands:"))
         # A step picked from a list needs no preview, unless its words have yet to be parsed.
         is_seen = not part["sure"] and line[0] not in _PUBLISHING and line != part["words"].split()
-        _tell_left_out(session, [one for one in answer["besides"] if one in part["words"]], line)
-        show_first(is_needed=not (is_seen or is_agreed))
+        _print_ignored_words(
+            session, [remark for remark in parsed["besides"] if remark in part["words"]], line
+        )
+        show_first(is_needed=not (is_seen or has_yes))
         return _line(session, line, options, line_to_run, is_seen=is_seen)
 
-    for number, part in enumerate(before, 1):
+    for number, part in enumerate(earlier_steps, 1):
         run_line(session, line_of(number, part))
     return line_of(len(parts), last)
 
@@ -99,11 +101,11 @@ def last_line(
 _PUBLISHING: Final = frozenset({"offer", "give", "lend", "request", "ride", "edit"})
 
 
-def _tell_left_out(session: Session, besides: Iterable[str], line: list[str]) -> None:
+def _print_ignored_words(session: Session, remarks: Iterable[str], line: list[str]) -> None:
     """In an interactive session, print the side remarks that the command line `line` omits."""
-    left = [one for one in besides if session.can_ask and one not in " ".join(line)]
-    if left:
-        click.echo(_("Nothing is done about these words: “{text}”", text=clean(", ".join(left))))
+    ignored = [remark for remark in remarks if session.can_ask and remark not in " ".join(line)]
+    if ignored:
+        click.echo(_("Nothing is done about these words: “{text}”", text=clean(", ".join(ignored))))
 
 
 def _line(
@@ -125,14 +127,18 @@ def _line(
         if error.question or not session.can_ask or "--yes" in options:
             raise
         line = [*error.line, *options]
-        if line[0] not in _SHOWN_BY_THEMSELVES:
+        if line[0] not in _PREVIEWED_COMMANDS:
             agree(f"passby {shlex.join(error.line)}?")
-    if session.can_ask and not is_seen and (along := words_along(line)) != words_along(options):
-        click.echo(_("These words go with it: “{text}”", text=clean(along)))
+    if (
+        session.can_ask
+        and not is_seen
+        and (message_text := words_along(line)) != words_along(options)
+    ):
+        click.echo(_("These words go with it: “{text}”", text=clean(message_text)))
     ctx = click.get_current_context()
     assert isinstance(ctx.command, click.Group)
     command = ctx.command.get_command(ctx, line[0])
     if command is None or isinstance(command, click.Group):
         return line
-    has_yes = any("--yes" in one.opts for one in command.params)
+    has_yes = any("--yes" in parameter.opts for parameter in command.params)
     return [word for word in line if has_yes or word != "--yes"]

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 
 _ID: Final = re.compile(r"(?=.*[0-9])(?=.*[a-f])[0-9a-f]{6,64}")
-_BEGIN_SENTENCES: Final = frozenset(
+_SENTENCE_COMMANDS: Final = frozenset(
     {"offer", "give", "lend", "request", "swap", "buy", "bid", "quote", "edit"}
     | {"accept", "cancel", "later", "handover", "receive", "return", "pay", "refund", "rate"}
     | {"close", "say", "ask", "answer", "pause", "resume", "move"}
@@ -60,7 +60,7 @@ def is_sentence(args: list[str]) -> bool:
     if first not in {*COMMANDS, *UNLISTED} - VAGUE:
         return not (first in ALIASES and _has_id(args))
     is_exact = "--json" in args or _options(args[end:]) - SAID_BESIDES or _has_id(args)
-    return first in _BEGIN_SENTENCES and not is_exact
+    return first in _SENTENCE_COMMANDS and not is_exact
 
 
 def line_to_run(args: list[str], home: Path | None) -> list[str]:
@@ -74,9 +74,9 @@ def line_to_run(args: list[str], home: Path | None) -> list[str]:
     line = line_of(args, home)
     if line[0] in {*COMMANDS, *UNLISTED, "help"} or line[0].startswith("-"):
         return line
-    said = " ".join(line[: words_end(line)]).split()
+    tokens = " ".join(line[: words_end(line)]).split()
     # A word followed by an id is a mistyped command, not an item's name.
-    if len(said) < 2 or (len(said) == 2 and _ID.fullmatch(said[1])):
+    if len(tokens) < 2 or (len(tokens) == 2 and _ID.fullmatch(tokens[1])):
         raise no_command(line[0])
     return ["edit", "--said", *line]  # "drill 28 euro"
 
@@ -116,7 +116,7 @@ def line_of(args: list[str], home: Path | None = None) -> list[str]:
         return [first, *args[1:]]
     if _has_id(args) and (is_command or first in ALIASES):
         return [*([first] if is_command else ALIASES[first]), *args[1:]]
-    line = _meant(first, args[:end], home)
+    line = _parse_to_command(first, args[:end], home)
     return [*(own_list(line) or line), *args[end:]]
 
 
@@ -132,7 +132,7 @@ def _has_id(args: list[str]) -> bool:
     return len(args) > 1 and _ID.fullmatch(args[1].rstrip("…")) is not None
 
 
-def _meant(first: str, words: list[str], home: Path | None) -> list[str]:
+def _parse_to_command(first: str, words: list[str], home: Path | None) -> list[str]:
     """Parse words into a command line, returning them unchanged if they only name an item."""
     # Imported lazily: these load large word lists, and `passby status` must start quickly.
     from passby.node.cli.interpret import heard_line
@@ -142,45 +142,45 @@ def _meant(first: str, words: list[str], home: Path | None) -> list[str]:
     if first in NO_SENTENCE:
         return [*ALIASES[first], *words[1:]]
     session = Session(home, as_json=False)
-    heard = heard_line(session, words, {*COMMANDS, *UNLISTED})
-    if not heard.is_sure and not (heard.question and first in ALIASES):
+    parsed = heard_line(session, words, {*COMMANDS, *UNLISTED})
+    if not parsed.is_sure and not (parsed.question and first in ALIASES):
         from passby.node.nlu.time_slots import tells_time
         from passby.node.nlu.tokenizer import words_of
 
-        is_hour = not heard.is_left and any(map(tells_time, words_of(heard.about)))
-        raise CommandSuggestionError(heard.line, heard.question if is_hour else "")
+        is_time_question = not parsed.is_left and any(map(tells_time, words_of(parsed.about)))
+        raise CommandSuggestionError(parsed.line, parsed.question if is_time_question else "")
     is_command = first in COMMANDS or first in UNLISTED
-    if heard.line[:1] in (["book"], ["buy"]) and is_rule(words):
+    if parsed.line[:1] in (["book"], ["buy"]) and is_rule(words):
         return ["rule", "add", *words]  # "coffee under 200 g, buy more"
-    if not heard.line and first in VAGUE | {"remind"} and is_rule(words):
+    if not parsed.line and first in VAGUE | {"remind"} and is_rule(words):
         return ["rule", "add", *words]  # "remind me when the oil gets low"
-    line = heard.line or [*([first] if is_command else ALIASES.get(first, words[:1])), *words[1:]]
+    line = parsed.line or [*([first] if is_command else ALIASES.get(first, words[:1])), *words[1:]]
     is_command = line[0] in COMMANDS or line[0] in UNLISTED
-    command = line[0] if is_command and (heard.line or first not in VAGUE) else None
-    near = None
-    if not heard.line or command == "book":
-        near = deed_instead(command, words)
-        line = near or line
+    command = line[0] if is_command and (parsed.line or first not in VAGUE) else None
+    guess = None
+    if not parsed.line or command == "book":
+        guess = deed_instead(command, words)
+        line = guess or line
     if line[0] in COMMANDS or line[0] in UNLISTED:
-        if not heard.line and not near and _is_open(line[0], words, heard):
-            raise OpenSentenceError(heard.question or _("No command does all of that. Say less."))
+        if not parsed.line and not guess and _is_open(line[0], words, parsed):
+            raise OpenSentenceError(parsed.question or _("No command does all of that. Say less."))
         return line
-    if heard.line:
+    if parsed.line:
         return line
     if is_rule(words):
         return ["rule", "add", *words]
     has_price = not CURRENCIES.keys().isdisjoint(" ".join(words).casefold().split())
-    if heard.question and first in SPEAKERS and heard.is_left == has_price:
-        raise OpenSentenceError(heard.question)  # not an ad, and a menu would not resolve it
+    if parsed.question and first in SPEAKERS and parsed.is_left == has_price:
+        raise OpenSentenceError(parsed.question)  # not an ad, and a menu would not resolve it
     return ["ask", *line] if is_question(words) else line
 
 
-def _is_open(command: str, words: list[str], heard: InterpretedLine) -> bool:
+def _is_open(command: str, words: list[str], parsed: InterpretedLine) -> bool:
     """Return whether running `command` on the raw words could ignore or misread some of them."""
     rest = " ".join(words).split()[1:]
-    if heard.do or (command in BINDING and EITHER.intersection(map(str.casefold, rest))):
+    if parsed.do or (command in BINDING and EITHER.intersection(map(str.casefold, rest))):
         return True
-    if not heard.question:
+    if not parsed.question:
         return False
     from passby.node.nlu.dispatch import is_plain, leaves_open
 
@@ -188,9 +188,9 @@ def _is_open(command: str, words: list[str], heard: InterpretedLine) -> bool:
         return not is_plain(" ".join(rest))
     if command not in PUBLISHING:
         return False
-    left = " ".join(word for word in heard.about.split() if word != words[0])
+    unrecognised = " ".join(word for word in parsed.about.split() if word != words[0])
     is_name = not rest or rest[0].casefold() not in NO_NAME
-    return not is_name or (heard.is_left and leaves_open(left))
+    return not is_name or (parsed.is_left and leaves_open(unrecognised))
 
 
 NO_NAME: Final = frozenset({"to", "why", "how", "when", "if", "or", "whether"})
