@@ -15,11 +15,14 @@ from passby.node.cli.option_parsers import change
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
-# name and move: what you are called and where you live. A running node takes it at once.
+# `name`, `move`: change the display name or location, restarting the node if it is running.
 
 
 AGAIN_WITHIN_S: Final = 60.0
-"""A node begins anew within a second on a fast machine, and takes longer with a large ledger."""
+"""Seconds to wait for the node to restart after a setting has changed.
+
+A restart takes under a second on a fast machine, and longer with a large ledger.
+"""
 
 
 @command("name", "passby name Bobby")
@@ -53,30 +56,34 @@ def move_command(session: Session, *, words: tuple[str, ...]) -> None:
 
 
 def _take_up(session: Session, key: str, value: str) -> None:
-    """Have a running node begin anew with a changed setting, and wait until it has."""
+    """Restart the node, if it is running, and wait until its status shows `value` for `key`.
+
+    Raises:
+        LocalError: the node did not report the new value within `AGAIN_WITHIN_S`.
+    """
     if session.home.daemon_pid() is None:
         return
     session.post("/v1/restart")
-    # Its socket goes with it, so there is nothing to listen to until it is back.
+    # The API socket disappears during the restart, so poll instead of waiting for an event.
     deadline = time.monotonic() + AGAIN_WITHIN_S
     has_begun = False
     while time.monotonic() < deadline:
         with suppress(LocalError):
             status = session.get("/v1/status")
             has_begun = status[key] == value
-            # Until its book is read once more, it would not find one's own offers.
+            # Until the node has reloaded its listings, it would not find the user's offers.
             if has_begun and status["is_read"]:
                 return
         time.sleep(LOOK_EVERY_S)
     if has_begun:
-        return  # neighbours send it so much that it is never done
+        return  # restarted, but incoming data keeps the listings from finishing loading
     raise LocalError(
         "Your node does not answer yet.",
         _("Wait a little, then: {command}", command=session.line("status")),
     )
 
 
-# config: read, change and check the settings in config.toml.
+# `config`: read, change and validate the settings in config.toml.
 
 config_command = CommandGroup("config", help="Read and change your settings, the file config.toml.")
 config_command.examples = ("passby config set currency GBP",)
@@ -88,7 +95,7 @@ def config_get(session: Session, *, key: str | None) -> None:
     """Show one setting, or all of them."""
     from passby.node.home.config import KEYS, nearest, typed_value
 
-    config = session.home.chosen()  # and not those that worked last
+    config = session.home.chosen()  # not the fallback to the last working settings
     if key is not None and key not in KEYS:
         raise UsageError(_("There is no setting {key!r}.", key=key), nearest(key))
     values = {name: getattr(config, name) for name in ([key] if key else KEYS)}
@@ -119,7 +126,7 @@ def config_set(session: Session, *, key: str, value: str) -> None:
     home = session.home
     change(session, key, value)
     if key in AT_ONCE and home.daemon_pid() is not None:
-        with suppress(LocalError):  # it starts or stops just now, and reads the file then
+        with suppress(LocalError):  # a starting or stopping node reads the file at startup
             session.post("/v1/settings", {"key": key, "value": value})
     session.out(
         {key: getattr(home.config(), key)},
@@ -136,7 +143,7 @@ def config_set(session: Session, *, key: str, value: str) -> None:
         session.note(_("  Your node uses it from its next start on: {restart}", restart=restart))
 
 
-# A number below 0 is a wrong value, and no option.
+# Treat a negative number as an (invalid) value rather than as an option.
 config_set.context_settings["ignore_unknown_options"] = True
 
 

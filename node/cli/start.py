@@ -1,4 +1,4 @@
-"""start, open: your node and its pages, for whoever types no other command."""
+"""The `start` and `open` commands, for users who work only in the web UI."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 
 _PORTS_TRIED: Final = 10
-"""Several people may have a node on one machine, and its first port is taken then."""
+"""Number of consecutive ports to try for a new node, as several nodes may share a machine."""
 
 
 @command(
@@ -58,7 +58,7 @@ def start_command(
 
     If you have no home yet, three questions in your browser make one; or say your name and place.
     """
-    del detach  # `start` once was another word for `up`, and takes what that took
+    del detach  # accepted for compatibility, as `start` used to be an alias of `up`
     given: dict[str, object] = {"listen": list(listen), "page": page, "mdns": mdns}
     try:
         _start(session, name, " ".join(place), given)
@@ -96,7 +96,7 @@ def _start(session: Session, name: str | None, place: str, asked: dict[str, obje
     if invite:
         try:
             session.post("/v1/join", {"address": invite})
-        except LocalError as error:  # the first page has a field to try it again
+        except LocalError as error:  # the user can retry from the web UI's first page
             session.note(error.message)
     _tell(session, None)
 
@@ -104,7 +104,7 @@ def _start(session: Session, name: str | None, place: str, asked: dict[str, obje
 def _ask(
     session: Session, given: dict[str, object], one: OneStart
 ) -> tuple[Home, socket.socket, str]:
-    """Ask the three questions; return what `ask_in_browser` does."""
+    """Run the setup wizard in the browser and return the result of `ask_in_browser`."""
     import trio
 
     from passby.node.home.config import PAGE
@@ -122,14 +122,17 @@ def open_command(session: Session) -> None:
 
 
 def _start_or_wait(session: Session) -> None:
-    """Start the node, or wait until it answers: who clicks twice has started it already."""
+    """Start the node unless it is running or already starting, then wait until it responds.
+
+    A double click can launch `passby start` twice.
+    """
     from passby.node.cli.daemon import LOOK_EVERY_S, UP_WITHIN_S, start_in_background
 
     with OneStart(session.path).begin() as is_first:
         if is_first and session.home.daemon_pid() is None:
             try:
                 start_in_background(session)
-            except LocalError:  # `passby up` may have come first
+            except LocalError:  # a concurrent `passby up` may have started it
                 if session.home.daemon_pid() is None:
                     raise
     deadline = time.monotonic() + UP_WITHIN_S
@@ -145,7 +148,7 @@ def _start_or_wait(session: Session) -> None:
 
 
 def _make_home(session: Session, name: str, place: str, given: dict[str, object]) -> None:
-    """Make a home without a browser, and show its words."""
+    """Create a data directory without the browser wizard, and print its recovery phrase."""
     from passby.node.cli import formatting
     from passby.node.cli.init import home_cell_at, show_words
     from passby.node.home.config import first_config
@@ -185,7 +188,7 @@ def _tell(session: Session, link: str | None) -> None:
 
 
 def _shower(session: Session) -> Callable[[str], None]:
-    """Return what shows the link to the first page, and opens it."""
+    """Return a callback that opens the setup wizard's link and prints it, unless stdout is logged."""
 
     def show(link: str) -> None:
         if not _is_logged():
@@ -204,18 +207,23 @@ def _shower(session: Session) -> Callable[[str], None]:
 
 
 def _is_logged() -> bool:
-    """Tell whether systemd keeps what is printed, as of a program started from a menu.
+    """Return whether stdout goes to the systemd journal, as when launched from a desktop menu.
 
-    Others read that, too. See https://systemd.io/JOURNAL_NATIVE_PROTOCOL.
+    Other users can read the journal, so sign-in links must not be printed there. See
+    https://systemd.io/JOURNAL_NATIVE_PROTOCOL.
     """
-    with suppress(OSError, ValueError):  # it may be closed
+    with suppress(OSError, ValueError):  # stdout may be closed
         found = os.fstat(sys.stdout.fileno())
         return os.environ.get("JOURNAL_STREAM") == f"{found.st_dev}:{found.st_ino}"
     return False
 
 
 def _free_addresses() -> list[str]:
-    """Return addresses of one port at which no other node of this machine listens."""
+    """Return listen multiaddrs for the first free TCP port, starting at the default port.
+
+    Raises:
+        LocalError: all `_PORTS_TRIED` ports are in use.
+    """
     from passby.node.home.config import PORT, everywhere
 
     for port in range(PORT, PORT + _PORTS_TRIED):
@@ -229,33 +237,37 @@ def _free_addresses() -> list[str]:
     )
 
 
-# What somebody sees who has started passby from a menu, without a terminal.
+# Opening the browser and reporting errors when passby is launched without a terminal.
 
 
 _OPENS_WITHIN_S: Final = 10.0
-"""`xdg-open` tells within a second or two that there is no browser. One that it starts itself keeps
-it until its last window is closed."""
+"""Seconds to wait for `xdg-open` to fail before assuming that a browser has opened.
+
+Without a browser it fails within a second or two. If it launches one, it keeps running until the
+browser's last window closes.
+"""
 
 
 def has_browser() -> bool:
-    """Tell whether there is a desktop to show a page on, or a browser was named."""
+    """Return whether a browser can probably be opened: there is a desktop, or `BROWSER` is set."""
     return sys.platform == "darwin" or any(
         os.environ.get(name) for name in ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")
     )
 
 
 def show_page(link: str, home: Path | None = None) -> None:
-    """Open a link in the browser, where there is a desktop to show it on.
+    """Open a link in the browser from a background thread, if `has_browser` is true.
 
-    This returns at once, since the page may be served by who calls it. If no browser opens, a
-    notice tells so.
+    This returns immediately, because the caller may be the one serving the page. If no browser
+    opens and stdout is not a terminal, a desktop notification says so.
 
     Args:
-        link: which no argument of a program may hold; see `home/browser_sessions.py`.
-        home: the folder whose pages these are; the usual one if none is given.
+        link: a secret sign-in link, which must never appear in a process's arguments. See
+            `node/home/browser_sessions.py`.
+        home: the data directory of the node, or None for the default.
     """
     if has_browser():
-        # The thread does not hear which language is spoken here.
+        # Translate the error here, because the thread does not inherit the current language.
         fault = LocalError(
             _("No browser has opened, and passby shows itself in one."),
             _("Install one, as Firefox, and start passby again."),
@@ -268,24 +280,24 @@ def _open_page(link: str, home: Path, fault: LocalError) -> None:
 
     try:
         address = write_opening_page(home, link).absolute().as_uri()
-    except OSError:  # no room for the page; a browser that has its pass needs no link
+    except OSError:  # e.g. disk full: a browser with a session token needs no sign-in link
         address = link.partition("enter/")[0]
     if not _has_opened(address):
         tell_desktop_of(fault)
 
 
 def _has_opened(address: str) -> bool:
-    """Open a page as the desktop does; tell whether that went well, as far as one can see."""
+    """Open a URL in the default browser and return whether that appeared to succeed."""
     opener = None if os.environ.get("BROWSER") else shutil.which("xdg-open")
     if sys.platform == "darwin" or opener is None:
         import webbrowser
 
         return webbrowser.open(address)
     quiet = subprocess.DEVNULL
-    opening = subprocess.Popen(  # noqa: S603 - the desktop's own, with a file that we made
+    opening = subprocess.Popen(  # noqa: S603 - runs xdg-open with our own URL
         [opener, address], stdin=quiet, stdout=quiet, stderr=quiet, start_new_session=True
     )
-    if sys.stdout.isatty():  # the link stands there, and the prompt shall come back
+    if sys.stdout.isatty():  # the link was printed, so return to the shell promptly
         return True
     try:
         return opening.wait(_OPENS_WITHIN_S) == 0
@@ -294,7 +306,7 @@ def _has_opened(address: str) -> bool:
 
 
 def tell_desktop_of(error: LocalError) -> None:
-    """Say what is wrong in a notice, for whoever has no terminal to read it."""
+    """Show an error as a desktop notification, if there is a desktop and stdout is no terminal."""
     if sys.stdout.isatty():
         return
     import trio
@@ -305,20 +317,23 @@ def tell_desktop_of(error: LocalError) -> None:
         trio.run(tell_desktop, {"text": f"{_(error.message)} {_(error.hint)}"})
 
 
-# One start at a time: who starts passby again waits for the first, or is led to its questions.
+# Only one `passby start` runs at a time. A second one waits for the first, or opens its wizard.
 #
-# Whoever sees nothing for some seconds clicks again, and some close a page to come back later. Two
-# pages would each show 24 words for a new home, and those on paper might belong to the other.
+# Users click again if nothing happens for a few seconds, and some close the wizard to return later.
+# Two wizards would each show a recovery phrase, and the user might write down the wrong one.
 
 _LINK_MAX: Final = 200
-"""A link has 70 characters."""
+"""Bytes reserved in the lock file for the setup wizard's link, which is about 70 characters."""
 
 
 class OneStart:
-    """A private file beside the folder of a home, locked by who starts its node or is to make it.
+    """A lock file that lets only one process at a time set up or start a node.
+
+    The file is private to the user and lies next to the data directory. It also passes the setup
+    wizard's link from the lock holder to other processes.
 
     Args:
-        home: the folder, which need not exist.
+        home: the data directory, which need not exist yet.
     """
 
     def __init__(self, home: Path) -> None:
@@ -327,9 +342,10 @@ class OneStart:
 
     @contextmanager
     def begin(self) -> Iterator[bool]:
-        """Yield whether this process is the one that starts; it is not while another one does.
+        """Try to take the lock without blocking, and yield False if another process holds it.
 
-        Where no file can be written, it is: the home will tell what is wrong there.
+        Also yields True, without a lock, if the file cannot be opened or belongs to another user.
+        Any underlying problem is then reported when the data directory is used.
         """
         try:
             self._path.parent.mkdir(parents=True, exist_ok=True)
@@ -338,7 +354,7 @@ class OneStart:
             yield True
             return
         try:
-            # Another user's file could lead the browser anywhere.
+            # A link in another user's file could send the browser anywhere.
             if os.fstat(handle).st_uid != os.geteuid():
                 yield True
                 return
@@ -360,11 +376,11 @@ class OneStart:
             os.close(handle)
 
     def keep(self, link: str) -> None:
-        """Have whoever starts passby meanwhile open this link."""
+        """Store the setup wizard's link in the lock file, for later `passby start` runs to open."""
         if self._handle is not None:
-            with suppress(OSError):  # a full disk; then a second page asks
+            with suppress(OSError):  # if the disk is full, other runs find no link
                 os.pwrite(self._handle, link.encode().ljust(_LINK_MAX), 0)
 
     def link(self) -> str:
-        """Return the link that the first one keeps; "" while its page is about to open."""
+        """Return the wizard link stored by the lock holder, or "" if there is none yet."""
         return "" if self._handle is None else os.pread(self._handle, _LINK_MAX, 0).decode().strip()

@@ -19,14 +19,19 @@ from passby.protocol.i18n import gettext as _
 
 
 def open_leg(trade: dict[str, Any]) -> dict[str, Any]:
-    """Return the lot that the person's step is about: the first that waits for them."""
+    """Return the first leg of a trade on which the user can act now, or else its first leg."""
     numbers = {turn["number"] for turn in trade["your_turn"]}
     legs: list[dict[str, Any]] = trade["legs"]
     return next((leg for leg in legs if leg["number"] in numbers), legs[0])
 
 
 def asked_at_door(session: Session, trade: dict[str, Any]) -> str:
-    """Return the four words of whoever gets goods back, or say how the two come by them."""
+    """Prompt for the four-word return code that the owner reads out when goods are returned.
+
+    Raises:
+        UsageError: the session is not interactive. The error explains how to get and enter the
+            code.
+    """
     leg = open_leg(trade)
     who, identity = formatting.who(leg["lister_name"], leg["lister"]), formatting.short(trade["id"])
     told = _(
@@ -42,7 +47,10 @@ def asked_at_door(session: Session, trade: dict[str, Any]) -> str:
 
 
 def said_at_return(trade: dict[str, Any]) -> str:
-    """Return what a giver says who gets goods back, and when."""
+    """Return instructions with the code that the seller reads out once goods are returned.
+
+    If the trade has no return code, the text says that nothing can be returned.
+    """
     words, who = trade["back_code"], formatting.who(trade["taker_name"], trade["taker"])
     if not words:
         return _("{who} has nothing of yours that could come back now.", who=who)
@@ -56,12 +64,17 @@ def said_at_return(trade: dict[str, Any]) -> str:
 
 
 def check_call_off(session: Session, trade: dict[str, Any], *, heard: bool = False) -> None:
-    """Ask before something agreed is called off that nobody has named.
+    """Ask for confirmation before cancelling a trade that the user did not name explicitly.
 
     Args:
-        session: this call.
-        trade: what it is about.
-        heard: a sentence only probably means it, so that a request is asked about, too.
+        session: the current CLI invocation.
+        trade: the trade to cancel.
+        heard: whether the cancellation was inferred from a sentence. If false, only a trade in the
+            state CONFIRMED needs confirmation.
+
+    Raises:
+        UsageError: confirmation is needed and the session is not interactive.
+        Abort: the user declines.
     """
     legs, other = seen(trade)
     told = {"thing": clean(legs[0]["name"] or "it"), "who": formatting.who(*other)}
@@ -78,13 +91,17 @@ def check_call_off(session: Session, trade: dict[str, Any], *, heard: bool = Fal
     agree(question)
 
 
-# A yes to what the terminal has shown; if that has changed meanwhile, it is asked about anew.
+# The user agrees to the terms that were shown, and is asked again if they have changed since.
 
 
 def post_as_seen(session: Session, path: str, body: dict[str, Any]) -> Any:
-    """Send a yes with what was `seen`; while something has changed, ask about it as it is now.
+    """POST a proposal, and while the node reports changed terms, confirm them and retry.
 
-    If `seen` is None, it is shown and asked about first.
+    `body["seen"]` holds the terms that the user saw. If it is None, the node returns the current
+    terms, which the user confirms before anything is proposed. Returns the node's response.
+
+    Raises:
+        ChangedError: the terms need confirmation and the session is not interactive.
     """
     while True:
         try:
@@ -99,12 +116,12 @@ def post_as_seen(session: Session, path: str, body: dict[str, Any]) -> Any:
 
 
 def question(seen: list[dict[str, Any]], when: str | None = None, *, given: int = 0) -> str:
-    """Return the question whether to ask for it, with how much, at what price and for when.
+    """Return the confirmation prompt for a proposal, such as "Ask for 2 pc, 4.00 EUR?".
 
     Args:
-        seen: what was shown of each lot.
-        when: for which day.
-        given: how many of the last lots go for the others.
+        seen: the terms of each listing in the proposal, in the API's `seen` format.
+        when: the requested date as text, if any.
+        given: the number of trailing elements of `seen` that the user gives in a swap.
     """
     told, more = [], len(seen) > 1
     for one in seen[: len(seen) - given]:
@@ -119,10 +136,11 @@ def question(seen: list[dict[str, Any]], when: str | None = None, *, given: int 
 
 
 def is_known(session: Session, body: dict[str, Any]) -> bool:
-    """Tell whether a person surely knows what a proposal takes and gives, and at what price.
+    """Return whether a proposal's terms cannot have changed since the user read the offers.
 
-    An offer may have been changed since they have read it, or others have got some of it. What is
-    suggested for a request is computed only now, and so is what a carrier gets.
+    This is false if an offer was edited, or if no amount is given and the remaining stock differs
+    from the listed quantity. It is also false with carriers or without an explicit offer, because
+    those terms are computed only when proposing.
     """
     if body.get("carriers") or not body.get("lot"):
         return False
@@ -135,7 +153,7 @@ def is_known(session: Session, body: dict[str, Any]) -> bool:
 
 
 def at_most(session: Session, typed: str) -> list[dict[str, Any]]:
-    """Return what was seen by somebody who names the most that they pay."""
+    """Parse a `--most` price into a `seen` list that caps the total price of a proposal."""
     from passby.node.parsing.prices import parse_price
 
     price = parse_price(typed, session.home.config().currency)
@@ -143,10 +161,11 @@ def at_most(session: Session, typed: str) -> list[dict[str, Any]]:
 
 
 def yes_to_trade(session: Session, trade_id: str, *, is_named: bool) -> dict[str, Any]:
-    """Return what goes with a yes to who has asked, once the person has agreed to its terms.
+    """Confirm a proposal with the seller where needed, and return the body for accepting it.
 
-    They are asked where it costs more today, and where the same neighbour had asked before for
-    something else of the same: by its name, the person may mean that.
+    An interactive session asks if the offer now costs more than the buyer proposed. It also asks if
+    the trade was chosen by name (`is_named`) and the buyer has cancelled an earlier proposal for
+    the same offer, which the user may have in mind. With `--json`, the body is empty.
     """
     trade = session.get(f"/v1/trades/{trade_id}")
     if session.as_json:
@@ -176,7 +195,10 @@ def yes_to_trade(session: Session, trade_id: str, *, is_named: bool) -> dict[str
 
 
 def _show_words(session: Session, trade: dict[str, Any]) -> None:
-    """Show what the taker has written; of a loan also its length, which words do not change."""
+    """Print the buyer's messages and, if there are any, the period of each loan in the trade.
+
+    The loan period is shown because a message that asks for other dates does not change it.
+    """
     who = formatting.who(trade["taker_name"], trade["taker"])
     said = (*trade["entries"], *trade["talk"])
     texts = [one["text"] for one in said if one["author"] == trade["taker"] and one.get("text")]
@@ -189,7 +211,7 @@ def _show_words(session: Session, trade: dict[str, Any]) -> None:
 
 
 def _has_asked_before(session: Session, trade: dict[str, Any]) -> bool:
-    """Tell whether the taker of a trade has asked for the same, and taken that back."""
+    """Return whether the buyer has a cancelled or withdrawn trade for one of the same listings."""
     lots = {leg["first"] for leg in trade["legs"]}
     return any(
         one["taker"] == trade["taker"] and lots & {leg["first"] for leg in one["legs"]}
@@ -199,7 +221,10 @@ def _has_asked_before(session: Session, trade: dict[str, Any]) -> bool:
 
 
 def yes_to_day(session: Session, trade: dict[str, Any]) -> dict[str, Any]:
-    """Return what goes with a yes to another day, once the person has read which."""
+    """Return the request body that accepts the new handover date proposed by another party.
+
+    An interactive session asks the user to confirm the date first.
+    """
     asked = trade["day_asked"]
     until_ms = asked["until_ms"]
     if session.can_ask:
@@ -210,12 +235,18 @@ def yes_to_day(session: Session, trade: dict[str, Any]) -> dict[str, Any]:
 
 
 def _compared(trade: dict[str, Any], seen: list[dict[str, Any]]) -> dict[str, Any]:
-    """Return what was seen, for a step; another device may be of a version that knows no such."""
+    """Return the `seen` field for a trade step, or `{}` if another device handles the trade.
+
+    That device may run an older version that does not support the field.
+    """
     return {} if trade["other_device"] else {"seen": seen}
 
 
 def note_left_off(session: Session, trade: dict[str, Any], reason: str) -> None:
-    """Say which offers of a trade stay off the market, since its reason calls them broken."""
+    """Print a note for each offer that stays paused after a cancellation with this `reason`.
+
+    This applies to the user's offers if the reason says that the goods are broken, sold or lost.
+    """
     for leg in trade["legs"]:
         if leg["own"] and tells_no_longer_good(reason, leg["name"] or ""):
             session.note(
@@ -227,7 +258,7 @@ def note_left_off(session: Session, trade: dict[str, Any], reason: str) -> None:
             )
 
 
-# What features know of an offer is shown before anybody asks for it.
+# Features can show warnings about an offer before the user proposes a trade.
 
 anyway_option = click.option(
     "--anyway", is_flag=True, help="Also if it is recalled, or somebody else offers the same."
@@ -235,10 +266,13 @@ anyway_option = click.option(
 
 
 def tell_known(session: Session, *lots: str | None, anyway: bool) -> None:
-    """Show who has signed what of offers, and what speaks against them.
+    """Run the features' hooks that show each offer's provenance and warnings, such as recalls.
+
+    `lots` are offer ids, of which None is skipped.
 
     Raises:
-        UsageError: that is grave, nobody can be asked, and `anyway` was not said.
+        UsageError: a warning is serious, the session is not interactive, and `anyway` is false.
+    @@
     """
     for tell in command_hooks("asking"):
         for lot in filter(None, lots):
