@@ -34,8 +34,8 @@ def name_command(session: Session, *, words: tuple[str, ...]) -> None:
         raise UsageError("What are you called?", session.line("name Bobby"))
     change(session, "name", name)
     _take_up(session, "name", session.home.config().name)
-    answer = {"name": session.home.config().name}
-    session.out(answer, lambda: [_("You are called {name} now.", name=clean(answer["name"]))])
+    result = {"name": session.home.config().name}
+    session.out(result, lambda: [_("You are called {name} now.", name=clean(result["name"]))])
 
 
 @command("move", "passby move Zandvoort")
@@ -48,10 +48,10 @@ def move_command(session: Session, *, words: tuple[str, ...]) -> None:
     change(session, "cell", place)
     cell = session.home.config().cell
     _take_up(session, "cell", cell)
-    near = clean(formatting.place(cell))
+    town = clean(formatting.place(cell))
     session.out(
         {"cell": cell},
-        lambda: [_("You live in or near {place} now. Your offers come along.", place=near)],
+        lambda: [_("You live in or near {place} now. Your offers come along.", place=town)],
     )
 
 
@@ -66,16 +66,16 @@ def _take_up(session: Session, key: str, value: str) -> None:
     session.post("/v1/restart")
     # The API socket disappears during the restart, so poll instead of waiting for an event.
     deadline = time.monotonic() + AGAIN_WITHIN_S
-    has_begun = False
+    has_restarted = False
     while time.monotonic() < deadline:
         with suppress(LocalError):
             status = session.get("/v1/status")
-            has_begun = status[key] == value
+            has_restarted = status[key] == value
             # Until the node has reloaded its listings, it would not find the user's offers.
-            if has_begun and status["is_read"]:
+            if has_restarted and status["is_read"]:
                 return
         time.sleep(LOOK_EVERY_S)
-    if has_begun:
+    if has_restarted:
         return  # restarted, but incoming data keeps the listings from finishing loading
     raise LocalError(
         "Your node does not answer yet.",

@@ -59,9 +59,9 @@ def start_command(
     If you have no home yet, three questions in your browser make one; or say your name and place.
     """
     del detach  # accepted for compatibility, as `start` used to be an alias of `up`
-    given: dict[str, object] = {"listen": list(listen), "page": page, "mdns": mdns}
+    settings: dict[str, object] = {"listen": list(listen), "page": page, "mdns": mdns}
     try:
-        _start(session, name, " ".join(place), given)
+        _start(session, name, " ".join(place), settings)
     except Exception as error:
         tell_desktop_of(error if isinstance(error, LocalError) else unexpected(error))
         raise
@@ -69,30 +69,30 @@ def start_command(
         session.post("/v1/join", {"address": address})
 
 
-def _start(session: Session, name: str | None, place: str, asked: dict[str, object]) -> None:
+def _start(session: Session, name: str | None, place: str, options: dict[str, object]) -> None:
     from passby.node.cli.daemon import start_in_background
 
     if is_there(session.path / "config.toml"):
         _start_or_wait(session)
         _open(session)
         return
-    given = {key: value for key, value in asked.items() if value not in (None, [])}
-    given.setdefault("listen", _free_addresses())
+    settings = {key: value for key, value in options.items() if value not in (None, [])}
+    settings.setdefault("listen", _free_addresses())
     if name is not None:
-        _make_home(session, name, place, given)
+        _create_home(session, name, place, settings)
         start_in_background(session)
         _open(session)
         return
-    one = OneStart(session.path)
-    with one.begin() as is_first:
+    start_lock = OneStart(session.path)
+    with start_lock.begin() as is_first:
         if not is_first:
-            if link := one.link():
-                _shower(session)(link)
+            if link := start_lock.link():
+                _link_opener(session)(link)
             return
-        home, port, invite = _ask(session, given, one)
+        home, listener, invite = _ask(session, settings, start_lock)
         session.note(_("Your home is {folder}. The node starts ...", folder=home.path))
-        start_in_background(session, port)
-        port.close()
+        start_in_background(session, listener)
+        listener.close()
     if invite:
         try:
             session.post("/v1/join", {"address": invite})
@@ -102,7 +102,7 @@ def _start(session: Session, name: str | None, place: str, asked: dict[str, obje
 
 
 def _ask(
-    session: Session, given: dict[str, object], one: OneStart
+    session: Session, settings: dict[str, object], start_lock: OneStart
 ) -> tuple[Home, socket.socket, str]:
     """Run the setup wizard in the browser and return the result of `ask_in_browser`."""
     import trio
@@ -110,9 +110,9 @@ def _ask(
     from passby.node.home.config import PAGE
     from passby.node.web.setup_wizard import ask_in_browser
 
-    address = str(given.get("page", PAGE))
-    tell = _shower(session)
-    return trio.run(ask_in_browser, session.path, address, given, tell, one.keep)
+    address = str(settings.get("page", PAGE))
+    show_link = _link_opener(session)
+    return trio.run(ask_in_browser, session.path, address, settings, show_link, start_lock.keep)
 
 
 @command("open", "passby open")
@@ -147,7 +147,7 @@ def _start_or_wait(session: Session) -> None:
             return
 
 
-def _make_home(session: Session, name: str, place: str, given: dict[str, object]) -> None:
+def _create_home(session: Session, name: str, place: str, settings: dict[str, object]) -> None:
     """Create a data directory without the browser wizard, and print its recovery phrase."""
     from passby.node.cli import formatting
     from passby.node.cli.init import home_cell_at, show_words
@@ -159,9 +159,9 @@ def _make_home(session: Session, name: str, place: str, given: dict[str, object]
             "Where you live (town, quarter or postcode)", session.line(f"start {name} Haarlem")
         )
     cell = home_cell_at(session, place)
-    config = first_config({"name": name, "cell": cell, "language": current_language(), **given})
-    home, words = create_home(session.path, config, now_ms=formatting.now_ms())
-    show_words(session, home, words, _("The node starts ..."))
+    config = first_config({"name": name, "cell": cell, "language": current_language(), **settings})
+    home, phrase = create_home(session.path, config, now_ms=formatting.now_ms())
+    show_words(session, home, phrase, _("The node starts ..."))
 
 
 def _open(session: Session) -> None:
@@ -187,7 +187,7 @@ def _tell(session: Session, link: str | None) -> None:
     )
 
 
-def _shower(session: Session) -> Callable[[str], None]:
+def _link_opener(session: Session) -> Callable[[str], None]:
     """Return a callback that opens the setup wizard's link and prints it, unless stdout is logged."""
 
     def show(link: str) -> None:
@@ -213,8 +213,8 @@ def _is_logged() -> bool:
     https://systemd.io/JOURNAL_NATIVE_PROTOCOL.
     """
     with suppress(OSError, ValueError):  # stdout may be closed
-        found = os.fstat(sys.stdout.fileno())
-        return os.environ.get("JOURNAL_STREAM") == f"{found.st_dev}:{found.st_ino}"
+        stdout_stat = os.fstat(sys.stdout.fileno())
+        return os.environ.get("JOURNAL_STREAM") == f"{stdout_stat.st_dev}:{stdout_stat.st_ino}"
     return False
 
 
@@ -268,39 +268,39 @@ def show_page(link: str, home: Path | None = None) -> None:
     """
     if has_browser():
         # Translate the error here, because the thread does not inherit the current language.
-        fault = LocalError(
+        error = LocalError(
             _("No browser has opened, and passby shows itself in one."),
             _("Install one, as Firefox, and start passby again."),
         )
-        Thread(target=_open_page, args=[link, home or default_path(), fault]).start()
+        Thread(target=_open_page, args=[link, home or default_path(), error]).start()
 
 
-def _open_page(link: str, home: Path, fault: LocalError) -> None:
+def _open_page(link: str, home: Path, error: LocalError) -> None:
     from passby.node.home.browser_sessions import write_opening_page
 
     try:
         address = write_opening_page(home, link).absolute().as_uri()
     except OSError:  # e.g. disk full: a browser with a session token needs no sign-in link
         address = link.partition("enter/")[0]
-    if not _has_opened(address):
-        tell_desktop_of(fault)
+    if not _open_in_browser(address):
+        tell_desktop_of(error)
 
 
-def _has_opened(address: str) -> bool:
+def _open_in_browser(address: str) -> bool:
     """Open a URL in the default browser and return whether that appeared to succeed."""
     opener = None if os.environ.get("BROWSER") else shutil.which("xdg-open")
     if sys.platform == "darwin" or opener is None:
         import webbrowser
 
         return webbrowser.open(address)
-    quiet = subprocess.DEVNULL
-    opening = subprocess.Popen(  # noqa: S603 - runs xdg-open with our own URL
-        [opener, address], stdin=quiet, stdout=quiet, stderr=quiet, start_new_session=True
+    devnull = subprocess.DEVNULL
+    process = subprocess.Popen(  # noqa: S603 - runs xdg-open with our own URL
+        [opener, address], stdin=devnull, stdout=devnull, stderr=devnull, start_new_session=True
     )
     if sys.stdout.isatty():  # the link was printed, so return to the shell promptly
         return True
     try:
-        return opening.wait(_OPENS_WITHIN_S) == 0
+        return process.wait(_OPENS_WITHIN_S) == 0
     except subprocess.TimeoutExpired:
         return True
 
