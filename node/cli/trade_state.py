@@ -1,4 +1,7 @@
-"""Where a trade stands, in plain words: with whom, its state, who called it off, if put off."""
+"""Helpers that describe a trade's state, cancellations, postponements and incidents as text.
+
+A "fact" is a `(label, value)` pair for `formatting.facts`.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,12 @@ _NOT_AGREED: Final = frozenset({"PROPOSED", "RESERVED"})
 
 
 def seen(trade: dict[str, Any]) -> tuple[list[dict[str, Any]], tuple[str | None, str]]:
-    """Return what the reader gets, or gives if that is nothing; and name and key of the other."""
+    """Return the legs of a trade to display, and the other party as `(name, key)`.
+
+    A buyer gets the legs that they receive, and anyone else gets the legs that they provide. If
+    there are none, all legs are returned. For an observer, the other party is the first leg's
+    seller.
+    """
     takes = trade["role"] == "taker"
     legs = [leg for leg in trade["legs"] if leg["own"] is not takes] or trade["legs"]
     if takes or trade["role"] == "observer":
@@ -27,7 +35,7 @@ def seen(trade: dict[str, Any]) -> tuple[list[dict[str, Any]], tuple[str | None,
 
 
 def state_words(trade: dict[str, Any]) -> str:
-    """Return where a trade stands."""
+    """Return a translated label for a trade's state, such as "agreed" or "handed over"."""
     state = trade["state"]
     if state == "SETTLED" and _is_lent_out(trade):
         return _("not back yet")
@@ -40,11 +48,11 @@ def state_words(trade: dict[str, Any]) -> str:
     return _(STATES[state]) if state in STATES else clean(state)
 
 
-# --- called off ------------------------------------------------------------------------------
+# --- cancellations ---------------------------------------------------------------------------
 
 
 def called_off(trade: dict[str, Any]) -> list[str]:
-    """Return who stepped back after the yes, and how long before the hand-over was due."""
+    """Return a phrase for each party who cancelled after agreeing, saying who did and how early."""
     return [
         _(
             "by {name}, {how_early}",
@@ -56,60 +64,61 @@ def called_off(trade: dict[str, Any]) -> list[str]:
 
 
 def how_early(mark: dict[str, Any]) -> str:
-    """Return how long before its last moment a hand-over was called off."""
+    """Format how long before or after the handover deadline a trade was cancelled."""
     return _(
         "{span} before it was due" if mark["before_ms"] >= 0 else "{span} after it was due",
         span=formatting.span(abs(mark["before_ms"]) / 1000),
     )
 
 
-# --- another day -----------------------------------------------------------------------------
+# --- postponements ---------------------------------------------------------------------------
 
 
 def is_put_off(trade: dict[str, Any]) -> bool:
-    """Return whether the hand-over waits for a later day that all have agreed to."""
+    """Return whether all parties have agreed to a new deadline that is still in the future."""
     return (trade["put_off_until_ms"] or 0) > formatting.now_ms()
 
 
 def _is_lent_out(trade: dict[str, Any]) -> bool:
-    """Return whether something is out on loan, so that another day is one to bring it back."""
+    """Return whether any goods of the trade are currently out on loan."""
     return any(leg["back_by_ms"] for leg in trade["legs"])
 
 
 def asked_day(trade: dict[str, Any]) -> dict[str, Any] | None:
-    """Return who has asked last for another day, and for which, if not all have agreed to it.
+    """Return a trade's pending request for a new date, or None if there is none.
 
-    Before the two have agreed at all, a yes is one to the trade.
+    Also returns None while the trade itself is not agreed yet, because a "yes" then refers to the
+    trade.
     """
     return None if trade["state"] in _NOT_AGREED else trade["day_asked"]
 
 
 def has_said(trade: dict[str, Any], until_ms: int) -> bool:
-    """Return whether the reader has asked for that time last, or agreed to it."""
+    """Return whether `until_ms` is the pending new date and the user proposed or accepted it."""
     asked = trade["day_asked"]
     return bool(asked and asked["said"] and asked["until_ms"] == until_ms)
 
 
 def day_to_agree(trade: dict[str, Any]) -> int | None:
-    """Return the other day that somebody asks for, and to which the reader has not said yes."""
+    """Return the new date (Unix ms) that awaits the user's agreement, or None if there is none."""
     asked = asked_day(trade)
     return asked["until_ms"] if asked and not has_said(trade, asked["until_ms"]) else None
 
 
 def day(until_ms: int) -> str:
-    """Return a day, or the hour of one: "2026-12-24", "2026-12-24 18:00"."""
+    """Format a deadline as a local date, with any time of day: "2026-12-24", "2026-12-24 18:00"."""
     from passby.node.parsing.times import local_zone, show_until
 
     return show_until(until_ms, local_zone())
 
 
 def agreeing(trade: dict[str, Any], until_ms: int) -> str:
-    """Return what agrees to the day that is asked for, and to no other."""
+    """Return the `later` command, without "passby", that agrees to exactly the date `until_ms`."""
     return f"later {formatting.short(trade['id'])} {day(until_ms)}"
 
 
 def other_day_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]:
-    """Return until when the hand-over is put off, who asks for that, and what to type for it."""
+    """Return labelled lines about postponing a trade: agreed and requested dates, and commands."""
     if not trade["can_ask_later"] or trade["state"] in _NOT_AGREED:
         return []
     identity = formatting.short(trade["id"])
@@ -132,7 +141,8 @@ def other_day_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, 
     return facts
 
 
-# Late loans, missed meetings, less than was said: as lines that people read. None is a fault.
+# Marks record incidents such as a late loan, a missed handover or a short delivery. They are not
+# protocol violations.
 
 
 _LABELS: Final = {"late": "late", "nobody_came": "missed", "less_came": "less came"}
@@ -149,16 +159,16 @@ _COUNTED: Final = {
         "agreed on since",
     ),
 }
-"""One, several, and what it means that some of them were put right."""
+"""Labels for counting each kind of trade incident: singular, plural and "resolved since"."""
 
 
 def mark_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]:
-    """Return what did not go as agreed in a trade, each with what the reader may type for it."""
+    """Return labelled lines for a trade's incidents, with any command that deals with them."""
     facts = []
     turns = [turn["command"] for turn in trade["your_turn"]]
     for mark in trade.get("marks", []):
         facts.append((_LABELS.get(mark["kind"], "mark"), clean(mark["words"])))
-        # What is the reader's turn anyway is said there.
+        # Omit a command that is already listed as the user's next step.
         if mark["command"] and not any(turn.startswith(mark["command"]) for turn in turns):
             facts.append((_purpose(mark), click.style(step_line(session, mark), fg="yellow")))
     return facts
@@ -175,7 +185,7 @@ def _purpose(mark: dict[str, Any]) -> str:
 
 
 def lateness(trade: dict[str, Any]) -> str:
-    """Return for how long a loan is late, "3 days late"; empty if none is out past its time."""
+    """Return how overdue a trade's loan is, such as "3 days late", or "" if none is overdue."""
     late = _late(trade)
     return (
         _("{span} late", span=formatting.span((formatting.now_ms() - late["since_ms"]) / 1000))
@@ -185,9 +195,9 @@ def lateness(trade: dict[str, Any]) -> str:
 
 
 def reminder(session: Session, trade: dict[str, Any]) -> str:
-    """Return what the reader types about a late loan, or to offer again what nobody fetched.
+    """Return the user's next command for a late loan, or to relist goods after a missed handover.
 
-    Empty if there is nothing to type.
+    The command is styled for the trade list. Returns "" if there is none.
     """
     for mark in trade.get("marks", []):
         is_to_offer = mark["kind"] == "nobody_came" and trade["role"] == "lister"
@@ -203,7 +213,7 @@ def _late(trade: dict[str, Any]) -> dict[str, Any] | None:
 
 
 def late_facts(session: Session, status: dict[str, Any]) -> list[tuple[str, str]]:
-    """Return the loans that are late, for `passby status`, with what to type about each."""
+    """Return a `passby status` line for each overdue loan that has a command to deal with it."""
     return [
         ("late", f"{clean(one['words'])}: {click.style(step_line(session, one), fg='yellow')}")
         for one in status.get("late", [])
@@ -212,7 +222,7 @@ def late_facts(session: Session, status: dict[str, Any]) -> list[tuple[str, str]
 
 
 def counted_marks(answer: dict[str, Any]) -> list[str]:
-    """Return how often something did not go as agreed in somebody's trades."""
+    """Return lines that count the incidents in a person's trades, from their reputation report."""
     lines = []
     for mark in answer.get("marks", []):
         one, several, right = map(_, _COUNTED[mark["kind"]])
@@ -222,12 +232,15 @@ def counted_marks(answer: dict[str, Any]) -> list[str]:
 
 
 def step_line(session: Session, mark: dict[str, Any]) -> str:
-    """Return the command of a mark or of a step, as it is typed here."""
+    """Return the `command` of a trade step or incident, adapted to the current data directory."""
     return session.line(clean(mark["command"]).removeprefix("passby "))
 
 
 def keep_facts(session: Session, told: dict[str, Any]) -> list[tuple[str, str]]:
-    """Return how to see or begin the history of what came by a trade, if anything did lately."""
+    """Return a labelled command to view or start the item history of recently received goods.
+
+    `told` is a trade or the node's status. The result is empty if its `keep` field is not set.
+    """
     if not (found := told.get("keep")):
         return []
     line = session.line(clean(found["command"]).removeprefix("passby "))

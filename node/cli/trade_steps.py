@@ -1,4 +1,7 @@
-"""propose, accept, handover, return, putback, receive, later, cancel: the steps of a trade."""
+"""Commands for the steps of a trade.
+
+These are `propose`, `accept`, `handover`, `return`, `putback`, `receive`, `later` and `cancel`.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +54,7 @@ from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
 CODE_FILE_MAX = 256
-"""Characters read from a file that holds a code of four words."""
+"""Maximum number of characters read from a `--code-file`, which holds a four-word code."""
 HANDOVER_WORDS = 4
 
 
@@ -168,7 +171,10 @@ def propose_command(
 
 
 def ask_for(session: Session, body: dict[str, Any]) -> None:
-    """Ask for an offer, and say what comes next."""
+    """Propose a trade with the `POST /v1/trades` body `body`, and print the resulting trade.
+
+    An interactive session first confirms the terms if the user may not have seen the current ones.
+    """
     if session.can_ask and not body.keys() & {"seen", "quote"}:
         if session.is_unseen or not is_known(session, body):
             body["seen"] = None
@@ -181,7 +187,7 @@ def ask_for(session: Session, body: dict[str, Any]) -> None:
 
 
 def _note_who_is_away(session: Session, trade: dict[str, Any]) -> None:
-    """Say whose node is not connected, since they may not answer in time."""
+    """Print a note if a seller's node is not a connected peer, as they may not respond in time."""
     here = {peer["author"] for peer in session.get("/v1/peers")["peers"]}
     away = {
         formatting.who(leg["lister_name"], leg["lister"])
@@ -437,7 +443,7 @@ def later_command(session: Session, *, words: tuple[str, ...], text: str | None)
         body |= yes_to_day(session, trade)
     if when:
         until_ms = moment_of(trade, until_clear(session, when.split(), lambda text, _: text))
-        # Who is asked for Friday at six, and says Friday, agrees.
+        # Naming "Friday" agrees to a pending request for Friday at six.
         is_yes = asked is not None and day(asked["until_ms"]).startswith(day(until_ms))
         body["until_ms"] = asked["until_ms"] if asked and is_yes else until_ms
         if why and not text:
@@ -487,7 +493,10 @@ def cancel_command(
 
 
 def _at_door(session: Session, typed: tuple[str, ...], code: str) -> dict[str, Any] | None:
-    """Hand over what the four words are for, where one person gets several things."""
+    """If several trades match, try the handover code on each and return the trade that accepts it.
+
+    Returns None if the user gave an id, only one trade matches, or no trade accepts the code.
+    """
     if typed and is_id(typed[0]):
         return None
     found = session.get("/v1/which", **{"for": "handover"}, words=" ".join(typed))["found"]
@@ -500,7 +509,11 @@ def _at_door(session: Session, typed: tuple[str, ...], code: str) -> dict[str, A
 
 
 def _with_code(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return what says which trade, and the words of a hand-over behind it."""
+    """Split arguments into the words that name a trade and a trailing handover code, if any.
+
+    After an id, all remaining words are the code. Otherwise the last four words are the code if at
+    most two of them are not valid code words.
+    """
     if words and is_id(words[0]):
         return words[:1], words[1:]
     from passby.protocol.handover_secret import is_code
@@ -511,17 +524,20 @@ def _with_code(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...]
 
 
 def _check_no_weekday(word: str) -> None:
-    """Refuse a weekday with a slip in it, without which "tusday at 6" would be today."""
+    """Raise `UsageError` for a misspelt weekday, or "tusday at 6" would be parsed as today at 6."""
     from passby.node.nlu.tokenizer import is_slip
     from passby.node.parsing.calendar_words import SHORT_WEEKDAYS, WEEKDAYS
 
     low = word.casefold().strip(",.;:")
     if low not in WEEKDAYS and any(is_slip(low, day) for day in WEEKDAYS.keys() - SHORT_WEEKDAYS):
-        moment_option(word)  # it says what is wrong with that
+        moment_option(word)  # raises the appropriate error
 
 
 def _with_moment(typed: tuple[str, ...]) -> tuple[list[str], str, str]:
-    """Return what says which trade, the moment behind it, and the reason behind that."""
+    """Split the arguments of `later` into the trade's name, a time, and the reason after it.
+
+    The time and the reason are "" if no time is found.
+    """
     words = " ".join(typed).split()
     is_named = bool(words) and is_id(words[0])
     for at in range(int(is_named), len(words)):
@@ -535,23 +551,24 @@ def _with_moment(typed: tuple[str, ...]) -> tuple[list[str], str, str]:
                 _check_no_weekday(beside)
             return words[:at], when, " ".join(words[end:]).lstrip(",;:- ")
     if is_named and words[1:]:
-        moment_option(" ".join(words[1:]))  # it says what is wrong with that
+        moment_option(" ".join(words[1:]))  # raises the appropriate error
     return words, "", ""
 
 
 def _take_step(
     session: Session, trade: str, step: str, body: dict[str, Any] | None = None
 ) -> dict[str, Any]:
-    """Take a step, show the trade and return it.
+    """Perform a trade step through the API, then print and return the updated trade.
 
-    If it is refused, say whose turn it is and what to type.
+    If the node refuses the step without a hint, or refuses an `accept` that could be queued, the
+    error's hint is set to the trade's next step.
     """
     try:
         after: dict[str, Any] = session.post(f"/v1/trades/{trade}/{step}", body)
     except LocalError as error:
         if error.exit_code == Exit.REFUSED and (step == "accept" or not error.hint):
             now = session.get(f"/v1/trades/{trade}")
-            # What is promised to others may come free again.
+            # Goods reserved for another buyer may become available again.
             if not error.hint or any("--queue" in turn["command"] for turn in now["your_turn"]):
                 error.hint = whose_turn(now)
         raise
@@ -560,7 +577,7 @@ def _take_step(
 
 
 def _goods_amount(session: Session, trade: str, amount: str, measure: str | None) -> int:
-    """Return an amount in the unit of the goods, also while a carrier has them."""
+    """Parse a typed quantity into the unit of a trade's goods, even on a carrier's leg."""
     found = session.get(f"/v1/trades/{trade}")
     by_number = {leg["number"]: leg for leg in found["legs"]}
     leg = open_leg(found)

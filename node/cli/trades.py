@@ -1,4 +1,4 @@
-"""trade list, show and check: your trades, and whose turn it is."""
+"""The `trade`, `dispute`, `rate` and `reputation` commands."""
 
 from __future__ import annotations
 
@@ -81,15 +81,15 @@ for _manifest in manifests():
 
 
 def tell(session: Session, trade: dict[str, Any]) -> None:
-    """Show a trade as it is now."""
+    """Print a trade in its detail view, or as JSON with `--json`."""
     session.out(trade, lambda: trade_lines(session, trade))
 
 
-# dispute, and what each side has signed, side by side.
+# `dispute`, and the side-by-side view of each party's signed entries.
 
 
 COLUMN = 44
-"""Characters for each side: two columns fit a terminal that is 92 wide."""
+"""Width in characters of each party's column, so that two fit in a 92-column terminal."""
 
 
 @command(
@@ -166,7 +166,7 @@ def dispute_command(
 def _ways_to_agree(
     session: Session, trade: dict[str, Any], leg: dict[str, Any], text: str
 ) -> list[str]:
-    """Return what two can agree on where something is wrong with the goods, and what each types."""
+    """Return lines that confirm a complaint and suggest remedies: a return, or a lower price."""
     who, identity = formatting.who(leg["lister_name"], leg["lister"]), formatting.short(trade["id"])
     back = session.line(f"return {identity}")
     lines = [_("You told {who}: {text}", who=who, text=clean(text)), _("You two can agree:")]
@@ -180,7 +180,7 @@ def _ways_to_agree(
 
 
 def evidence_lines(trade: dict[str, Any]) -> list[str]:
-    """Return what each side has signed and written, in two columns."""
+    """Format a trade's evidence, with each party's signed entries and messages in a column."""
     sides: dict[str, list[str]] = {}
     for entry in trade.get("entries", []):
         line = f"{formatting.moment(entry['at_ms'])} {clean(entry['words'])} [{entry['id'][:8]}]"
@@ -253,7 +253,7 @@ def _amount(value: int | None, unit: str | None) -> str:
     return _("not said") if value is None else formatting.amount(value, unit)
 
 
-# rate and reputation: how a trade went, and how far somebody can be trusted.
+# `rate` and `reputation`: rating a trade, and showing how far a person can be trusted.
 
 _CALLED_OFF_SHOWN = 5
 _STARS = ("1", "2", "3", "4", "5")
@@ -341,7 +341,7 @@ def _reputation_lines(answer: dict[str, Any]) -> list[str]:
 
 
 def _given_lines(answer: dict[str, Any]) -> list[str]:
-    """Return what somebody has given, by its kind, and how that was rated."""
+    """Return a line with the categories that a person has supplied, with counts and ratings."""
     given = [
         _(
             "{category} in {count}",
@@ -355,7 +355,7 @@ def _given_lines(answer: dict[str, Any]) -> list[str]:
 
 
 def _called_off(answer: dict[str, Any]) -> list[str]:
-    """Return the agreed trades that somebody stepped back from, the newest first."""
+    """Return lines that count a person's cancellations of agreed trades and list the latest."""
     marks = answer["called_off"]
     if not marks:
         return []
@@ -374,7 +374,7 @@ def _called_off(answer: dict[str, Any]) -> list[str]:
 
 
 def _stars_lines(answer: dict[str, Any]) -> list[str]:
-    """Return the ratings by people whom one trusts, and how many others there are."""
+    """Return lines listing a person's ratings from trusted people, and counting the others."""
     ratings = answer["ratings"]
     counted = [rated for rated in ratings if rated["trust"]]
     others = len(ratings) - len(counted)
