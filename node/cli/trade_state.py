@@ -27,9 +27,9 @@ def seen(trade: dict[str, Any]) -> tuple[list[dict[str, Any]], tuple[str | None,
     there are none, all legs are returned. For an observer, the other party is the first leg's
     seller.
     """
-    takes = trade["role"] == "taker"
-    legs = [leg for leg in trade["legs"] if leg["own"] is not takes] or trade["legs"]
-    if takes or trade["role"] == "observer":
+    is_buyer = trade["role"] == "taker"
+    legs = [leg for leg in trade["legs"] if leg["own"] is not is_buyer] or trade["legs"]
+    if is_buyer or trade["role"] == "observer":
         return legs, (legs[0].get("lister_name"), legs[0]["lister"])
     return legs, (trade.get("taker_name"), trade["taker"])
 
@@ -95,14 +95,14 @@ def asked_day(trade: dict[str, Any]) -> dict[str, Any] | None:
 
 def has_said(trade: dict[str, Any], until_ms: int) -> bool:
     """Return whether `until_ms` is the pending new date and the user proposed or accepted it."""
-    asked = trade["day_asked"]
-    return bool(asked and asked["said"] and asked["until_ms"] == until_ms)
+    request = trade["day_asked"]
+    return bool(request and request["said"] and request["until_ms"] == until_ms)
 
 
 def day_to_agree(trade: dict[str, Any]) -> int | None:
     """Return the new date (Unix ms) that awaits the user's agreement, or None if there is none."""
-    asked = asked_day(trade)
-    return asked["until_ms"] if asked and not has_said(trade, asked["until_ms"]) else None
+    request = asked_day(trade)
+    return request["until_ms"] if request and not has_said(trade, request["until_ms"]) else None
 
 
 def day(until_ms: int) -> str:
@@ -121,23 +121,26 @@ def other_day_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, 
     """Return labelled lines about postponing a trade: agreed and requested dates, and commands."""
     if not trade["can_ask_later"] or trade["state"] in _NOT_AGREED:
         return []
-    identity = formatting.short(trade["id"])
-    facts, asked = [], trade["day_asked"]
+    short_id = formatting.short(trade["id"])
+    facts, request = [], trade["day_asked"]
     if is_put_off(trade):
         facts.append(("new day", _("{day}, as all agreed", day=day(trade["put_off_until_ms"]))))
-    if asked and asked["said"]:
-        facts.append(("another day", _("you have asked for {day}", day=day(asked["until_ms"]))))
-    elif asked:
-        who, until = formatting.who(asked["name"], asked["party"]), day(asked["until_ms"])
-        line = click.style(session.line(agreeing(trade, asked["until_ms"])), fg="yellow")
+    if request and request["said"]:
+        facts.append(("another day", _("you have asked for {day}", day=day(request["until_ms"]))))
+    elif request:
+        requester, until = (
+            formatting.who(request["name"], request["party"]),
+            day(request["until_ms"]),
+        )
+        line = click.style(session.line(agreeing(trade, request["until_ms"])), fg="yellow")
         facts += [
-            ("another day", _("{who} asks for {until}", who=who, until=until)),
+            ("another day", _("{who} asks for {until}", who=requester, until=until)),
             ("to agree", line),
         ]
     elif trade["state"] != "IN_CUSTODY":
-        facts.append(("another day", session.line(f"later {identity} WHEN")))
+        facts.append(("another day", session.line(f"later {short_id} WHEN")))
     if trade["may_leave"]:
-        facts.append(("to call off", session.line(f"cancel {identity}")))
+        facts.append(("to call off", session.line(f"cancel {short_id}")))
     return facts
 
 
@@ -145,8 +148,8 @@ def other_day_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, 
 # protocol violations.
 
 
-_LABELS: Final = {"late": "late", "nobody_came": "missed", "less_came": "less came"}
-_COUNTED: Final = {
+_MARK_LABELS: Final = {"late": "late", "nobody_came": "missed", "less_came": "less came"}
+_MARK_COUNT_LABELS: Final = {
     "late": ("loan was not back in time", "loans were not back in time", "back by now"),
     "nobody_came": (
         "meeting did not happen; nobody can know who stayed away",
@@ -165,16 +168,16 @@ _COUNTED: Final = {
 def mark_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]:
     """Return labelled lines for a trade's incidents, with any command that deals with them."""
     facts = []
-    turns = [turn["command"] for turn in trade["your_turn"]]
+    next_commands = [turn["command"] for turn in trade["your_turn"]]
     for mark in trade.get("marks", []):
-        facts.append((_LABELS.get(mark["kind"], "mark"), clean(mark["words"])))
+        facts.append((_MARK_LABELS.get(mark["kind"], "mark"), clean(mark["words"])))
         # Omit a command that is already listed as the user's next step.
-        if mark["command"] and not any(turn.startswith(mark["command"]) for turn in turns):
-            facts.append((_purpose(mark), click.style(step_line(session, mark), fg="yellow")))
+        if mark["command"] and not any(turn.startswith(mark["command"]) for turn in next_commands):
+            facts.append((_command_label(mark), click.style(step_line(session, mark), fg="yellow")))
     return facts
 
 
-def _purpose(mark: dict[str, Any]) -> str:
+def _command_label(mark: dict[str, Any]) -> str:
     return _(
         "to remind"
         if mark["kind"] == "late"
@@ -186,7 +189,7 @@ def _purpose(mark: dict[str, Any]) -> str:
 
 def lateness(trade: dict[str, Any]) -> str:
     """Return how overdue a trade's loan is, such as "3 days late", or "" if none is overdue."""
-    late = _late(trade)
+    late = _overdue_mark(trade)
     return (
         _("{span} late", span=formatting.span((formatting.now_ms() - late["since_ms"]) / 1000))
         if late
@@ -206,7 +209,7 @@ def reminder(session: Session, trade: dict[str, Any]) -> str:
     return ""
 
 
-def _late(trade: dict[str, Any]) -> dict[str, Any] | None:
+def _overdue_mark(trade: dict[str, Any]) -> dict[str, Any] | None:
     marks: list[dict[str, Any]] = trade.get("marks", [])
     late = (mark for mark in marks if mark["kind"] == "late" and not mark["put_right"])
     return next(late, None)
@@ -215,9 +218,9 @@ def _late(trade: dict[str, Any]) -> dict[str, Any] | None:
 def late_facts(session: Session, status: dict[str, Any]) -> list[tuple[str, str]]:
     """Return a `passby status` line for each overdue loan that has a command to deal with it."""
     return [
-        ("late", f"{clean(one['words'])}: {click.style(step_line(session, one), fg='yellow')}")
-        for one in status.get("late", [])
-        if one["command"]
+        ("late", f"{clean(loan['words'])}: {click.style(step_line(session, loan), fg='yellow')}")
+        for loan in status.get("late", [])
+        if loan["command"]
     ]
 
 
@@ -225,9 +228,11 @@ def counted_marks(answer: dict[str, Any]) -> list[str]:
     """Return lines that count the incidents in a person's trades, from their reputation report."""
     lines = []
     for mark in answer.get("marks", []):
-        one, several, right = map(_, _COUNTED[mark["kind"]])
-        put_right = f" ({mark['put_right']} {right})" if mark["put_right"] else ""
-        lines.append(f"  {mark['count']} {one if mark['count'] == 1 else several}{put_right}")
+        singular, plural, resolved_label = map(_, _MARK_COUNT_LABELS[mark["kind"]])
+        resolved_note = f" ({mark['put_right']} {resolved_label})" if mark["put_right"] else ""
+        lines.append(
+            f"  {mark['count']} {singular if mark['count'] == 1 else plural}{resolved_note}"
+        )
     return [_("Not as agreed, which is no fault and lowers no trust:"), *lines] if lines else []
 
 
@@ -241,10 +246,10 @@ def keep_facts(session: Session, told: dict[str, Any]) -> list[tuple[str, str]]:
 
     `told` is a trade or the node's status. The result is empty if its `keep` field is not set.
     """
-    if not (found := told.get("keep")):
+    if not (goods := told.get("keep")):
         return []
-    line = session.line(clean(found["command"]).removeprefix("passby "))
-    name = clean(found["name"])
-    if found["thing"]:
+    line = session.line(clean(goods["command"]).removeprefix("passby "))
+    name = clean(goods["name"])
+    if goods["thing"]:
         return [("its history", _("{name}: {command}", name=name, command=line))]
     return [("to keep", _("a history of “{name}”: {command}", name=name, command=line))]

@@ -139,9 +139,9 @@ def propose_command(
     You pay the price of this moment, also if it changes later.
     """
     for_no_request = request is not None and request.lower() == "none"
-    is_named = quote is not None or (request is not None and not for_no_request)
-    one = which(session, "take", lot) if lot or not is_named else None
-    body: dict[str, Any] = {"lot": one, "text": text}
+    has_other_source = quote is not None or (request is not None and not for_no_request)
+    lot_id = which(session, "take", lot) if lot or not has_other_source else None
+    body: dict[str, Any] = {"lot": lot_id, "text": text}
     if more:
         body["more"] = [_lot_and_amount(session, text, measure) for text in more]
     if give is not None:
@@ -151,22 +151,27 @@ def propose_command(
     body |= _amount_and_unit(session, amount, measure)
     if room is not None and not carriers:
         raise click.UsageError("--room works only with --carrier.")
-    size = _amount_and_unit(session, room, measure)
+    cargo_size = _amount_and_unit(session, room, measure)
     if carriers:
-        body["carriers"] = [{"lot": which(session, "take", one), **size} for one in carriers]
+        body["carriers"] = [
+            {"lot": which(session, "take", carrier), **cargo_size} for carrier in carriers
+        ]
     if by is not None:
         body["handover_until_ms"] = moment_option(by)
     if quote is not None:
         body["quote"] = which(session, "quote", quote)
         quotes = session.get("/v1/quotes")["quotes"]
-        one = one or next((q["lot"] for q in quotes if q["id"].startswith(body["quote"])), None)
+        lot_id = lot_id or next(
+            (candidate["lot"] for candidate in quotes if candidate["id"].startswith(body["quote"])),
+            None,
+        )
     if most is not None:
         body["seen"] = at_most(session, most)
     if backup:
         body["backup"] = True
     if wait is not None:
         body["respond_within_s"] = max(1, round((moment_option(wait) - formatting.now_ms()) / 1000))
-    tell_known(session, one, *(part["lot"] for part in body.get("more", ())), anyway=anyway)
+    tell_known(session, lot_id, *(part["lot"] for part in body.get("more", ())), anyway=anyway)
     ask_for(session, {key: value for key, value in body.items() if value is not None})
 
 
@@ -183,23 +188,23 @@ def ask_for(session: Session, body: dict[str, Any]) -> None:
     trade = post_as_seen(session, "/v1/trades", body)
     tell(session, trade)
     if "respond_within_s" not in body and not session.as_json:
-        _note_who_is_away(session, trade)
+        _note_offline_sellers(session, trade)
 
 
-def _note_who_is_away(session: Session, trade: dict[str, Any]) -> None:
+def _note_offline_sellers(session: Session, trade: dict[str, Any]) -> None:
     """Print a note if a seller's node is not a connected peer, as they may not respond in time."""
-    here = {peer["author"] for peer in session.get("/v1/peers")["peers"]}
-    away = {
+    connected = {peer["author"] for peer in session.get("/v1/peers")["peers"]}
+    offline_names = {
         formatting.who(leg["lister_name"], leg["lister"])
         for leg in trade["legs"]
-        if leg["lister"] not in here and not leg["own"]
+        if leg["lister"] not in connected and not leg["own"]
     }
-    if away:
+    if offline_names:
         session.note(
             _(
                 "  Not connected here: {names}. They have until {moment} to answer. With "
                 '--wait "3 days" they get longer.',
-                names=", ".join(sorted(away)),
+                names=", ".join(sorted(offline_names)),
                 moment=formatting.moment(trade["respond_by_ms"]),
             )
         )
@@ -218,8 +223,8 @@ def _lot_and_amount(
 def _amount_and_unit(session: Session, amount: str | None, measure: str | None) -> dict[str, Any]:
     if amount is None:
         return {}
-    typed = amount_option(session, amount, measure)
-    return {"amount": typed.value, "unit": typed.unit.value}
+    parsed = amount_option(session, amount, measure)
+    return {"amount": parsed.value, "unit": parsed.unit.value}
 
 
 @command("accept", "passby accept 5c77aa01", "passby accept 77be10c4 --queue")
@@ -242,18 +247,18 @@ def accept_command(
             return
         if take_bid(session, trade):
             return
-    one = which(session, "accept", trade)
+    trade_id = which(session, "accept", trade)
     if not queue and not is_id("".join(trade)):
-        found = session.get(f"/v1/trades/{one}")
-        if day_to_agree(found) is not None:
-            _take_step(session, one, "later", yes_to_day(session, found))
+        current = session.get(f"/v1/trades/{trade_id}")
+        if day_to_agree(current) is not None:
+            _take_step(session, trade_id, "later", yes_to_day(session, current))
             return
-    seen = yes_to_trade(session, one, is_named=not is_id("".join(trade)))
-    after = _take_step(session, one, "queue" if queue else "accept", seen)
-    if not after["id"].startswith(one):
+    body = yes_to_trade(session, trade_id, is_named=not is_id("".join(trade)))
+    updated = _take_step(session, trade_id, "queue" if queue else "accept", body)
+    if not updated["id"].startswith(trade_id):
         session.note(_("  You have made it cheaper since they asked, and they pay that."))
     if text:
-        session.post(f"/v1/trades/{after['id']}/say", {"text": text})
+        session.post(f"/v1/trades/{updated['id']}/say", {"text": text})
 
 
 @command(
@@ -286,15 +291,19 @@ def handover_command(
     measure: str | None,
 ) -> None:
     """Hand the goods over. The other person tells you four words, which prove that you met."""
-    typed, said = _with_code(words)
-    if said:
+    name_words, code_words = _split_code(words)
+    if code_words:
         if code is not None or code_file is not None:
             raise click.UsageError("Give the four words once.")
-        code = " ".join(said)
-    if said and amount is None and (one := _at_door(session, typed, code or "")):
-        tell(session, one)
+        code = " ".join(code_words)
+    if (
+        code_words
+        and amount is None
+        and (handed_over := _hand_over_by_code(session, name_words, code or ""))
+    ):
+        tell(session, handed_over)
         return
-    trade = thing_in(session, "handover", typed).id
+    trade = thing_in(session, "handover", name_words).id
     if code is None and code_file is not None:
         code = code_file.read(CODE_FILE_MAX)
     if code is None:
@@ -313,18 +322,18 @@ def return_command(session: Session, *, words: tuple[str, ...], code: str | None
 
     If something of yours comes back, it shows the words that you say.
     """
-    typed, said = _with_code(words)
-    if said:
+    name_words, code_words = _split_code(words)
+    if code_words:
         if code is not None:
             raise click.UsageError("Give the four words once.")
-        code = " ".join(said)
-    trade = thing_in(session, "return", typed).id
+        code = " ".join(code_words)
+    trade = thing_in(session, "return", name_words).id
     if code is None:
-        found = session.get(f"/v1/trades/{trade}")
-        if found["role"] == "lister":
-            session.out(found, lambda: [said_at_return(found)])
+        current = session.get(f"/v1/trades/{trade}")
+        if current["role"] == "lister":
+            session.out(current, lambda: [said_at_return(current)])
             return
-        code = asked_at_door(session, found)
+        code = asked_at_door(session, current)
     _take_step(session, trade, "return", {"code": " ".join(code.lower().split())})
 
 
@@ -336,9 +345,9 @@ def putback_command(
     session: Session, *, trade: tuple[str, ...], amount: str | None, measure: str | None
 ) -> None:
     """Offer goods again that came back to you."""
-    one = which(session, "putback", trade)
-    body = {} if amount is None else {"amount": _goods_amount(session, one, amount, measure)}
-    _take_step(session, one, "putback", body)
+    trade_id = which(session, "putback", trade)
+    body = {} if amount is None else {"amount": _goods_amount(session, trade_id, amount, measure)}
+    _take_step(session, trade_id, "putback", body)
 
 
 @command(
@@ -374,42 +383,42 @@ def receive_command(
         if text is not None:
             tell_paid(session, which(session, "pay", trade), text)
             return
-        named = price_in(session, trade, bare=True)
-        one, is_earned = paid_trade(session, named.rest, named.price)
-        if not is_earned:
-            owed = session.get(f"/v1/trades/{one}")
-            session.out(owed, lambda: how_to_pay(session, owed))
+        parsed = price_in(session, trade, bare=True)
+        trade_id, is_payee = paid_trade(session, parsed.rest, parsed.price)
+        if not is_payee:
+            owed_trade = session.get(f"/v1/trades/{trade_id}")
+            session.out(owed_trade, lambda: how_to_pay(session, owed_trade))
             return
-        paid = paid or named.text or None
+        paid = paid or parsed.text or None
         body: dict[str, Any] = {}
         if paid is not None:
             from passby.node.parsing.prices import parse_price
 
-            leg = open_leg(session.get(f"/v1/trades/{one}"))
-            typed = parse_price(paid, leg["currency"])
-            if typed.currency != leg["currency"]:
+            leg = open_leg(session.get(f"/v1/trades/{trade_id}"))
+            price = parse_price(paid, leg["currency"])
+            if price.currency != leg["currency"]:
                 raise RefusedError(
                     _(
                         "The trade is in {currency}, not in {typed}.",
                         currency=leg["currency"],
-                        typed=typed.currency,
+                        typed=price.currency,
                     ),
                     _("Say what you got in {currency}.", currency=leg["currency"]),
                 )
-            body["amount_minor"] = typed.minor
-            if session.can_ask and (rest := (leg["total_minor"] or 0) - typed.minor) > 0:
+            body["amount_minor"] = price.minor
+            if session.can_ask and (shortfall := (leg["total_minor"] or 0) - price.minor) > 0:
                 question = _(
                     "That settles it: the other {price} are then no longer owed. Go on?",
-                    price=formatting.money(rest, leg["currency"]),
+                    price=formatting.money(shortfall, leg["currency"]),
                 )
                 agree(question)
-        _take_step(session, one, "paid", body)
+        _take_step(session, trade_id, "paid", body)
         return
-    one = which(session, "receive", trade)
-    body = {} if amount is None else {"amount": _goods_amount(session, one, amount, measure)}
-    _take_step(session, one, "receive", body)
+    trade_id = which(session, "receive", trade)
+    body = {} if amount is None else {"amount": _goods_amount(session, trade_id, amount, measure)}
+    _take_step(session, trade_id, "receive", body)
     if text is not None:
-        tell_paid(session, one, text)
+        tell_paid(session, trade_id, text)
 
 
 @command(
@@ -428,32 +437,34 @@ def later_command(session: Session, *, words: tuple[str, ...], text: str | None)
     asks them for one.
     The goods stay set aside until then, once all have agreed.
     """
-    said, is_any_day = without_asking(words)
-    typed, when, why = (list(said), "", "") if is_any_day else _with_moment(said)
-    named = meant_in(session, why) if when and why and not typed else None
-    thing = thing_in(session, "later", [named] if named else typed)
-    why = reason_in(" ".join((*thing.rest, why)))
+    tokens, is_any_day = without_asking(words)
+    name_words, when, why = (list(tokens), "", "") if is_any_day else _with_moment(tokens)
+    mentioned_id = meant_in(session, why) if when and why and not name_words else None
+    target = thing_in(session, "later", [mentioned_id] if mentioned_id else name_words)
+    why = reason_in(" ".join((*target.rest, why)))
     if not when and (is_any_day or (why and not text)):
-        ask_another_day(session, thing.id, why or text or "")
+        ask_another_day(session, target.id, why or text or "")
         return
     body: dict[str, Any] = {"text": text} if text else {}
-    trade = session.get(f"/v1/trades/{thing.id}")
-    asked = trade["day_asked"]
-    if asked and not when and not asked["said"]:
+    trade = session.get(f"/v1/trades/{target.id}")
+    pending_request = trade["day_asked"]
+    if pending_request and not when and not pending_request["said"]:
         body |= yes_to_day(session, trade)
     if when:
         until_ms = moment_of(trade, until_clear(session, when.split(), lambda text, _: text))
         # Naming "Friday" agrees to a pending request for Friday at six.
-        is_yes = asked is not None and day(asked["until_ms"]).startswith(day(until_ms))
-        body["until_ms"] = asked["until_ms"] if asked and is_yes else until_ms
+        agrees = pending_request is not None and day(pending_request["until_ms"]).startswith(
+            day(until_ms)
+        )
+        body["until_ms"] = pending_request["until_ms"] if pending_request and agrees else until_ms
         if why and not text:
-            told = {"day": day(body["until_ms"]), "why": why}
+            placeholders = {"day": day(body["until_ms"]), "why": why}
             body["text"] = (
-                _("Yes, by {day}. {why}", **told)
-                if is_yes
-                else _("Can we make it {day} instead? {why}", **told)
+                _("Yes, by {day}. {why}", **placeholders)
+                if agrees
+                else _("Can we make it {day} instead? {why}", **placeholders)
             )
-    _take_step(session, thing.id, "later", body)
+    _take_step(session, target.id, "later", body)
 
 
 @command(
@@ -480,35 +491,39 @@ def cancel_command(
     is_for_bid = asked or (bool(trade) and is_id(trade[0]))
     if is_for_bid and refuse_bid(session, trade, reason, is_asked=asked):
         return
-    thing = thing_in(session, "decline" if asked else "cancel", trade)
-    why = " ".join(thing.rest).strip(" ,.;:-")
-    if says_nobody_came(why):
-        tell_nobody_came(session, thing.id)
+    target = thing_in(session, "decline" if asked else "cancel", trade)
+    typed_reason = " ".join(target.rest).strip(" ,.;:-")
+    if says_nobody_came(typed_reason):
+        tell_nobody_came(session, target.id)
         return
     if heard or (not trade and not session.as_json):
-        check_call_off(session, session.get(f"/v1/trades/{thing.id}"), heard=heard)
-    body = {"reason": reason or why} if reason or why else {}
-    after = _take_step(session, thing.id, "cancel", body)
-    note_left_off(session, after, body.get("reason", ""))
+        check_call_off(session, session.get(f"/v1/trades/{target.id}"), heard=heard)
+    body = {"reason": reason or typed_reason} if reason or typed_reason else {}
+    updated = _take_step(session, target.id, "cancel", body)
+    note_left_off(session, updated, body.get("reason", ""))
 
 
-def _at_door(session: Session, typed: tuple[str, ...], code: str) -> dict[str, Any] | None:
+def _hand_over_by_code(
+    session: Session, name_words: tuple[str, ...], code: str
+) -> dict[str, Any] | None:
     """If several trades match, try the handover code on each and return the trade that accepts it.
 
     Returns None if the user gave an id, only one trade matches, or no trade accepts the code.
     """
-    if typed and is_id(typed[0]):
+    if name_words and is_id(name_words[0]):
         return None
-    found = session.get("/v1/which", **{"for": "handover"}, words=" ".join(typed))["found"]
-    for one in found if len(found) > 1 else ():
+    candidates = session.get("/v1/which", **{"for": "handover"}, words=" ".join(name_words))[
+        "found"
+    ]
+    for candidate in candidates if len(candidates) > 1 else ():
         with suppress(LocalError):
-            path = f"/v1/trades/{one['id']}/handover"
-            after: dict[str, Any] = session.post(path, {"code": " ".join(code.lower().split())})
-            return after
+            path = f"/v1/trades/{candidate['id']}/handover"
+            updated: dict[str, Any] = session.post(path, {"code": " ".join(code.lower().split())})
+            return updated
     return None
 
 
-def _with_code(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _split_code(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Split arguments into the words that name a trade and a trailing handover code, if any.
 
     After an id, all remaining words are the code. Otherwise the last four words are the code if at
@@ -518,18 +533,22 @@ def _with_code(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...]
         return words[:1], words[1:]
     from passby.protocol.handover_secret import is_code
 
-    at = len(words) - HANDOVER_WORDS
-    is_said = is_code(words[at:], wrong_max=HANDOVER_WORDS // 2) if at >= 0 else False
-    return (words[:at], words[at:]) if is_said else (words, ())
+    code_start = len(words) - HANDOVER_WORDS
+    has_code = (
+        is_code(words[code_start:], wrong_max=HANDOVER_WORDS // 2) if code_start >= 0 else False
+    )
+    return (words[:code_start], words[code_start:]) if has_code else (words, ())
 
 
-def _check_no_weekday(word: str) -> None:
+def _reject_misspelt_weekday(word: str) -> None:
     """Raise `UsageError` for a misspelt weekday, or "tusday at 6" would be parsed as today at 6."""
     from passby.node.nlu.tokenizer import is_slip
     from passby.node.parsing.calendar_words import SHORT_WEEKDAYS, WEEKDAYS
 
-    low = word.casefold().strip(",.;:")
-    if low not in WEEKDAYS and any(is_slip(low, day) for day in WEEKDAYS.keys() - SHORT_WEEKDAYS):
+    normalised = word.casefold().strip(",.;:")
+    if normalised not in WEEKDAYS and any(
+        is_slip(normalised, day) for day in WEEKDAYS.keys() - SHORT_WEEKDAYS
+    ):
         moment_option(word)  # raises the appropriate error
 
 
@@ -539,18 +558,18 @@ def _with_moment(typed: tuple[str, ...]) -> tuple[list[str], str, str]:
     The time and the reason are "" if no time is found.
     """
     words = " ".join(typed).split()
-    is_named = bool(words) and is_id(words[0])
-    for at in range(int(is_named), len(words)):
-        for end in range(len(words), at, -1):
-            when = " ".join(words[at:end]).rstrip(",.;:")
+    starts_with_id = bool(words) and is_id(words[0])
+    for start in range(int(starts_with_id), len(words)):
+        for end in range(len(words), start, -1):
+            when = " ".join(words[start:end]).rstrip(",.;:")
             try:
                 moment_option(when)
             except UsageError:
                 continue
-            for beside in (*words[max(at - 1, 0) : at], *words[end : end + 1]):
-                _check_no_weekday(beside)
-            return words[:at], when, " ".join(words[end:]).lstrip(",;:- ")
-    if is_named and words[1:]:
+            for adjacent_word in (*words[max(start - 1, 0) : start], *words[end : end + 1]):
+                _reject_misspelt_weekday(adjacent_word)
+            return words[:start], when, " ".join(words[end:]).lstrip(",;:- ")
+    if starts_with_id and words[1:]:
         moment_option(" ".join(words[1:]))  # raises the appropriate error
     return words, "", ""
 
@@ -564,23 +583,23 @@ def _take_step(
     error's hint is set to the trade's next step.
     """
     try:
-        after: dict[str, Any] = session.post(f"/v1/trades/{trade}/{step}", body)
+        updated: dict[str, Any] = session.post(f"/v1/trades/{trade}/{step}", body)
     except LocalError as error:
         if error.exit_code == Exit.REFUSED and (step == "accept" or not error.hint):
-            now = session.get(f"/v1/trades/{trade}")
+            current = session.get(f"/v1/trades/{trade}")
             # Goods reserved for another buyer may become available again.
-            if not error.hint or any("--queue" in turn["command"] for turn in now["your_turn"]):
-                error.hint = whose_turn(now)
+            if not error.hint or any("--queue" in turn["command"] for turn in current["your_turn"]):
+                error.hint = whose_turn(current)
         raise
-    tell(session, after)
-    return after
+    tell(session, updated)
+    return updated
 
 
 def _goods_amount(session: Session, trade: str, amount: str, measure: str | None) -> int:
     """Parse a typed quantity into the unit of a trade's goods, even on a carrier's leg."""
-    found = session.get(f"/v1/trades/{trade}")
-    by_number = {leg["number"]: leg for leg in found["legs"]}
-    leg = open_leg(found)
+    current = session.get(f"/v1/trades/{trade}")
+    by_number = {leg["number"]: leg for leg in current["legs"]}
+    leg = open_leg(current)
     while leg["carries"]:
         leg = by_number[leg["carries"][0]]
     return in_unit(amount_option(session, amount, measure), str(leg["unit"]))

@@ -25,10 +25,10 @@ trade_command.examples = ("passby trade list", "passby trade show 5c77aa01")
 @click.option("--all", "finished", is_flag=True, help="Finished ones too.")
 def trade_list(session: Session, *, finished: bool) -> None:
     """List your trades, and whose turn it is in each."""
-    answer = session.get("/v1/trades", state="all" if finished else "open")
+    response = session.get("/v1/trades", state="all" if finished else "open")
 
     def lines() -> list[str]:
-        if not answer["trades"]:
+        if not response["trades"]:
             if finished:
                 return [_("You have no trades yet.")]
             return [
@@ -37,12 +37,12 @@ def trade_list(session: Session, *, finished: bool) -> None:
                     command=session.line("trade list --all"),
                 )
             ]
-        head = ["id", "state", "what", ">how much", ">pays", "with", "next"]
+        headers = ["id", "state", "what", ">how much", ">pays", "with", "next"]
         return formatting.table(
-            head, [trade_row(session, one) for one in answer["trades"]], squeeze=2
+            headers, [trade_row(session, trade) for trade in response["trades"]], squeeze=2
         )
 
-    session.out(answer, lines)
+    session.out(response, lines)
 
 
 @trade_command.add("show", "passby trade show 5c77aa01", "passby trade show 5c77aa01 --evidence")
@@ -51,11 +51,11 @@ def trade_list(session: Session, *, finished: bool) -> None:
 @click.option("--evidence", is_flag=True, help="What each side has signed and said, side by side.")
 def trade_show(session: Session, *, trade: tuple[str, ...], owed: bool, evidence: bool) -> None:
     """Show one trade: all steps so far, and the next."""
-    found = session.get(f"/v1/trades/{which(session, 'pay' if owed else 'trade', trade)}")
+    details = session.get(f"/v1/trades/{which(session, 'pay' if owed else 'trade', trade)}")
     if evidence:
-        session.out(found, lambda: evidence_lines(found))
+        session.out(details, lambda: evidence_lines(details))
         return
-    tell(session, found)
+    tell(session, details)
 
 
 @trade_command.add("check", "passby trade check 5c77aa01")
@@ -65,11 +65,11 @@ def trade_check(session: Session, *, trade: tuple[str, ...]) -> None:
 
     The exit code is 3 if too few of them have signed.
     """
-    after = session.post(f"/v1/trades/{which(session, 'trade', trade)}/check")
+    updated = session.post(f"/v1/trades/{which(session, 'trade', trade)}/check")
     session.out(
-        after,
+        updated,
         lambda: [
-            *trade_lines(session, after),
+            *trade_lines(session, updated),
             _("Enough witnesses have just signed that this still stands."),
         ],
     )
@@ -116,67 +116,75 @@ def dispute_command(
     They read it, and you see on what you two can agree. If less came than they handed over, say how
     much with --amount: you sign that.
     """
-    is_said = text is None
+    is_inline_text = text is None
     if text is None:
-        identity, text = spoken_of(session, "dispute", trade)
+        trade_id, text = spoken_of(session, "dispute", trade)
     else:
-        identity = which(session, "dispute", trade)
+        trade_id = which(session, "dispute", trade)
     if not text:
         raise UsageError(_("What is wrong with it?"), "passby dispute chest a leg is broken")
-    found = session.get(f"/v1/trades/{identity}")
-    legs = [leg for leg in found["legs"] if leg["to"] == 0]
-    if found["role"] != "taker" or not legs:
+    details = session.get(f"/v1/trades/{trade_id}")
+    legs = [leg for leg in details["legs"] if leg["to"] == 0]
+    if details["role"] != "taker" or not legs:
         raise UsageError(
             "Only the person who gets the goods can say how much came.",
-            _("Write to them: {command}", command=session.line(f"say {identity} TEXT")),
+            _("Write to them: {command}", command=session.line(f"say {trade_id} TEXT")),
         )
     leg = legs[0]
-    if is_said and amount is None and not leg["handed_over"]:
-        after = session.post(f"/v1/trades/{identity}/say", {"text": text})
-        who = formatting.who(leg["lister_name"], leg["lister"])
-        told = _("You told {who}: {text}", who=who, text=clean(text))
-        more = _("Tell {who} your four words only if you keep it.", who=who)
-        session.out(after, lambda: [told, more])
+    if is_inline_text and amount is None and not leg["handed_over"]:
+        updated = session.post(f"/v1/trades/{trade_id}/say", {"text": text})
+        seller = formatting.who(leg["lister_name"], leg["lister"])
+        confirmation = _("You told {who}: {text}", who=seller, text=clean(text))
+        advice = _("Tell {who} your four words only if you keep it.", who=seller)
+        session.out(updated, lambda: [confirmation, advice])
         return
-    if amount is None and (is_said or (leg["received"] and not leg["disputed"])):
-        after = session.post(f"/v1/trades/{identity}/say", {"text": text})
-        session.out(after, lambda: _ways_to_agree(session, after, leg, text))
+    if amount is None and (is_inline_text or (leg["received"] and not leg["disputed"])):
+        updated = session.post(f"/v1/trades/{trade_id}/say", {"text": text})
+        session.out(updated, lambda: _remedy_lines(session, updated, leg, text))
         return
     if leg["carries"]:
         raise UsageError(
             "These goods were brought by somebody else, so --amount works differently.",
             _(
                 "Say how much came: {command}",
-                command=session.line(f"receive {identity} --amount AMOUNT"),
+                command=session.line(f"receive {trade_id} --amount AMOUNT"),
             ),
         )
-    got = 0
+    received_amount = 0
     if amount is not None:
-        got = in_unit(amount_option(session, amount, measure), leg["unit"])
-    if got == leg["handed_amount"]:
+        received_amount = in_unit(amount_option(session, amount, measure), leg["unit"])
+    if received_amount == leg["handed_amount"]:
         raise UsageError(
             "That is as much as was handed over, so nothing is in dispute.",
-            _("Say that it came: {command}", command=session.line(f"receive {identity}")),
+            _("Say that it came: {command}", command=session.line(f"receive {trade_id}")),
         )
-    session.post(f"/v1/trades/{identity}/receive", {"amount": got})
-    after = session.post(f"/v1/trades/{identity}/say", {"text": text})
-    session.out(after, lambda: [*evidence_lines(after), *_ways_to_agree(session, after, leg, text)])
+    session.post(f"/v1/trades/{trade_id}/receive", {"amount": received_amount})
+    updated = session.post(f"/v1/trades/{trade_id}/say", {"text": text})
+    session.out(
+        updated, lambda: [*evidence_lines(updated), *_remedy_lines(session, updated, leg, text)]
+    )
 
 
-def _ways_to_agree(
+def _remedy_lines(
     session: Session, trade: dict[str, Any], leg: dict[str, Any], text: str
 ) -> list[str]:
     """Return lines that confirm a complaint and suggest remedies: a return, or a lower price."""
-    who, identity = formatting.who(leg["lister_name"], leg["lister"]), formatting.short(trade["id"])
-    back = session.line(f"return {identity}")
-    lines = [_("You told {who}: {text}", who=who, text=clean(text)), _("You two can agree:")]
-    lines.append(_("  to give it back: {line}", line=back))
+    seller, short_id = (
+        formatting.who(leg["lister_name"], leg["lister"]),
+        formatting.short(trade["id"]),
+    )
+    return_line = session.line(f"return {short_id}")
+    lines = [_("You told {who}: {text}", who=seller, text=clean(text)), _("You two can agree:")]
+    lines.append(_("  to give it back: {line}", line=return_line))
     if not leg["total_minor"]:
         return lines
     if leg["paid"]:
-        return [*lines, _("  on less money: {who} gives you some of it back", who=who)]
-    less = f"passby paid {identity} 5 euro"
-    return [*lines, _("  on less money: {who} then types, say, {line}", who=who, line=less)]
+        return [*lines, _("  on less money: {who} gives you some of it back", who=seller)]
+    discount_line = f"passby paid {short_id} 5 euro"
+    return [
+        *lines,
+        _("  on less money: {who} then types, say, {line}", who=seller, line=discount_line),
+    ]
 
 
 def evidence_lines(trade: dict[str, Any]) -> list[str]:
@@ -192,7 +200,7 @@ def evidence_lines(trade: dict[str, Any]) -> list[str]:
             sides.setdefault(message["author"], []).append(
                 f"{formatting.moment(message['at_ms'])} {text}"
             )
-    names = _names(trade)
+    names = _party_names(trade)
     keys = sorted(sides, key=lambda key: (key != trade["taker"], key))
     lines = [
         _(
@@ -230,8 +238,8 @@ def evidence_lines(trade: dict[str, Any]) -> list[str]:
 def _amounts(leg: dict[str, Any]) -> str:
     agreed = _amount(leg["amount"], leg["unit"])
     steps = ("handed over", "handed_amount"), ("received", "received_amount")
-    came = [f"{_(words)} {_amount(leg[key], leg['goods_unit'])}" for words, key in steps]
-    amounts = ", ".join([_("agreed {agreed}", agreed=agreed), *came])
+    actual_amounts = [f"{_(label)} {_amount(leg[key], leg['goods_unit'])}" for label, key in steps]
+    amounts = ", ".join([_("agreed {agreed}", agreed=agreed), *actual_amounts])
     return f"  {clean(leg['name'] or _('something'))}: {amounts}" + (
         _(" (disputed)") if leg["disputed"] else ""
     )
@@ -244,7 +252,7 @@ def _column(name: str | None, key: str, lines: list[str]) -> list[str]:
     return rows
 
 
-def _names(trade: dict[str, Any]) -> dict[str, str | None]:
+def _party_names(trade: dict[str, Any]) -> dict[str, str | None]:
     names = {trade["taker"]: trade.get("taker_name")}
     return names | {leg["lister"]: leg.get("lister_name") for leg in trade["legs"]}
 
@@ -266,13 +274,13 @@ def rate_command(session: Session, *, words: tuple[str, ...]) -> None:
 
     Between the hand-over and the end of the trade, your node keeps it and publishes it then.
     """
-    at = next((at for at, word in enumerate(words) if word in _STARS), None)
-    if at is None:
+    stars_index = next((index for index, word in enumerate(words) if word in _STARS), None)
+    if stars_index is None:
         raise UsageError("How many stars, from 1 to 5?", "Like this: `passby rate 5`")
-    text = " ".join(words[at + 1 :])
-    body = {"stars": int(words[at]), **({"text": text} if text else {})}
-    answer = session.post(f"/v1/trades/{which(session, 'rate', words[:at])}/rate", body)
-    session.out(answer, lambda: [*rating_lines(answer["ratings"]), *kept_lines(answer)])
+    text = " ".join(words[stars_index + 1 :])
+    body = {"stars": int(words[stars_index]), **({"text": text} if text else {})}
+    response = session.post(f"/v1/trades/{which(session, 'rate', words[:stars_index])}/rate", body)
+    session.out(response, lambda: [*rating_lines(response["ratings"]), *kept_lines(response)])
 
 
 @command("reputation", "passby reputation Ben", "passby reputation 4be1f0a2 --json")
@@ -283,25 +291,28 @@ def reputation_command(session: Session, *, author: tuple[str, ...]) -> None:
     What counts is with how many different people they were. You trust those you have traded with,
     and half as much those whom they have traded with, and so on.
     """
-    answer = session.get("/v1/reputation", author=which_person(session, author))
-    session.out(answer, lambda: _reputation_lines(answer))
+    response = session.get("/v1/reputation", author=which_person(session, author))
+    session.out(response, lambda: _reputation_lines(response))
 
 
-def _reputation_lines(answer: dict[str, Any]) -> list[str]:
-    who = formatting.who(answer["name"], answer["author"])
-    notes = [_("You have blocked {who}.", who=who)] if answer["blocked"] else []
-    if answer["frozen"]:
+def _reputation_lines(report: dict[str, Any]) -> list[str]:
+    name = formatting.who(report["name"], report["author"])
+    notes = [_("You have blocked {who}.", who=name)] if report["blocked"] else []
+    if report["frozen"]:
         notes.append(
             _(
                 "{who} has broken a rule, which is proven: there are two versions of their chain.",
-                who=who,
+                who=name,
             )
         )
-    if not answer["partners"]:
-        none = _("Your node knows no finished trade of {who}.", who=who)
-        return [*notes, none, *_called_off(answer), *counted_marks(answer)]
-    steps = answer["steps"]
-    through = ", ".join(formatting.who(one["name"], one["author"]) for one in answer["through"])
+    if not report["partners"]:
+        empty_message = _("Your node knows no finished trade of {who}.", who=name)
+        return [*notes, empty_message, *_cancellation_lines(report), *counted_marks(report)]
+    steps = report["steps"]
+    through = ", ".join(
+        formatting.who(intermediary["name"], intermediary["author"])
+        for intermediary in report["through"]
+    )
     distance = (
         _("nobody you know has traded with them")
         if steps is None
@@ -317,46 +328,46 @@ def _reputation_lines(answer: dict[str, Any]) -> list[str]:
             formatting.moment(partner["last_ms"]),
             "-" if partner["you"] else f"{partner['trust']:.0%}",
         ]
-        for partner in answer["partners"]
+        for partner in report["partners"]
     ]
-    trades = formatting.count(answer["trades"], "finished trade")
-    people = formatting.count(answer["counterparties"], "person", "people")
+    trades = formatting.count(report["trades"], "finished trade")
+    people = formatting.count(report["counterparties"], "person", "people")
     return [
         *notes,
         _(
             "You trust {who} {trust:.0%}: {distance}.",
-            who=who,
-            trust=answer["trust"],
+            who=name,
+            trust=report["trust"],
             distance=distance,
         ),
         _("{trades} with {people}:", trades=trades, people=people),
         *formatting.table(
             ["with", ">trades", "first", "last", _(">you trust them")], rows, squeeze=0
         ),
-        *_stars_lines(answer),
-        *_given_lines(answer),
-        *_called_off(answer),
-        *counted_marks(answer),
+        *_stars_lines(report),
+        *_supplied_lines(report),
+        *_cancellation_lines(report),
+        *counted_marks(report),
     ]
 
 
-def _given_lines(answer: dict[str, Any]) -> list[str]:
+def _supplied_lines(report: dict[str, Any]) -> list[str]:
     """Return a line with the categories that a person has supplied, with counts and ratings."""
-    given = [
+    summaries = [
         _(
             "{category} in {count}",
-            category=formatting.category(one["category"]),
-            count=formatting.count(one["trades"], "trade"),
+            category=formatting.category(totals["category"]),
+            count=formatting.count(totals["trades"], "trade"),
         )
-        + ("" if one["stars"] is None else _(" ({stars:.1f} of 5)", stars=one["stars"]))
-        for one in answer["given"]
+        + ("" if totals["stars"] is None else _(" ({stars:.1f} of 5)", stars=totals["stars"]))
+        for totals in report["given"]
     ]
-    return [_("They have given {given}.", given=", ".join(given))] if given else []
+    return [_("They have given {given}.", given=", ".join(summaries))] if summaries else []
 
 
-def _called_off(answer: dict[str, Any]) -> list[str]:
+def _cancellation_lines(report: dict[str, Any]) -> list[str]:
     """Return lines that count a person's cancellations of agreed trades and list the latest."""
-    marks = answer["called_off"]
+    marks = report["called_off"]
     if not marks:
         return []
     lines = [
@@ -373,27 +384,33 @@ def _called_off(answer: dict[str, Any]) -> list[str]:
     ]
 
 
-def _stars_lines(answer: dict[str, Any]) -> list[str]:
+def _stars_lines(report: dict[str, Any]) -> list[str]:
     """Return lines listing a person's ratings from trusted people, and counting the others."""
-    ratings = answer["ratings"]
-    counted = [rated for rated in ratings if rated["trust"]]
+    ratings = report["ratings"]
+    counted = [rating for rating in ratings if rating["trust"]]
     others = len(ratings) - len(counted)
-    more = (
+    uncounted_note = (
         _("; {count} by others, not counted", count=formatting.count(others, "rating"))
         if others
         else ""
     )
-    if answer["stars"] is None:
-        return [_("Nobody you trust has rated them{more}.", more=more)] if ratings else []
-    lines = [_("People you trust give {stars:.1f} of 5{more}:", stars=answer["stars"], more=more)]
-    for rated in counted:
-        by = _("you") if rated["you"] else formatting.who(rated["name"], rated["author"])
+    if report["stars"] is None:
+        return [_("Nobody you trust has rated them{more}.", more=uncounted_note)] if ratings else []
+    lines = [
+        _(
+            "People you trust give {stars:.1f} of 5{more}:",
+            stars=report["stars"],
+            more=uncounted_note,
+        )
+    ]
+    for rating in counted:
+        rater = _("you") if rating["you"] else formatting.who(rating["name"], rating["author"])
         lines.append(
             _(
                 "  {stars} of 5 by {by}, trade {trade}",
-                stars=rated["stars"],
-                by=by,
-                trade=formatting.short(rated["trade"]),
+                stars=rating["stars"],
+                by=rater,
+                trade=formatting.short(rating["trade"]),
             )
         )
     return lines
