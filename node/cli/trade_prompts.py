@@ -272,7 +272,6 @@ def tell_known(session: Session, *lots: str | None, anyway: bool) -> None:
 
     Raises:
         UsageError: a warning is serious, the session is not interactive, and `anyway` is false.
-    @@
     """
     for tell in command_hooks("asking"):
         for lot in filter(None, lots):
