@@ -33,17 +33,20 @@ def asked_at_door(session: Session, trade: dict[str, Any]) -> str:
             code.
     """
     leg = open_leg(trade)
-    who, identity = formatting.who(leg["lister_name"], leg["lister"]), formatting.short(trade["id"])
-    told = _(
+    owner, short_id = (
+        formatting.who(leg["lister_name"], leg["lister"]),
+        formatting.short(trade["id"]),
+    )
+    instructions = _(
         "Bring {thing} to {who}, who reads you four words at the door: `passby return {trade}`.",
         thing=clean(leg["name"] or "it"),
-        who=who,
-        trade=identity,
+        who=owner,
+        trade=short_id,
     )
     if not session.can_ask:
-        raise UsageError(told, session.line(f"return {identity} FOUR WORDS"))
-    words: str = click.prompt(_("The four words that {who} reads you", who=who))
-    return words
+        raise UsageError(instructions, session.line(f"return {short_id} FOUR WORDS"))
+    code: str = click.prompt(_("The four words that {who} reads you", who=owner))
+    return code
 
 
 def said_at_return(trade: dict[str, Any]) -> str:
@@ -51,16 +54,19 @@ def said_at_return(trade: dict[str, Any]) -> str:
 
     If the trade has no return code, the text says that nothing can be returned.
     """
-    words, who = trade["back_code"], formatting.who(trade["taker_name"], trade["taker"])
-    if not words:
-        return _("{who} has nothing of yours that could come back now.", who=who)
-    said = _(
+    code, buyer = trade["back_code"], formatting.who(trade["taker_name"], trade["taker"])
+    if not code:
+        return _("{who} has nothing of yours that could come back now.", who=buyer)
+    instructions = _(
         "Once it is back in your hands, read {who} these four words: {words}",
-        who=who,
-        words=click.style(clean(words), bold=True),
+        who=buyer,
+        words=click.style(clean(code), bold=True),
     )
-    again = f"passby putback {formatting.short(trade['id'])}"
-    return _("It is on offer again only when you say so: {line}", line=again) + f"\n{said}"
+    putback_line = f"passby putback {formatting.short(trade['id'])}"
+    return (
+        _("It is on offer again only when you say so: {line}", line=putback_line)
+        + f"\n{instructions}"
+    )
 
 
 def check_call_off(session: Session, trade: dict[str, Any], *, heard: bool = False) -> None:
@@ -77,13 +83,13 @@ def check_call_off(session: Session, trade: dict[str, Any], *, heard: bool = Fal
         Abort: the user declines.
     """
     legs, other = seen(trade)
-    told = {"thing": clean(legs[0]["name"] or "it"), "who": formatting.who(*other)}
+    placeholders = {"thing": clean(legs[0]["name"] or "it"), "who": formatting.who(*other)}
     if trade["state"] == "CONFIRMED":
-        question = _("Call off {thing} with {who}? You two have agreed on it.", **told)
+        question = _("Call off {thing} with {who}? You two have agreed on it.", **placeholders)
     elif heard and trade["role"] == "taker":
-        question = _("Take back that you asked {who} for {thing}?", **told)
+        question = _("Take back that you asked {who} for {thing}?", **placeholders)
     elif heard:
-        question = _("Say no to {who}, who asks for {thing}?", **told)
+        question = _("Say no to {who}, who asks for {thing}?", **placeholders)
     else:
         return
     if not session.can_ask:
@@ -123,16 +129,18 @@ def question(seen: list[dict[str, Any]], when: str | None = None, *, given: int 
         when: the requested date as text, if any.
         given: the number of trailing elements of `seen` that the user gives in a swap.
     """
-    told, more = [], len(seen) > 1
-    for one in seen[: len(seen) - given]:
-        told.append(much_of(one, is_named=more))
-        if one["total_minor"]:
-            told.append(formatting.money(one["total_minor"], one["currency"]))
-    what = ", ".join([*told, *([when] if when else [])])
+    phrases, has_several = [], len(seen) > 1
+    for terms in seen[: len(seen) - given]:
+        phrases.append(much_of(terms, is_named=has_several))
+        if terms["total_minor"]:
+            phrases.append(formatting.money(terms["total_minor"], terms["currency"]))
+    wanted = ", ".join([*phrases, *([when] if when else [])])
     if not given:
-        return _("Ask for {what}?", what=what)
-    mine = ", ".join(much_of(one, is_named=True) for one in seen[len(seen) - given :])
-    return _("Give {mine} for {what}?", mine=mine, what=what)
+        return _("Ask for {what}?", what=wanted)
+    offered = ", ".join(
+        much_of(given_terms, is_named=True) for given_terms in seen[len(seen) - given :]
+    )
+    return _("Give {mine} for {what}?", mine=offered, what=wanted)
 
 
 def is_known(session: Session, body: dict[str, Any]) -> bool:
@@ -145,10 +153,10 @@ def is_known(session: Session, body: dict[str, Any]) -> bool:
     if body.get("carriers") or not body.get("lot"):
         return False
     parts = [body, *body.get("more", ()), *body.get("given", ())]
-    lots = [session.get(f"/v1/lots/{one['lot']}") for one in parts]
+    lots = [session.get(f"/v1/lots/{part['lot']}") for part in parts]
     return all(
-        lot["entry"] == lot["id"] and ("amount" in one or lot["remaining"] == lot["listed"])
-        for lot, one in zip(lots, parts, strict=True)
+        lot["entry"] == lot["id"] and ("amount" in part or lot["remaining"] == lot["listed"])
+        for lot, part in zip(lots, parts, strict=True)
     )
 
 
@@ -171,52 +179,56 @@ def yes_to_trade(session: Session, trade_id: str, *, is_named: bool) -> dict[str
     if session.as_json:
         return {}
     if session.can_ask and trade["state"] == "PROPOSED":
-        _show_words(session, trade)
+        _show_buyer_messages(session, trade)
     for leg in trade["legs"]:
         if (leg["now_minor"] or 0) > (leg["total_minor"] or 0):
-            told = {
+            placeholders = {
                 "price": formatting.money(leg["total_minor"], leg["currency"]),
                 "now": formatting.money(leg["now_minor"], leg["currency"]),
             }
-            session.note(_("  They pay {price}, as they asked; today it is {now}.", **told))
+            session.note(_("  They pay {price}, as they asked; today it is {now}.", **placeholders))
             if session.can_ask:
-                agree(_("Say yes to {price}?", **told))
+                agree(_("Say yes to {price}?", **placeholders))
             break
     else:
-        if is_named and session.can_ask and _has_asked_before(session, trade):
+        if is_named and session.can_ask and _has_cancelled_before(session, trade):
             (leg,) = trade["legs"][:1]
-            told = {
+            placeholders = {
                 "who": formatting.who(trade["taker_name"], trade["taker"]),
                 "what": much_of(leg, is_named=True),
                 "price": formatting.money(leg["total_minor"] or 0, leg["currency"]),
             }
-            agree(_("{who} asks for {what} now, {price}. Say yes?", **told))
-    return _compared(trade, seen_in_trade(trade))
+            agree(_("{who} asks for {what} now, {price}. Say yes?", **placeholders))
+    return _seen_field(trade, seen_in_trade(trade))
 
 
-def _show_words(session: Session, trade: dict[str, Any]) -> None:
+def _show_buyer_messages(session: Session, trade: dict[str, Any]) -> None:
     """Print the buyer's messages and, if there are any, the period of each loan in the trade.
 
     The loan period is shown because a message that asks for other dates does not change it.
     """
-    who = formatting.who(trade["taker_name"], trade["taker"])
-    said = (*trade["entries"], *trade["talk"])
-    texts = [one["text"] for one in said if one["author"] == trade["taker"] and one.get("text")]
+    buyer = formatting.who(trade["taker_name"], trade["taker"])
+    records = (*trade["entries"], *trade["talk"])
+    texts = [
+        record["text"]
+        for record in records
+        if record["author"] == trade["taker"] and record.get("text")
+    ]
     for text in texts:
-        click.echo(_("{who} writes: “{text}”", who=who, text=clean(text)))
+        click.echo(_("{who} writes: “{text}”", who=buyer, text=clean(text)))
     for leg in trade["legs"] if texts else ():
         if leg["own"] and leg["lent_s"]:
-            lent = loan(session.get(f"/v1/lots/{leg['lot']}"))
-            click.echo(with_weekdays(f"{clean(leg['name'] or '?')}: {lent}"))
+            loan_terms = loan(session.get(f"/v1/lots/{leg['lot']}"))
+            click.echo(with_weekdays(f"{clean(leg['name'] or '?')}: {loan_terms}"))
 
 
-def _has_asked_before(session: Session, trade: dict[str, Any]) -> bool:
+def _has_cancelled_before(session: Session, trade: dict[str, Any]) -> bool:
     """Return whether the buyer has a cancelled or withdrawn trade for one of the same listings."""
-    lots = {leg["first"] for leg in trade["legs"]}
+    lot_ids = {leg["first"] for leg in trade["legs"]}
     return any(
-        one["taker"] == trade["taker"] and lots & {leg["first"] for leg in one["legs"]}
-        for one in session.get("/v1/trades")["trades"]
-        if one["state"] in {"WITHDRAWN", "CANCELLED"}
+        earlier["taker"] == trade["taker"] and lot_ids & {leg["first"] for leg in earlier["legs"]}
+        for earlier in session.get("/v1/trades")["trades"]
+        if earlier["state"] in {"WITHDRAWN", "CANCELLED"}
     )
 
 
@@ -225,16 +237,19 @@ def yes_to_day(session: Session, trade: dict[str, Any]) -> dict[str, Any]:
 
     An interactive session asks the user to confirm the date first.
     """
-    asked = trade["day_asked"]
-    until_ms = asked["until_ms"]
+    request = trade["day_asked"]
+    until_ms = request["until_ms"]
     if session.can_ask:
-        told = {"who": formatting.who(asked["name"], asked["party"]), "day": day(until_ms)}
-        thing = clean(trade["legs"][0]["name"] or "?")
-        agree(f"{thing}: " + _("{who} asks for {day}. Say yes?", **told))
-    return {"until_ms": until_ms} | _compared(trade, [{"until_ms": until_ms}])
+        placeholders = {
+            "who": formatting.who(request["name"], request["party"]),
+            "day": day(until_ms),
+        }
+        name = clean(trade["legs"][0]["name"] or "?")
+        agree(f"{name}: " + _("{who} asks for {day}. Say yes?", **placeholders))
+    return {"until_ms": until_ms} | _seen_field(trade, [{"until_ms": until_ms}])
 
 
-def _compared(trade: dict[str, Any], seen: list[dict[str, Any]]) -> dict[str, Any]:
+def _seen_field(trade: dict[str, Any], seen: list[dict[str, Any]]) -> dict[str, Any]:
     """Return the `seen` field for a trade step, or `{}` if another device handles the trade.
 
     That device may run an older version that does not support the field.
@@ -273,6 +288,6 @@ def tell_known(session: Session, *lots: str | None, anyway: bool) -> None:
     Raises:
         UsageError: a warning is serious, the session is not interactive, and `anyway` is false.
     """
-    for tell in command_hooks("asking"):
+    for hook in command_hooks("asking"):
         for lot in filter(None, lots):
-            tell(session, lot, anyway=anyway)
+            hook(session, lot, anyway=anyway)
