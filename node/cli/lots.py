@@ -377,7 +377,7 @@ def post_lot(
 
 
 def _for_sale_hint(session: Session, matches: list[dict[str, Any]]) -> str:
-    """Return a hint to ask the best match's seller for a loan, for matches that are only for sale."""
+    """Return a hint to ask the seller for a loan, when all matching offers are for sale."""
     offer = matches[0]["offer"]
     return _(
         "{who} sells one for {price}. To ask whether it can be borrowed: {command}",
@@ -394,7 +394,7 @@ def _example_edit(lot: dict[str, Any]) -> str:
 
 
 def _published_lines(session: Session, lot: dict[str, Any], result: dict[str, Any]) -> list[str]:
-    """Return the lines that summarise a newly published listing, how to edit it, and its matches."""
+    """Return lines that summarise a newly published listing, how to edit it, and its matches."""
     short_id, unit = formatting.short(result["id"]), lot["unit"]
     summary = said_of(lot, result.get("repeats_every_s"))
     line = _("On offer: {what}.", what=summary)
@@ -469,7 +469,10 @@ def _borrowed_legs(session: Session) -> list[dict[str, Any]]:
 
 
 def _is_same_item(offered_name: str, borrowed_name: str) -> bool:
-    """Return whether one name ends with the other: "old drill" and "drill", but not "drill bits"."""
+    """Return whether one name ends with the other, like "old drill" and "drill".
+
+    "drill bits" and "drill" do not match.
+    """
     offered_words, borrowed_words = (folded(name).split() for name in (offered_name, borrowed_name))
     size = min(len(offered_words), len(borrowed_words))
     return size > 0 and offered_words[-size:] == borrowed_words[-size:]

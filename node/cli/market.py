@@ -364,8 +364,8 @@ def matches_command(session: Session, *, lot: tuple[str, ...], limit: int) -> No
 def _too_expensive_lines(session: Session, lot_id: str | None) -> list[str]:
     """Return lines about offers that match one of the user's requests by name but cost too much.
 
-    Checks the request `lot_id`, or up to `_NEAR_MISSES_MAX` of the user's requests if it is None. Each
-    offer comes with a command to bid on it.
+    Checks the request `lot_id`, or up to `_NEAR_MISSES_MAX` of the user's requests if it is None.
+    Each offer comes with a command to bid on it.
     """
     requests = [session.get(f"/v1/lots/{lot_id}")] if lot_id else []
     requests = (

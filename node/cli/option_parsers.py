@@ -102,7 +102,7 @@ def ask_measure(session: Session, error: AmbiguousMeasure) -> str:
 
 
 def in_unit(amount: TypedAmount, unit: str) -> int:
-    """Return the value of `amount` in base units, raising `UsageError` unless its unit is `unit`."""
+    """Return `amount` in base units, raising `UsageError` unless its unit is `unit`."""
     from passby.node.parsing.amounts import show_amount
     from passby.protocol.units import SYMBOL, Unit
 

@@ -115,7 +115,7 @@ def ask_another_day(session: Session, trade_id: str, why: str) -> None:
 # A time of day for an event that already has a date: "make it 7 instead".
 
 
-_24_HOUR_TIME: Final = re.compile(r"\b0?[0-9][:.][0-9]{2}\b|\b0[0-9]\b")
+_MORNING_TIME: Final = re.compile(r"\b0?[0-9][:.][0-9]{2}\b|\b0[0-9]\b")
 """Matches a morning time in 24-hour notation, such as "7:00" or "07", which never means pm."""
 _NOON: Final = 12
 
@@ -142,7 +142,7 @@ def on_that_day(text: str, day_ms: int, tz: tzinfo) -> int | None:
         clock = clock.in_evening()
     result = datetime.combine(previous.date(), clock.at, tz)
     is_ambiguous = (
-        parsed.hours is None and not clock.is_half and _24_HOUR_TIME.search(normalised) is None
+        parsed.hours is None and not clock.is_half and _MORNING_TIME.search(normalised) is None
     )
     if is_ambiguous and result.hour < _NOON:
         result = min(

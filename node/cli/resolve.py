@@ -1,6 +1,6 @@
 """Resolution of typed names, such as "the ladder", to the id of a listing, trade or person.
 
-An id is passed through unchecked against the ledger. Names are sent to `GET /v1/which`, so that
+An id is passed through without being looked up. Names are sent to `GET /v1/which`, so that
 every command resolves them in the same way. If several candidates match, an interactive session
 asks the user to choose. A non-interactive session fails with an error that shows a command line for
 each candidate.

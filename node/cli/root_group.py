@@ -91,7 +91,7 @@ class Commands(LocalisedCommand, click.Group):
         click.Command.format_options(self, ctx, formatter)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the everyday commands with a summary each, then the other listed commands' names."""
+        """Write the everyday commands with summaries, then the other listed commands by name."""
         del ctx
         column = max(len(name) for names in DAILY.values() for name in names)
         for task, names in DAILY.items():
@@ -149,7 +149,7 @@ def run(args: list[str]) -> int:
 
 
 def _language(args: list[str]) -> str:
-    """Return the `language` setting of the selected data directory, or else the system's language."""
+    """Return the selected data directory's `language` setting, or else the system language."""
     home_args = args[args.index("--home") + 1 :][:1] if "--home" in args else []
     path = Path(home_args[0]).expanduser() if home_args else default_path()
     try:

@@ -188,7 +188,10 @@ def _tell(session: Session, link: str | None) -> None:
 
 
 def _link_opener(session: Session) -> Callable[[str], None]:
-    """Return a callback that opens the setup wizard's link and prints it, unless stdout is logged."""
+    """Return a callback that opens the setup wizard's link in the browser.
+
+    The callback also prints the link, unless stdout goes to the systemd journal.
+    """
 
     def show(link: str) -> None:
         if not _is_logged():
