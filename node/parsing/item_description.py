@@ -1,7 +1,8 @@
-"""What somebody says of a thing that they have: "brake fluid 946 ml, serial L7, cellar shelf 2".
+"""Parses an item description such as "brake fluid 946 ml, serial L7, cellar shelf 2".
 
-First what only things have is cut out: numbers, dates, weight, what it has cost, and where it lies.
-The rest is a sentence as for an offer, and tells name and amount.
+This module extracts the fields that are specific to inventory items: serial and product numbers,
+dates, weight, purchase details, battery data and storage location. The remaining text gives the
+name and amount, and can be parsed like the description of an offer.
 """
 
 from __future__ import annotations
@@ -26,13 +27,13 @@ from passby.protocol.units import Unit
 
 
 class ParsedItem(NamedTuple):
-    """What was said of a thing.
+    """The fields parsed from the description of an inventory item.
 
     Attributes:
-        product: fields of a `Product`, without name and unit.
-        notes: fields of a `ThingNotes`.
-        name: how it is to be called, where that was said as such.
-        rest: what was said besides, in the speaker's words.
+        product: values for a `Product`, except its name and unit.
+        notes: values for a `ThingNotes`.
+        name: the item's name if the text sets it explicitly, or else "".
+        rest: the remaining text as typed, with its parts joined by commas.
     """
 
     product: dict[str, Any]
@@ -64,7 +65,7 @@ _INNER: Final = re.compile(
     re.I,
 )
 _BAR_CODE: Final = re.compile(r"(?<![\w.,/+-])[0-9]{12,13}(?![\w/-])")
-"""The digits under a bar code; shorter numbers are more often something else."""
+"""Matches a 12- or 13-digit barcode number. Shorter numbers are usually something else."""
 _BETWEEN: Final = re.compile(r"\s*(?:,(?=\s)|;|\.(?=\s|$))\s*")
 _WEIGHED: Final = re.compile(r"(?:about|ca\.?|around|etwa|ongeveer)\s+", re.I)
 _BOUGHT: Final = re.compile(
@@ -78,7 +79,7 @@ _SPAN_OF: Final = re.compile(
     r"(?: of| of the)? (warranty|guarantee|garantie|garantía)\b",
     re.I,
 )
-"""Two years of warranty, which others call a warranty of two years."""
+"""Matches "two years of warranty", which is reordered to "warranty two years"."""
 _UNTIL: Final = re.compile(r"^(?:until|till|bis|tot|to|is|:|=|no\.?|nr\.?|for|in|on)\s+", re.I)
 
 
@@ -91,15 +92,18 @@ def read_said_thing(
     *,
     is_named: bool = True,
 ) -> ParsedItem:
-    """Return what is said of a thing.
+    """Parse the description of an inventory item into product fields, notes and other text.
 
     Args:
-        text: in English, German, Dutch, French or Spanish.
-        now_ms: Unix milliseconds, from when "in 5 weeks" counts.
-        zone: of the clock on the wall.
-        currency: for money that names none.
-        measure: which quarts are meant.
-        is_named: it begins with what it is, and does not only say more.
+        text: the description, in English, German, Dutch, French or Spanish.
+        now_ms: the reference time for expressions such as "in 5 weeks", in Unix milliseconds.
+        zone: the user's time zone.
+        currency: the currency of prices that name none.
+        measure: US or imperial, for units such as quarts.
+        is_named: the text starts with the item's name, as opposed to only adding details.
+
+    Raises:
+        UsageError: a date, price, weight or product number is invalid or ambiguous.
     """
     product: dict[str, Any] = {}
     notes: dict[str, Any] = {}
@@ -114,7 +118,7 @@ def read_said_thing(
         "bought": lambda words: notes.update(_bought(words, now_ms, zone, currency)),
     }
     name, rest, place = "", [], []
-    # "2 years" of warranty count from when it was bought.
+    # Parse the purchase date first, because a warranty of "2 years" counts from it.
     parts = sorted(
         _parts(_SPAN_OF.sub(r"\2 \1", " ".join(text.split())), is_named=is_named),
         key=lambda part: part[0] != "bought",
@@ -141,19 +145,24 @@ def read_said_thing(
 
 
 def name_and_notes(rest: str) -> tuple[str, str]:
-    """Return what a thing is and how much of it, and what is only told of it behind a comma.
+    """Split leftover text into the item's name with its amount, and free-text notes.
+
+    The first comma-separated part, and any later part with a digit, go into the name.
 
     Args:
-        rest: of a `ParsedItem`: "ladder 3 m, hangs behind the door".
+        rest: the `rest` of a `ParsedItem`, such as "ladder 3 m, hangs behind the door".
     """
     name, *besides = rest.split(", ")
-    # What has a number may be an amount or a price.
+    # A part with a number may be an amount or a price.
     told = [part for part in besides if any(letter.isdecimal() for letter in part)]
     return ", ".join((name, *told)), ", ".join(part for part in besides if part not in told)
 
 
 def _parts(text: str, *, is_named: bool) -> Iterator[tuple[str, str]]:
-    """Yield what is said, each with what it is about; the name comes first, about nothing."""
+    """Yield the parts of a description as pairs of field name and text.
+
+    The field name is "" for text that no keyword introduces, such as the item's name.
+    """
     for number, part in enumerate(_BETWEEN.split(text)):
         if read_said_battery(part):
             yield "battery", part
@@ -161,7 +170,8 @@ def _parts(text: str, *, is_named: bool) -> Iterator[tuple[str, str]]:
         marks = list(_MARK.finditer(part))
         if number == 0 and marks and marks[0].start() == 0 and marks[0].lastgroup == "brand":
             marks = marks[1:]
-        marks = [mark for mark in marks if part[mark.end() :].strip(" :=")]  # it says nothing
+        # skip keywords without a value
+        marks = [mark for mark in marks if part[mark.end() :].strip(" :=")]
         begin = marks[0].start() if marks else len(part)
         yield from _placed("", part[:begin].strip(), is_name=is_named and number == 0)
         for at, mark in enumerate(marks):
@@ -170,7 +180,10 @@ def _parts(text: str, *, is_named: bool) -> Iterator[tuple[str, str]]:
 
 
 def _placed(kind: str, words: str, *, is_name: bool = False) -> Iterator[tuple[str, str]]:
-    """Yield some words, and by itself where it lies: a garden chair is no garden."""
+    """Yield a field and its text, with any storage location split off as a "place" field.
+
+    A location in the item's name needs a preposition, so "garden chair" is not split.
+    """
     if kind == "keep" or (not kind and not is_name and _IS_PLACE.match(words)):
         yield "place", words
         return
@@ -183,13 +196,19 @@ def _placed(kind: str, words: str, *, is_name: bool = False) -> Iterator[tuple[s
 
 
 def _levels(words: str) -> list[str]:
-    """Return where it lies, the widest first: "box 3 on the shelf in the cellar"."""
+    """Split a storage location into levels, outermost first.
+
+    For "box 3 on the shelf in the cellar", these are the cellar, the shelf and box 3.
+    """
     parts = [_ITS.sub("", part).strip() for part in reversed(_WITHIN.split(words))]
     return [level for part in parts if part for level in _INNER.split(part)]
 
 
 def _end(words: str, now_ms: int, zone: tzinfo) -> int:
-    """Return the last millisecond of a day, month or year, or the end of a span: "2 years"."""
+    """Return the end of a named day, month or year, or of a duration such as "2 years".
+
+    The result is in Unix milliseconds, and a duration counts from `now_ms`.
+    """
     plain = _UNTIL.sub("", words)
     try:
         return parse_period(plain, now_ms, zone).until_ms - 1
@@ -198,7 +217,7 @@ def _end(words: str, now_ms: int, zone: tzinfo) -> int:
 
 
 def _bought(words: str, now_ms: int, zone: tzinfo, currency: str) -> dict[str, Any]:
-    """Return when, where and for how much: "in 2019 at Gamma for 20 euro"."""
+    """Parse the date, shop and price of a purchase: "in 2019 at Gamma for 20 euro"."""
     found = _BOUGHT.fullmatch(words.strip())
     when, where, price = found.groups() if found else (words, None, None)
     notes = {} if price is None else _paid(price, currency)
@@ -229,7 +248,10 @@ def _gtin(words: str) -> str:
 
 
 def _bar_code(words: str) -> str | None:
-    """Return the product number that stands among other words, told by its check digit."""
+    """Return the GTIN for the first barcode number in the text with a valid check digit.
+
+    Returns None if there is none, or if that number is a shop's internal one.
+    """
     for found in _BAR_CODE.findall(words):
         with suppress(UsageError):
             return product_gtin(found)
@@ -241,7 +263,7 @@ def _paid(words: str, currency: str) -> dict[str, Any]:
     return {"paid_minor": price.minor, "currency": price.currency}
 
 
-# What somebody says of a battery: "13.4 Ah", "chemistry NMC", "health 93 %", "120 charges".
+# Battery details: "13.4 Ah", "chemistry NMC", "health 93 %", "120 charges".
 
 
 _CAPACITY: Final = "capacity|kapazität|capaciteit|capacité|capacidad"
@@ -258,15 +280,17 @@ _SAID: Final = {
     r"cycles|times charged|ladezyklen|zyklen|ladungen|laadcycli|cycli|ciclos)",
     "chemistry": r"(?:chemistry|zellchemie|chemie|chimie|química)\s+(?P<word>.{1,60})",
 }
-"""Field of a `Battery` -> how people say it, in five languages."""
+"""Maps each `Battery` field to a regex for the ways of stating it, in up to five languages."""
 _FORMS: Final = {field: re.compile(words, re.IGNORECASE) for field, words in _SAID.items()}
 
 
 def read_said_battery(text: str) -> dict[str, Any]:
-    """Return the field of a `Battery` that a part of a sentence says; nothing if it says no such.
+    """Parse a phrase such as "13.4 Ah" into one `Battery` field, or return {} if it is none.
+
+    Capacities are converted to mAh and voltages to mV.
 
     Raises:
-        UsageError: a number that can mean two things.
+        UsageError: the number is ambiguous.
     """
     for field, form in _FORMS.items():
         if found := form.fullmatch(text.strip()):

@@ -1,4 +1,4 @@
-"""One change of an offer: "now 40 euro", "only two left", "a week longer"."""
+"""Parses one clause of an edit to an offer: "now 40 euro", "only two left", "a week longer"."""
 
 from __future__ import annotations
 
@@ -40,20 +40,20 @@ from passby.protocol.units import Unit
 QUOTED: Final = re.compile(r"[\"“„«]([^\"“”„«»]{1,120})[\"”“»]")
 
 
-class NothingLeft(UsageError):  # noqa: N818 - as it is, and no mistake
-    """All of an offer is gone: it can only be closed."""
+class NothingLeft(UsageError):  # noqa: N818 - an outcome, not a mistake
+    """The edit leaves nothing on offer, so the offer has to be closed instead."""
 
 
 class LotFacts(NamedTuple):
-    """What is known of the offer that changes.
+    """The current state of an offer, against which an edit is interpreted.
 
     Args:
-        name: what it is called.
-        amount: how much others can still have.
-        price: of now; None where none is known.
-        until_ms: when it ends, Unix milliseconds; None if it does not.
-        window: when people meet, Unix milliseconds.
-        is_lent: it comes back.
+        name: the offer's name.
+        amount: the quantity that is still available.
+        price: the current price, or None if it is unknown.
+        until_ms: when the offer expires, in Unix milliseconds, or None if it does not.
+        window: the pickup window, in Unix milliseconds, or None.
+        is_lent: whether the offer is a loan.
     """
 
     name: str
@@ -65,7 +65,7 @@ class LotFacts(NamedTuple):
 
 
 class BeforeChange(NamedTuple):
-    """What a change is read by: the offer as it is, and how its owner writes."""
+    """The context for parsing an edit: the offer's current state, the time and the locale."""
 
     lot: LotFacts
     now: Now
@@ -75,7 +75,14 @@ class BeforeChange(NamedTuple):
 
 
 def one_change(said: str, about: BeforeChange) -> dict[str, Any] | None:
-    """Return the fields that `said` changes; None where it says no change."""
+    """Parse one clause of an edit into the fields that it changes, or None if unrecognised.
+
+    The keys are field names of `TypedChange`. A price is returned as a `NewPrice`.
+
+    Raises:
+        NothingLeft: the clause reduces the quantity to zero or less.
+        UsageError: a value is invalid or ambiguous.
+    """
     said = re.sub(r"^(?:and|und|en|but|also|auch|ook)\s+", "", said.strip(), flags=re.IGNORECASE)
     quoted = QUOTED.fullmatch(said)
     named = NAMES.fullmatch(said)
@@ -91,7 +98,10 @@ def one_change(said: str, about: BeforeChange) -> dict[str, Any] | None:
 
 
 def _named(name: str, about: BeforeChange) -> dict[str, Any]:
-    """Return a new name, without the price behind it: "call it plum jam 2 euro"."""
+    """Return the fields for a new name, splitting off a trailing price if it is unquoted.
+
+    For example, "call it plum jam 2 euro" changes both the name and the price.
+    """
     if QUOTED.fullmatch(name):
         return {"name": name[1:-1].strip()}
     priced = take_price(name, about.currency, about.measure, about.habits)
@@ -101,7 +111,7 @@ def _named(name: str, about: BeforeChange) -> dict[str, Any]:
 
 
 def _for_whom(said: str, about: BeforeChange) -> dict[str, Any] | None:
-    """Read "max 2 a person" and "first for people I trust"."""
+    """Parse a limit such as "max 2 a person", or an audience: "first for people I trust"."""
     rest, share = take_share(say_person(said), about.measure)
     if share is not None and _is_nothing(rest):
         return {"per_person": in_unit_of(about.lot.amount, share).value}
@@ -115,7 +125,10 @@ def _for_whom(said: str, about: BeforeChange) -> dict[str, Any] | None:
 
 
 def _longer(said: str, about: BeforeChange) -> dict[str, Any] | None:
-    """Read "a week longer" and "one more week": from its end on, or from now if it has none."""
+    """Parse an extension such as "a week longer" or "one more week".
+
+    It counts from the offer's expiry, or from now if there is none or it has passed.
+    """
     found = LONGER.fullmatch(said)
     if not found:
         return None
@@ -125,12 +138,13 @@ def _longer(said: str, about: BeforeChange) -> dict[str, Any] | None:
     length = re.sub(r"^(?:noch|nog|encore|um|met)\s+", "", length)
     now_ms = about.now.ms
     start = about.now._replace(ms=max(about.lot.until_ms or now_ms, now_ms))
-    until_ms = read_length(length, start) or read_length(f"1 {length}", start)  # "another week"
+    # a unit without a number means one
+    until_ms = read_length(length, start) or read_length(f"1 {length}", start)
     return None if until_ms is None else {"until_ms": until_ms}
 
 
 def _back(said: str, about: BeforeChange) -> dict[str, Any] | None:
-    """Read "back in 2 weeks" and "back by friday"."""
+    """Parse a return date such as "back in 2 weeks" or "back by friday" into a loan length."""
     found = BACK.fullmatch(said)
     if not found:
         return None
@@ -141,7 +155,7 @@ def _back(said: str, about: BeforeChange) -> dict[str, Any] | None:
 
 
 def _left(said: str, about: BeforeChange) -> dict[str, Any] | None:
-    """Read "only 4 jars left", "4 jars", "nur noch eins" and "one is gone"."""
+    """Parse a new quantity: "only 4 jars left", "4 jars", "nur noch eins", "one is gone"."""
     gone, more = GONE.fullmatch(said), MORE.fullmatch(said)
     plain, is_left = gone[1] if gone else said, gone is not None or more is not None
     if more:
@@ -159,12 +173,12 @@ def _left(said: str, about: BeforeChange) -> dict[str, Any] | None:
         return None
     now = about.lot.amount
     if isinstance(amount, Counted) and not (is_left or _is_known(plain, about.lot.name)):
-        return None  # half price
+        return None  # "half price" is not a quantity
     if is_number and amount.unit is Unit.PIECE:
         amount = TypedAmount(amount.value, now.unit)
     if amount.unit is not now.unit:
         if amount.unit is Unit.MINUTE and not is_left:
-            return None  # 3 days
+            return None  # "3 days" is a duration, not a quantity
         raise UsageError(
             _('"{text}" is another kind of amount than before.', text=shown(said)),
             _("Say it like this: {amount}", amount=show_amount(now)),
@@ -179,7 +193,7 @@ def _left(said: str, about: BeforeChange) -> dict[str, Any] | None:
 
 
 def _bare(said: str) -> tuple[str, bool]:
-    """Return "4 jars" for "only 4 jars left", and whether it says that so much is left."""
+    """Reduce "only 4 jars left" to "4 jars", and return whether it had a word like "left"."""
     is_left = False
     while found := LEFT_BEFORE.match(said) or LEADING.match(said):
         is_left |= LEFT_BEFORE.match(said) is not None
@@ -191,13 +205,16 @@ def _bare(said: str) -> tuple[str, bool]:
 
 
 def _is_known(said: str, name: str) -> bool:
-    """Tell whether `said` counts containers, or what the offer is called: "4 chairs"."""
+    """Return whether a quantity counts containers or the offered item, as in "4 chairs"."""
     words = said.casefold().split()
     return any(word in CONTAINERS or word.rstrip("s") in name.casefold() for word in words[1:])
 
 
 def _cheaper(said: str, about: BeforeChange) -> dict[str, Any] | None:
-    """Read "half price", "20% off" and "2 euro less"."""
+    """Parse a discount such as "half price", "20% off" or "2 euro less".
+
+    Returns None if the current price is unknown or changes over time.
+    """
     found, before = CHEAPER.fullmatch(said), about.lot.price
     if not found or before is None or before.knots:
         return None
@@ -218,20 +235,24 @@ def _cheaper(said: str, about: BeforeChange) -> dict[str, Any] | None:
 
 
 class NewPrice(NamedTuple):
-    """A price whose amount may change in the same sentence."""
+    """A new price, paired with the old one until the offer's new amount is known."""
 
     said: TypedPrice
     before: Price | None
 
     def of(self, amount: TypedAmount) -> Price:
-        """Return the price for `amount`; without "each" or "for all" as the old one was meant."""
+        """Return the price for an offer of `amount`.
+
+        A price without "each" or "for all" covers the same quantity as the old price, if there is
+        one.
+        """
         if self.said.per is None and self.before is not None:
             return Price(self.said.minor, self.before.per_amount, self.said.currency)
         return self.said.price(amount)
 
 
 def _price(said: str, about: BeforeChange) -> dict[str, Any] | None:
-    """Read "40 euro", "to 40 euro", "now free" and "auf 40 Euro"."""
+    """Parse a new price such as "40 euro", "to 40 euro", "now free" or "auf 40 Euro"."""
     plain = said
     while found := LEADING.match(plain):
         plain = plain[found.end() :]
@@ -256,11 +277,11 @@ _BARE: Final = re.compile(
     rf"|{DIGITS}(?: ?/ ?| (?:an?|per|pro|par|por|das|het|la|le|el) )[^\W\d]+",
     re.IGNORECASE,
 )
-"""A number alone, "2 for 5 euro", or "2.50 a jar"."""
+"""Matches a price that needs no currency: a bare number, "2 for 5 euro" or "2.50 a jar"."""
 
 
 def _is_nothing(rest: str) -> bool:
-    """Tell whether only loose words are left: "40 euro instead"."""
+    """Return whether leftover text is only punctuation and filler, such as "instead"."""
     return (
         re.fullmatch(r"[\W_]*(?:(?:now|instead|jetzt|nu|only|please|bitte)[\W_]*)*", rest, re.I)
         is not None
@@ -268,7 +289,10 @@ def _is_nothing(rest: str) -> bool:
 
 
 def _times(said: str, about: BeforeChange) -> dict[str, Any] | None:
-    """Read "until friday", "saturday 10-12 at the school", "not before 6" and "for 3 days"."""
+    """Parse times and places: "until friday", "saturday 10-12 at the school", "not before 6".
+
+    A duration such as "for 3 days" sets the length of a loan, or the expiry of any other offer.
+    """
     said = _COLLECTED.sub("", STILL.sub("", said))
     since = NOT_BEFORE.fullmatch(said)
     if since:
@@ -282,7 +306,8 @@ def _times(said: str, about: BeforeChange) -> dict[str, Any] | None:
         length_ms = read_length(said.casefold(), about.now)
         if length_ms is None:
             return None
-        times = Times("", lent_s=(length_ms - about.now.ms + 500) // 1000)  # 3 days
+        # a bare duration such as "3 days"
+        times = Times("", lent_s=(length_ms - about.now.ms + 500) // 1000)
     fields: dict[str, Any] = {
         "until_ms": times.until_ms,
         "window": times.span,
@@ -296,7 +321,7 @@ def _times(said: str, about: BeforeChange) -> dict[str, Any] | None:
 
 
 _HELD: Final = "\ue000"
-"""Stands for the name, behind which a place is looked for."""
+"""Placeholder for the offer's name, because `take_place` only finds a place after a name."""
 _COLLECTED: Final = re.compile(
     r"^(?:to )?(?:pick(?:ed)? ?up|collect(?:ed|ion)?|abzuholen|abholen|abholung|op te halen"
     r"|ophalen|afhalen) ",
@@ -305,7 +330,10 @@ _COLLECTED: Final = re.compile(
 
 
 def _since(plain: str, about: BeforeChange) -> dict[str, Any] | None:
-    """Read "not before 6": people come then or later, on the day on which they would have come."""
+    """Parse the time in "not before 6" into a new pickup window.
+
+    An hour refers to the day of the current window, if that window has not started yet.
+    """
     window, now = about.lot.window, about.now
     if window is not None and window.from_ms > now.ms:
         day = from_ms(window.from_ms, now.tz)
@@ -317,26 +345,28 @@ def _since(plain: str, about: BeforeChange) -> dict[str, Any] | None:
     last = to_ms(datetime.combine(from_ms(start_ms, now.tz).date(), time.max, now.tz))
     if window is not None and start_ms < window.until_ms:
         last = window.until_ms
-    elif when.clock is None and about.lot.until_ms is not None:  # from friday on
+    # "from friday on" lasts until the offer expires
+    elif when.clock is None and about.lot.until_ms is not None:
         last = max(last, about.lot.until_ms)
     return {"window": Span(start_ms, last)}
 
 
-# The words of changes in five languages: "only two left", "a week longer", "call it X".
+# Regexes for the phrases of an edit, in five languages: "only two left", "a week longer", "call it
+# X".
 #
-# They are parts of regular expressions, and matched in any letter case.
+# They match in any letter case.
 
 
 _TABLES: Final = tables(__file__)
 
 
 def _any(text: str) -> str:
-    """Return an expression for any of the phrases of `text`, the longest first."""
+    """Return a regex that matches any phrase of a table, trying the longest first."""
     return "(?:" + "|".join(map(re.escape, sorted(phrases(text), key=len, reverse=True))) + ")"
 
 
 JOINING: Final = re.compile(r"\s*[,;]\s+|\s+(?:and|und|en|et|y|but|aber)\s+", re.IGNORECASE)
-"""What stands between two changes."""
+"""Matches the comma, semicolon or conjunction between two clauses of an edit."""
 
 NAMES: Final = re.compile(_any(_TABLES["names"]) + r"(?:\s*[:=]\s*|\s+)(.+)", re.IGNORECASE)
 
@@ -365,7 +395,7 @@ STILL: Final = re.compile(
     r"|\s+(?:longer|länger|langer|verlängern|verlengen)$",
     re.IGNORECASE,
 )
-"""What stands around a new end and says no more: "noch bis Sonntag"."""
+"""Matches filler around a new expiry date, like the "noch" in "noch bis Sonntag"."""
 
 CHEAPER: Final = re.compile(
     _any(_TABLES["half_price"])
@@ -375,7 +405,7 @@ CHEAPER: Final = re.compile(
 )
 
 MORE: Final = re.compile(r"(\S+)\s+(?:more|weitere|extra)((?:\s+.+)?)", re.IGNORECASE)
-"""How much there is besides."""
+"""Matches an increase in quantity, such as "3 more jars"."""
 
 AWAY: Final = words(_TABLES["away"])
 

@@ -1,7 +1,8 @@
-"""What is new about an offer, as people say it: "now 40 euro, only two left, a week longer".
+"""Parses an edit to an offer, such as "now 40 euro, only two left, a week longer".
 
-A sentence is cut at commas and "and" into changes, each of which must be understood. A name changes
-only behind words such as "call it", or in quotes; nothing else becomes one.
+The text is split into clauses at commas and conjunctions, and every clause must be recognised. The
+name changes only after a phrase such as "call it", or if it is in quotes. Unrecognised text never
+becomes a name.
 """
 
 from __future__ import annotations
@@ -43,24 +44,24 @@ from passby.protocol.price import Price
 __all__ = ["LotFacts", "NothingLeft", "TypedChange", "read_change"]
 
 PIECES_MAX: Final = 10
-"""Parts between commas and "and": each may belong to the one before, so all ways are tried."""
+"""Maximum number of pieces to split an edit into. Bounds the search over their groupings."""
 
 
 class TypedChange(NamedTuple):
-    """What is new; None where nothing was said.
+    """The parsed changes to an offer. A field is None if the edit does not mention it.
 
     Args:
-        name: what it is called from now on.
-        amount: how much others can still have, in the unit of the offer.
-        price: for the new amount.
-        until_ms: when it ends, Unix milliseconds.
-        window: when to meet, Unix milliseconds.
-        place: where it is, as it was said: "the school".
-        lent_s: after how many seconds it comes back.
-        every_s: after how many seconds it comes again.
-        per_person: the most that one person can have, in the unit of the offer.
-        trusted_until_ms: until when only people whom its owner trusts can have it.
-        understood: all that, in short parts for people.
+        name: the new name.
+        amount: the quantity that is still available, in the offer's unit.
+        price: the new price, resolved for the new amount.
+        until_ms: when the offer expires, in Unix milliseconds.
+        window: the pickup window, in Unix milliseconds.
+        place: the location as typed, such as "the school".
+        lent_s: the length of the loan in seconds.
+        every_s: the interval in seconds at which the offer repeats.
+        per_person: the maximum quantity per person, in the offer's unit.
+        trusted_until_ms: until when only people whom the seller trusts can take the offer.
+        understood: a short translated phrase for each change, for the user to check.
     """
 
     name: str | None = None
@@ -77,7 +78,7 @@ class TypedChange(NamedTuple):
 
 
 Reader = Callable[[str], dict[str, Any] | None]
-"""Returns the fields that a piece changes; None where it is no change."""
+"""A function that parses one clause into changed fields, or returns None if it cannot."""
 
 
 def read_change(
@@ -89,22 +90,23 @@ def read_change(
     measure: Measure | None = None,
     habits: LocaleConventions = UNKNOWN,
 ) -> TypedChange:
-    """Return what `text` changes about `lot`.
+    """Parse a free-text edit to an offer into the fields that it changes.
 
     Args:
-        text: in English, German or Dutch; most words of French and Spanish are known too.
-        lot: the offer as it is now: "a week longer" counts from its end, and a price without
-            "each" or "for all" is for as much as the old one.
-        now_ms: Unix milliseconds, from when "tomorrow" counts.
-        zone: of the clock on the wall.
-        currency: for a price that names none; that of the old price comes first.
-        measure: which quarts are meant.
-        habits: how numbers and dates are written at home.
+        text: the edit, in English, German or Dutch. Most French and Spanish phrases work too.
+        lot: the offer's current state. "A week longer" counts from its expiry, and a price without
+            "each" or "for all" covers the same quantity as its price.
+        now_ms: the reference time for expressions such as "tomorrow", in Unix milliseconds.
+        zone: the user's time zone.
+        currency: the currency of a price that names none, used only if the offer has no price.
+        measure: US or imperial, for units such as quarts.
+        habits: the local conventions for writing numbers and dates.
 
     Raises:
-        TwoReadings: words that mean two things, with both: "4" may be a price or an amount.
-        NothingLeft: all of it is gone.
-        UsageError: a part that is no change; the hint says how to write a new name.
+        AmbiguousInput: the text has two meanings. For example, "4" may be a price or an amount.
+        NothingLeft: the edit leaves nothing on offer.
+        UsageError: a value is invalid, or a clause is not recognised. In the latter case, the hint
+            explains how to set a new name.
     """
     plain = " ".join(text.split()).strip(" .,;!")
     if not plain or len(text) > SENTENCE_MAX:
@@ -141,7 +143,7 @@ def _unread(piece: str) -> UsageError:
 
 
 def _pieces(text: str) -> tuple[list[str], list[str]]:
-    """Return what stands between commas and "and" outside of quotes, and what joined it."""
+    """Split text at commas and conjunctions outside quotes. Returns pieces and separators."""
     quotes = [found.span() for found in QUOTED.finditer(text)]
     pieces: list[str] = []
     joints: list[str] = []
@@ -160,9 +162,10 @@ def _pieces(text: str) -> tuple[list[str], list[str]]:
 def _all(
     pieces: list[str], joints: list[str], so_far: dict[str, Any], read: Reader
 ) -> dict[str, Any] | None:
-    """Return the fields that all `pieces` change, each once; None where one is no change.
+    """Parse all pieces into changed fields, or return None if no grouping of them works.
 
-    What is no change by itself may belong to the piece before: "call it bread and butter".
+    Each field may change only once. The search backtracks, because a piece that means nothing alone
+    may belong to the previous one, as in "call it bread and butter".
     """
     if not pieces:
         return so_far
@@ -178,7 +181,7 @@ def _all(
     return None
 
 
-# --- said again --------------------------------------------------------------------------
+# --- summary for the user ----------------------------------------------------------------
 
 
 def _understood(change: TypedChange, lot: LotFacts, now_ms: int, zone: tzinfo) -> Iterator[str]:

@@ -1,7 +1,8 @@
-"""A whole sentence, as a neighbour says it: "three jars of jam, one a person, 2 euro each".
+"""Parses a listing's description, such as "three jars of jam, one a person, 2 euro each".
 
-Part after part is understood and cut out; what is left is the name. Nothing is dropped in silence:
-`Sentence.understood` says each part again, so that a person can check it.
+The parser recognises one part after another (price, times, place, amount and so on) and cuts it out
+of the text. The remaining text is the name. `Sentence.understood` summarises the parsed parts and
+`Sentence.notes` reports guesses, so that the user can check the result.
 """
 
 from __future__ import annotations
@@ -70,9 +71,9 @@ from passby.protocol.units import Unit
 __all__ = ["ONE", "Sentence", "read_sentence"]
 
 PEOPLE: Final = 5
-"""For so many there is enough of what is given out "six a person".
+"""Number of people assumed when a listing has a limit like "six a person" but no total.
 
-A guess that is too high costs little, since its owner says yes to each.
+Guessing too high costs little, because the seller accepts each trade individually.
 """
 
 
@@ -86,22 +87,23 @@ def read_sentence(
     *,
     lend: bool | None = None,
 ) -> Sentence:
-    """Return what `text` says.
+    """Parse the description of an offer or a request into a `Sentence`.
 
     Args:
-        text: in English, German, Dutch, French or Spanish. What stands in double quotes is a name.
-        now_ms: Unix milliseconds, from when "tomorrow" counts.
-        zone: of the clock on the wall.
-        currency: of the home, for a price that names none, and for "$".
-        measure: which quarts are meant.
-        habits: how numbers and dates are written at home.
-        lend: whether it is lent, where the command says so. None has the sentence decide: what is
-            free for a weekend comes back.
+        text: the description, in English, German, Dutch, French or Spanish. Text in double quotes
+            is taken literally as part of the name.
+        now_ms: the reference time for expressions such as "tomorrow", in Unix milliseconds.
+        zone: the user's time zone.
+        currency: the default currency, for a price that names none and to resolve "$".
+        measure: US or imperial, for units such as quarts.
+        habits: the local conventions for writing numbers and dates.
+        lend: whether the listing is a loan, or None to infer that from the text. For example, an
+            item that is free for a weekend is a loan.
 
     Raises:
-        TwoReadings: words that mean two things, with both.
-        AmbiguousMeasure: a quart, without a `measure`.
-        UsageError: no name in it, or a part that cannot be.
+        AmbiguousInput: part of the text has two meanings. The error carries both.
+        AmbiguousMeasure: the text has a unit such as quarts, and `measure` is None.
+        UsageError: the text is too long, has no name or has an invalid part.
     """
     if len(text) > SENTENCE_MAX:
         raise UsageError(
@@ -132,7 +134,7 @@ def read_sentence(
     per = price.per if price is not None else None
     much = _much(plain, per, measure, habits)
     if per == ONE and price and _unit_of(much.amount or person) is Unit.SEAT:
-        price = price._replace(per=TypedAmount(1, Unit.SEAT))  # 2 seats, 5 euro each
+        price = price._replace(per=TypedAmount(1, Unit.SEAT))  # "2 seats, 5 euro each"
     check_trust(tidy_name(much.text), " ".join(text.split()))
     name = _name(much, names)
     several = count_things(name) if per == ONE and priced.is_each and much.amount is None else 1
@@ -153,7 +155,7 @@ def read_sentence(
     if price is not None and price.minor and per is None and found.amount.value > 1:
         is_for_all = priced.is_for_all or _DOZEN.search(plain) is not None
         if priced.is_for_all and person is not None and much.amount is None:
-            found = found._replace(price=price._replace(per=person))  # for 3 euro, six a person
+            found = found._replace(price=price._replace(per=person))  # "for 3 euro, six a person"
         elif not is_for_all:
             _check_whole(priced, price, found, is_guess=much.amount is None)
         else:
@@ -176,7 +178,7 @@ def _price_of(
     *,
     is_gift: bool,
 ) -> TypedPrice | None:
-    """Return the price that was named, with how it falls; a gift needs none."""
+    """Return the price with any falling schedule applied. A gift without a price costs 0."""
     if price is None and is_gift:
         return TypedPrice(0, currency or "EUR")
     return price if falling is None else falling_price(price, falling, now_ms)
@@ -185,12 +187,12 @@ def _price_of(
 def _trusted(text: str, now: Now) -> TrustedFirst:
     try:
         return take_trust(text, now)
-    except (OverflowError, ValueError):  # until 31 February
+    except (OverflowError, ValueError):  # an impossible date, such as "until 31 February"
         return TrustedFirst(text)
 
 
 def _lent_for(text: str) -> str:
-    """Return what is lent with "for" before a length that stands alone: "fondue set, 3 days"."""
+    """Insert "for" before a stand-alone duration in a loan, as in "fondue set, 3 days"."""
 
     def joined(part: str) -> str:
         much, _, unit = part.strip().casefold().partition(" ")
@@ -209,16 +211,19 @@ def _times(text: str, now: Now) -> Times:
 
 
 def _check_whole(priced: Priced, price: TypedPrice, found: Sentence, *, is_guess: bool) -> None:
-    """Ask whether a price is for each or for all, where nothing says so.
+    """Reject a price for several units that does not say whether it is for each or for all.
+
+    A price for a weight, volume or number of seats is accepted, unless the total amount was guessed
+    from a per-person limit.
 
     Raises:
-        TwoReadings: it may be either.
+        AmbiguousInput: the price could be either.
     """
     money = f"{priced.said} {price.currency}" if priced.said[-1:].isdecimal() else priced.said
     is_shared = found.per_person is not None and is_guess
     if found.amount.unit is Unit.PIECE or (found.amount.unit is Unit.SEAT and is_shared):
         raise AmbiguousInput(priced.said, (f"{money} each", f"{money} for all"))
-    if found.per_person is not None and is_guess:  # 2 kilo per person, 5 euro
+    if found.per_person is not None and is_guess:  # "2 kilo per person, 5 euro"
         share = show_amount(found.per_person)
         raise AmbiguousInput(priced.said, (f"{money} per {share}", f"{money} in all"))
 
@@ -230,22 +235,25 @@ def _unit_of(amount: TypedAmount | None) -> Unit | None:
 def _much(
     text: str, per: TypedAmount | str | None, measure: Measure | None, habits: LocaleConventions
 ) -> ExtractedAmount:
-    """Return how much `text` names, for a price that is for `per`."""
+    """Extract the amount from `text`, using the price's unit `per` as a hint.
+
+    With a price per piece, a weight or volume describes each piece and is not the amount.
+    """
     priced_in = per.unit if isinstance(per, TypedAmount) else None
     much = take_amount(text, measure, habits.mark, priced_in)
     if per != ONE or much.amount is None or much.amount.unit in (Unit.PIECE, Unit.SEAT):
         return much
-    first, comma, rest = text.partition(",")  # 5 jars of honey, 500 g, 6 euro each
+    first, comma, rest = text.partition(",")  # "5 jars of honey, 500 g, 6 euro each"
     counted = take_amount(first, measure, habits.mark)
     if counted.amount is not None and counted.amount.unit is Unit.PIECE:
         return ExtractedAmount(counted.amount, counted.text + comma + rest)
-    return ExtractedAmount(None, text)  # honey, 500 g, 6 euro a jar
+    return ExtractedAmount(None, text)  # "honey, 500 g, 6 euro a jar"
 
 
 def _notes(
     found: Sentence, times: Times, haggled: str, *, is_fixed: bool, is_guess: bool
 ) -> Iterator[str]:
-    """Yield what was guessed, and what was said and has no place in an offer."""
+    """Yield notes for the user about a guessed total and about words that were left out."""
     if found.per_person is not None and is_guess:
         yield _(
             "How many there are was not said: {amount} are enough for {people} people.",
@@ -264,7 +272,7 @@ def _notes(
 
 
 def _doubts(hours: TypedAmount | None, name: str) -> Iterator[str]:
-    """Yield how many `hours` were guessed, and what in `name` looks like a time or a price."""
+    """Yield notes about guessed bookable hours and about unparsed terms left in the name."""
     if hours is not None:
         yield hours_said(hours)
     if rest := left_over(name):
@@ -275,9 +283,9 @@ _GONE_BY: Final = re.compile(
     r"\b(?:muss|müssen|moet|moeten|must|has to|have to|needs? to)\s*\n\s*(?:weg|raus|go|be gone)\b",
     re.IGNORECASE,
 )
-"""What is left of "muss bis Freitag weg" when the day has been read."""
+"""Matches the remains of "muss bis Freitag weg" after the date has been cut out."""
 
-# --- the parts ---------------------------------------------------------------------------
+# --- parts of the sentence ---------------------------------------------------------------
 
 _POLITE: Final = re.compile(
     r"[\s,]*\b(?:ab sofort|per direct|please|bitte|graag|alstublieft|por favor|s'il vous plaît)"
@@ -289,17 +297,17 @@ _ABOUT: Final = re.compile(
     r"|unos|unas|aproximadamente)\s(?=[0-9]+(?:[.,][0-9]+)?\s?(?!eur|uhr|o'clock|am\b|pm\b)[^\W\d_])",
     re.IGNORECASE,
 )
-"""Before an amount it says nothing that an offer has a place for."""
+"""Matches "about" and its synonyms before an amount, which a listing cannot express."""
 _DOZEN: Final = re.compile(
     r"\b(?:a|one|ein|een|une|una) (?:dozen|dutzend|dozijn|douzaine|docena)\b", re.IGNORECASE
 )
-"""What is sold as one, though it is counted as twelve."""
+"""Matches "a dozen", which counts as twelve but is priced as a whole."""
 _HOUR: Final = r"[0-9]{1,2}(?:[:.][0-9]{2}(?:[ap]m)?|[ap]m)"
 _SPAN: Final = re.compile(rf"(?<=[0-9m]) [-–] (?={_HOUR}(?![0-9]))", re.IGNORECASE)
-"""The dash in 18:00 - 20:00, which parts nothing."""
+"""Matches the dash in "18:00 - 20:00", which must not be treated as a separator."""
 _QUOTES: Final = re.compile(r"(?<![0-9])[\"“„«]([^\"“”„«»]{1,120})[\"”“»]")
 _HELD: Final = "\ue000"
-"""Stands for a name in quotes, whose words mean nothing else."""
+"""Placeholder for a quoted name, which keeps its words from being parsed."""
 
 
 def _quoted(text: str) -> tuple[str, list[str]]:
@@ -322,11 +330,14 @@ def _name(much: ExtractedAmount, names: list[str]) -> str:
 
 _RIDE: Final = {"to": "ride", "nach": "Fahrt", "naar": "rit"}
 _TO: Final = re.compile(r"^(?:to|nach|naar)(?= )", re.IGNORECASE)
-"""With seats, "to Amsterdam" is a ride."""
+"""Matches a leading "to". With an amount in seats, "to Amsterdam" is a ride."""
 
 
 def _way(name: str, joining: str) -> str | None:
-    """Return the place that a ride has behind one of the words in `joining`."""
+    """Return the place that follows a preposition from the regex `joining` in a ride's name.
+
+    Returns None if the name is not a ride or has no such place.
+    """
     if not RIDES.intersection(name.casefold().split()[:3]):
         return None
     way = re.search(
@@ -336,9 +347,11 @@ def _way(name: str, joining: str) -> str | None:
 
 
 def _amount_of(price: TypedPrice | None, person: TypedAmount | None, several: int) -> TypedAmount:
-    """Return how much there is where nobody said it: "apples, 2 euro a kilo", "eggs, six a person".
+    """Infer the total amount when the text gives none.
 
-    What is shared out by person is there for more than one of them.
+    With a per-person limit in a compatible unit ("eggs, six a person"), the total is enough for
+    `PEOPLE` people. Otherwise it is the number of items named, or the quantity that the price
+    covers ("apples, 2 euro a kilo").
     """
     per = price.per if price is not None and isinstance(price.per, TypedAmount) else ONE
     if person is not None and (person.unit is per.unit or per == ONE):
@@ -356,7 +369,7 @@ def _loan_said(found: Sentence, zone: tzinfo, *, is_due: bool) -> str:
 
 
 def _understood(found: Sentence, now: Now, *, is_only: bool, is_by_hour: bool) -> list[str]:
-    """Return each part in a few words."""
+    """Return a short translated phrase for each parsed part, for the user to check."""
     zone = now.tz
     said = [found.name, show_amount(found.amount)]
     price = found.price
@@ -392,7 +405,8 @@ def _understood(found: Sentence, now: Now, *, is_only: bool, is_by_hour: bool) -
     return said
 
 
-# What stays in a name and looks like a time, a price or a condition: it is told, not dropped.
+# Text that stays in the name but looks like a time, price or condition. It is reported to the user
+# and not removed.
 
 
 _DAYS: Final = WEEKDAYS.keys() - SHORT_WEEKDAYS
@@ -418,13 +432,13 @@ _ONLY: Final = re.compile(
     r"^(?:only|nur|alleen|solo|seulement|uniquement)\s|\s(?:only|seulement)$", re.IGNORECASE
 )
 _SHORT: Final = 30
-"""Characters of a part that is told as a whole."""
+"""Maximum length in characters of a leftover part that is reported in full."""
 
 
 def left_over(name: str) -> str | None:
-    """Return the part of `name` that looks like a time, a price or a condition; None without one.
+    """Return the first part of `name` that looks like a time, price or condition, or None.
 
-    Money that is no price, as in "a 50 euro note" and "new 80 euro", is no such part.
+    Sums that are not a price, as in "a 50 euro note" and "new 80 euro", do not count.
     """
     for at, part in enumerate(name.split(", ")):
         low = part.casefold()
@@ -448,7 +462,7 @@ def _is_money(found: re.Match[str]) -> bool:
 
 
 def _days(part: str) -> list[int]:
-    """Return where days of the week begin, unless they are of a name: "Friday night lights"."""
+    """Return the offsets of weekday names that look like a time, unlike "Friday night lights"."""
     said = words_in(part)
     return [
         word.start

@@ -1,4 +1,4 @@
-"""Who can have it first, in a whole sentence: "first to people I trust, later to everyone"."""
+"""Parses a listing's audience, as in "first to people I trust, later to everyone"."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 FIRST_MS: Final = 24 * 3_600_000
-"""Who says "first for people I trust" and no more gives them a day: most look in once a day."""
+"""Default head start for "first for people I trust": a day, as most people check daily."""
 ALWAYS_MS: Final = 366 * 24 * 3_600_000
-""""Only for people I trust" lasts as long as the offer, and none is up for a year."""
+"""Duration that represents "only for people I trust". No offer stays listed for a year."""
 
-# --- the words ---------------------------------------------------------------------------
-# They are compiled when a sentence speaks of people: that takes a tenth of a second.
+# --- patterns ----------------------------------------------------------------------------
+# Compiling these takes a tenth of a second, so it happens only if `_ABOUT_PEOPLE` matches.
 
 _ABOUT_PEOPLE: Final = re.compile(
     r"trust|know|friend|neighb|famil|relativ|acquaint|mates|people"
@@ -86,7 +86,7 @@ _END: Final = (
     r"|danach|später|und|für|tot|vanaf|daarna|dan|en|voor|jusqu|puis|ensuite|et|pour|hasta|luego"
     r"|después|y|por)(?!\w))"
 )
-"""Parts "only friends until friday" from "only friends dvd"."""
+"""Lookahead for a phrase's end: accepts "only friends until friday", not "only friends dvd"."""
 _ALL: Final = (
     rf"(?:{_TO})?(?:everyone else|everybody else|everyone|everybody|anyone|anybody|all others"
     r"|all the others|the others|others|the rest|the public|all|alle[n]? anderen|alle[n]?"
@@ -122,7 +122,10 @@ _BEGINS: Final = (
     r"(?:first|ersten?|eerste|premi(?:ers?|ères?)|primer[oa]s?)\s(?P<long>[^,;]{3,20}?))"
     rf",?\s(?:(?:{_FIRST}|{_ONLY})\s(?:{_TO})?|{_TO}){_PEOPLE}{_END}"
 )
-"""The time stands first: "until friday only for friends", "the first week only friends"."""
+"""Regex for an audience phrase that starts with its time.
+
+Examples are "until friday only for friends" and "the first week only friends".
+"""
 _JOIN: Final = r"[\s,;.]*(?:(?:and|but|und|aber|en|maar|et|mais|y|pero)\s)?"
 _THEN: Final = (
     rf"{_JOIN}(?:(?:{_LATER}|only),?\s)*"
@@ -130,18 +133,18 @@ _THEN: Final = (
     rf"|{_ALL}\s{_SINCE}\s(?P<from2>[^,;]+?)(?:\s(?:on|an))?(?=$|[,;])"
     rf"|(?P<on>on\s[^,;]+?)\s{_ALL})"
 )
-"""From when on it is for all."""
+"""Regex for the time from which an offer is open to everyone: "from friday for all"."""
 _SOME_DAY: Final = (
     rf"{_JOIN}(?:{_LATER},?\s(?:also\s|auch\s|ook\s|aussi\s|también\s)?{_ALL}|{_ALL}\s{_LATER})"
     r"(?=\s*(?:$|[,;:.)!\n]))"
 )
-"""For all, without saying from when on."""
+"""Regex for opening an offer to everyone at an unspecified time: "later to everyone"."""
 _UNTIL: Final = re.compile(
     r"\s*,?\s*(?:until|till|bis|tot|jusqu['’]\w+|hasta|for|für|voor|pendant|durante)\s",
     re.IGNORECASE,
 )
 _LONG: Final = 7
-"""Words of a time at most: "until Friday 24 December at 18:00"."""
+"""Maximum number of words in a time, as in "until Friday 24 December at 18:00"."""
 
 _STRANGERS: Final = r"(?<!\w)(?:strangers|fremde|vreemden|inconnus|desconocidos|extraños)$"
 _ALONE: Final = rf"(?:{_TO})?{_PEOPLE}"
@@ -154,16 +157,16 @@ _LEFT: Final = (
     rf"|(?:{_KIN}|{_TRUSTED_ONES})\s(?:\w+\s){{0,3}}(?:{_PRIORITY}|{_FIRST}|{_ONLY})\s*$"
     rf"|(?:i|we)\strust(?!\w)|(?:ich|wir)\svertrau|(?:ik|wij)\svertrouw|confiance|conf[ií]o(?!\w))"
 )
-"""What looks like a condition and was not understood."""
+"""Regex for text that looks like an audience restriction but was not parsed as one."""
 
 
 class TrustedFirst(NamedTuple):
-    """Until when only trusted people can have it, and the text without that.
+    """An offer's restriction to trusted people, and the text that remains after parsing it.
 
     Args:
-        text: what is left.
-        until_ms: Unix milliseconds; None where nothing was said.
-        is_only: nobody else can have it later.
+        text: the sentence without the restriction.
+        until_ms: when the restriction ends, in Unix milliseconds, or None if there is none.
+        is_only: the restriction is meant to be permanent.
     """
 
     text: str
@@ -172,10 +175,13 @@ class TrustedFirst(NamedTuple):
 
 
 def take_trust(text: str, now: Now) -> TrustedFirst:
-    """Return until when `text` keeps a thing for people whom its owner trusts or knows.
+    """Cut a restriction to friends, neighbours or trusted people out of a sentence.
+
+    Without an end time, the restriction lasts `FIRST_MS`, or `ALWAYS_MS` if it says "only" and does
+    not open the offer later.
 
     Raises:
-        OverflowError, ValueError: a day that cannot be.
+        OverflowError, ValueError: the restriction has an impossible date.
     """
     if not _ABOUT_PEOPLE.search(text):
         return TrustedFirst(text)
@@ -215,7 +221,7 @@ def take_trust(text: str, now: Now) -> TrustedFirst:
 
 
 def _ending(begins: re.Match[str], now: Now) -> int | None:
-    """Return when the time that stands first is over, in Unix milliseconds."""
+    """Return the end, in Unix milliseconds, of the time in a `_BEGINS` match, or None."""
     if begins["until"]:
         return read_moment(f"until {begins['until'].casefold()}", now)
     long = begins["long"].casefold()
@@ -223,21 +229,23 @@ def _ending(begins: re.Match[str], now: Now) -> int | None:
 
 
 def _beginning(said: str, now: Now) -> int | None:
-    """Return when "friday" begins, or when "2 days" are over, in Unix milliseconds."""
+    """Return when "friday" starts or "2 days" end, in Unix milliseconds, or None."""
     when = read_when(said, now)
     return read_length(said, now) if when is None else span_of(when, now).from_ms
 
 
 def check_trust(name: str, text: str) -> None:
-    """Ask about a condition that stayed in a name, before all can have what is for a few.
+    """Raise an error if a listing's name seems to contain an unparsed audience restriction.
+
+    This prevents an offer that is meant for a few people from being open to everyone.
 
     Args:
-        name: what is left of a sentence.
-        text: the whole sentence, in which the answer takes the place of the condition.
+        name: the text that remains after parsing the sentence.
+        text: the whole sentence, in which the user's answer will replace the ambiguous words.
 
     Raises:
-        TwoReadings: it may be a condition.
-        UsageError: the same, where other parts stood between its words.
+        AmbiguousInput: the words may be a restriction or part of the name.
+        UsageError: the same, but the words are not contiguous in `text` and cannot be replaced.
     """
     for at, part in enumerate(name.split(", ") if _ABOUT_PEOPLE.search(name) else ()):
         found = re.search(_LEFT, part, re.IGNORECASE) or (
