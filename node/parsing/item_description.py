@@ -51,7 +51,7 @@ WHICH: Final = either(_TABLES["which"])
 IN: Final = either(_TABLES["in"])
 ITS: Final = either(_TABLES["its"])
 _ABOUT: Final = "|".join(f"(?P<{kind}>{words})" for kind, words in ABOUT.items())
-_MARK: Final = re.compile(rf"(?<!\w)(?:{_ABOUT})(?![\w-])", re.I)
+_KEYWORD: Final = re.compile(rf"(?<!\w)(?:{_ABOUT})(?![\w-])", re.I)
 _SPOT: Final = rf"(?:(?:{ITS})\s+)?(?:(?:{WHICH})\s+)?(?:{ROOMS}|{FURNITURE})(?!\w)"
 _PLACE: Final = rf"(?:(?:{IN})\s+)?{_SPOT}"
 _IS_PLACE: Final = re.compile(_PLACE, re.I)
@@ -66,14 +66,14 @@ _INNER: Final = re.compile(
 )
 _BAR_CODE: Final = re.compile(r"(?<![\w.,/+-])[0-9]{12,13}(?![\w/-])")
 """Matches a 12- or 13-digit barcode number. Shorter numbers are usually something else."""
-_BETWEEN: Final = re.compile(r"\s*(?:,(?=\s)|;|\.(?=\s|$))\s*")
-_WEIGHED: Final = re.compile(r"(?:about|ca\.?|around|etwa|ongeveer)\s+", re.I)
+_SEPARATOR: Final = re.compile(r"\s*(?:,(?=\s)|;|\.(?=\s|$))\s*")
+_APPROXIMATELY: Final = re.compile(r"(?:about|ca\.?|around|etwa|ongeveer)\s+", re.I)
 _BOUGHT: Final = re.compile(
     r"(.*?)\s*(?:\b(?:at|from|bei|von|bij|van|chez)\s+(.*?))?"
     r"\s*(?:\b(?:for|für|voor|pour|por)\s+(.*))?",
     re.I,
 )
-_SPAN_OF: Final = re.compile(
+_WARRANTY_LENGTH: Final = re.compile(
     r"((?:[0-9]+|two|three|five|zwei|drei|fünf|twee|drie|vijf|deux|dos)"
     r" (?:years?|months?|jahren?|jahre?|monaten?|monate?|jaar|maanden|ans?|mois|años?))"
     r"(?: of| of the)? (warranty|guarantee|garantie|garantía)\b",
@@ -107,36 +107,36 @@ def read_said_thing(
     """
     product: dict[str, Any] = {}
     notes: dict[str, Any] = {}
-    readers: dict[str, Callable[[str], None]] = {
+    parsers: dict[str, Callable[[str], None]] = {
         "best_before": lambda words: product.update(best_before_ms=_end(words, now_ms, zone)),
         "warranty": lambda words: product.update(
             warranty_until_ms=_end(words, notes.get("bought_ms", now_ms), zone)
         ),
         "weight": lambda words: product.update(grams=_grams(words, measure)),
         "gtin": lambda words: product.update(gtin=_gtin(words)),
-        "paid": lambda words: notes.update(_paid(words, currency)),
-        "bought": lambda words: notes.update(_bought(words, now_ms, zone, currency)),
+        "paid": lambda words: notes.update(_parse_paid(words, currency)),
+        "bought": lambda words: notes.update(_parse_purchase(words, now_ms, zone, currency)),
     }
     name, rest, place = "", [], []
     # Parse the purchase date first, because a warranty of "2 years" counts from it.
     parts = sorted(
-        _parts(_SPAN_OF.sub(r"\2 \1", " ".join(text.split())), is_named=is_named),
+        _parts(_WARRANTY_LENGTH.sub(r"\2 \1", " ".join(text.split())), is_named=is_named),
         key=lambda part: part[0] != "bought",
     )
-    for kind, told in parts:
-        words = told
-        if not kind and (code := _bar_code(told)):
-            product["gtin"], words = code, " ".join(_BAR_CODE.sub(" ", told).split())
-        if kind in readers:
-            readers[kind](words)
-        elif kind in {"serial", "batch", "brand", "model"}:
-            product[kind] = words
-        elif kind == "battery":
+    for field, part_text in parts:
+        words = part_text
+        if not field and (code := _bar_code(part_text)):
+            product["gtin"], words = code, " ".join(_BAR_CODE.sub(" ", part_text).split())
+        if field in parsers:
+            parsers[field](words)
+        elif field in {"serial", "batch", "brand", "model"}:
+            product[field] = words
+        elif field == "battery":
             product["battery"] = product.get("battery", {}) | read_said_battery(words)
-        elif kind == "name":
+        elif field == "name":
             name = words
-        elif kind == "place":
-            place += _levels(words)
+        elif field == "place":
+            place += _location_levels(words)
         elif words:
             rest.append(words)
     if place:
@@ -152,10 +152,12 @@ def name_and_notes(rest: str) -> tuple[str, str]:
     Args:
         rest: the `rest` of a `ParsedItem`, such as "ladder 3 m, hangs behind the door".
     """
-    name, *besides = rest.split(", ")
+    name, *later_parts = rest.split(", ")
     # A part with a number may be an amount or a price.
-    told = [part for part in besides if any(letter.isdecimal() for letter in part)]
-    return ", ".join((name, *told)), ", ".join(part for part in besides if part not in told)
+    numeric_parts = [part for part in later_parts if any(letter.isdecimal() for letter in part)]
+    return ", ".join((name, *numeric_parts)), ", ".join(
+        part for part in later_parts if part not in numeric_parts
+    )
 
 
 def _parts(text: str, *, is_named: bool) -> Iterator[tuple[str, str]]:
@@ -163,23 +165,30 @@ def _parts(text: str, *, is_named: bool) -> Iterator[tuple[str, str]]:
 
     The field name is "" for text that no keyword introduces, such as the item's name.
     """
-    for number, part in enumerate(_BETWEEN.split(text)):
+    for number, part in enumerate(_SEPARATOR.split(text)):
         if read_said_battery(part):
             yield "battery", part
             continue
-        marks = list(_MARK.finditer(part))
-        if number == 0 and marks and marks[0].start() == 0 and marks[0].lastgroup == "brand":
-            marks = marks[1:]
+        keywords = list(_KEYWORD.finditer(part))
+        if (
+            number == 0
+            and keywords
+            and keywords[0].start() == 0
+            and keywords[0].lastgroup == "brand"
+        ):
+            keywords = keywords[1:]
         # skip keywords without a value
-        marks = [mark for mark in marks if part[mark.end() :].strip(" :=")]
-        begin = marks[0].start() if marks else len(part)
-        yield from _placed("", part[:begin].strip(), is_name=is_named and number == 0)
-        for at, mark in enumerate(marks):
-            end = marks[at + 1].start() if marks[at + 1 :] else len(part)
-            yield from _placed(mark.lastgroup or "", part[mark.end() : end].strip(" :="))
+        keywords = [keyword for keyword in keywords if part[keyword.end() :].strip(" :=")]
+        begin = keywords[0].start() if keywords else len(part)
+        yield from _split_location("", part[:begin].strip(), is_name=is_named and number == 0)
+        for index, keyword in enumerate(keywords):
+            end = keywords[index + 1].start() if keywords[index + 1 :] else len(part)
+            yield from _split_location(
+                keyword.lastgroup or "", part[keyword.end() : end].strip(" :=")
+            )
 
 
-def _placed(kind: str, words: str, *, is_name: bool = False) -> Iterator[tuple[str, str]]:
+def _split_location(kind: str, words: str, *, is_name: bool = False) -> Iterator[tuple[str, str]]:
     """Yield a field and its text, with any storage location split off as a "place" field.
 
     A location in the item's name needs a preposition, so "garden chair" is not split.
@@ -195,7 +204,7 @@ def _placed(kind: str, words: str, *, is_name: bool = False) -> Iterator[tuple[s
     yield "place", words[place.start() :]
 
 
-def _levels(words: str) -> list[str]:
+def _location_levels(words: str) -> list[str]:
     """Split a storage location into levels, outermost first.
 
     For "box 3 on the shelf in the cellar", these are the cellar, the shelf and box 3.
@@ -216,20 +225,20 @@ def _end(words: str, now_ms: int, zone: tzinfo) -> int:
         return parse_moment(plain, now_ms, zone)
 
 
-def _bought(words: str, now_ms: int, zone: tzinfo, currency: str) -> dict[str, Any]:
+def _parse_purchase(words: str, now_ms: int, zone: tzinfo, currency: str) -> dict[str, Any]:
     """Parse the date, shop and price of a purchase: "in 2019 at Gamma for 20 euro"."""
-    found = _BOUGHT.fullmatch(words.strip())
-    when, where, price = found.groups() if found else (words, None, None)
-    notes = {} if price is None else _paid(price, currency)
-    if when:
-        notes["bought_ms"] = parse_period(_UNTIL.sub("", when), now_ms, zone).from_ms
-    if where:
-        notes["bought_at"] = where
+    match = _BOUGHT.fullmatch(words.strip())
+    date_text, shop, price = match.groups() if match else (words, None, None)
+    notes = {} if price is None else _parse_paid(price, currency)
+    if date_text:
+        notes["bought_ms"] = parse_period(_UNTIL.sub("", date_text), now_ms, zone).from_ms
+    if shop:
+        notes["bought_at"] = shop
     return notes
 
 
 def _grams(words: str, measure: Measure | None) -> int:
-    amount = parse_amount(_WEIGHED.sub("", words), measure)
+    amount = parse_amount(_APPROXIMATELY.sub("", words), measure)
     if amount.unit is not Unit.GRAM:
         raise UsageError(
             _("“{text}” is no weight.", text=shown(words)), 'Write it like "weighs 14 kg".'
@@ -238,13 +247,13 @@ def _grams(words: str, measure: Measure | None) -> int:
 
 
 def _gtin(words: str) -> str:
-    found = product_gtin(words)
-    if found is None:
+    gtin = product_gtin(words)
+    if gtin is None:
         raise UsageError(
             _("{text} is a shop's own number: elsewhere it is another product.", text=words),
             "Leave it out, or give the number that the maker has printed.",
         )
-    return found
+    return gtin
 
 
 def _bar_code(words: str) -> str | None:
@@ -252,13 +261,13 @@ def _bar_code(words: str) -> str | None:
 
     Returns None if there is none, or if that number is a shop's internal one.
     """
-    for found in _BAR_CODE.findall(words):
+    for digits in _BAR_CODE.findall(words):
         with suppress(UsageError):
-            return product_gtin(found)
+            return product_gtin(digits)
     return None
 
 
-def _paid(words: str, currency: str) -> dict[str, Any]:
+def _parse_paid(words: str, currency: str) -> dict[str, Any]:
     price = parse_price(words, currency)
     return {"paid_minor": price.minor, "currency": price.currency}
 
@@ -268,7 +277,7 @@ def _paid(words: str, currency: str) -> dict[str, Any]:
 
 _CAPACITY: Final = "capacity|kapazität|capaciteit|capacité|capacidad"
 _NOW: Final = "now|left|remaining|jetzt|noch|nu|restant|ahora"
-_SAID: Final = {
+_BATTERY_REGEXES: Final = {
     "remaining_capacity_mah": rf"(?:(?:{_CAPACITY})\s+)?(?:{_NOW})\s+(?P<number>{DIGITS})"
     r"\s*(?P<unit>m?ah)",
     "capacity_mah": rf"(?:(?:{_CAPACITY})\s+)?(?P<number>{DIGITS})\s*(?P<unit>m?ah)",
@@ -281,7 +290,9 @@ _SAID: Final = {
     "chemistry": r"(?:chemistry|zellchemie|chemie|chimie|química)\s+(?P<word>.{1,60})",
 }
 """Maps each `Battery` field to a regex for the ways of stating it, in up to five languages."""
-_FORMS: Final = {field: re.compile(words, re.IGNORECASE) for field, words in _SAID.items()}
+_BATTERY_PATTERNS: Final = {
+    field: re.compile(words, re.IGNORECASE) for field, words in _BATTERY_REGEXES.items()
+}
 
 
 def read_said_battery(text: str) -> dict[str, Any]:
@@ -292,12 +303,12 @@ def read_said_battery(text: str) -> dict[str, Any]:
     Raises:
         UsageError: the number is ambiguous.
     """
-    for field, form in _FORMS.items():
-        if found := form.fullmatch(text.strip()):
-            said = found.groupdict()
-            if word := said.get("word"):
+    for field, pattern in _BATTERY_PATTERNS.items():
+        if match := pattern.fullmatch(text.strip()):
+            groups = match.groupdict()
+            if word := groups.get("word"):
                 return {field: word}
-            number = parse_number(said["number"])
-            is_thousandth = (said.get("unit") or "m").lower().startswith("m")
-            return {field: round(number if is_thousandth else Fraction(1000) * number)}
+            number = parse_number(groups["number"])
+            needs_no_scaling = (groups.get("unit") or "m").lower().startswith("m")
+            return {field: round(number if needs_no_scaling else Fraction(1000) * number)}
     return {}

@@ -90,148 +90,162 @@ def one_change(said: str, about: BeforeChange) -> dict[str, Any] | None:
         return _named((quoted or named or [""])[1], about)
     if not said or len(said) > TYPED_MAX:
         return None
-    for read in (_for_whom, _longer, _back, _cheaper, _price, _left, _times):
-        found = read(said, about)
-        if found is not None:
-            return found
+    for parse in (
+        _parse_limit_or_audience,
+        _parse_extension,
+        _parse_return_date,
+        _parse_discount,
+        _price,
+        _left,
+        _parse_times,
+    ):
+        fields = parse(said, about)
+        if fields is not None:
+            return fields
     return None
 
 
-def _named(name: str, about: BeforeChange) -> dict[str, Any]:
+def _named(name: str, context: BeforeChange) -> dict[str, Any]:
     """Return the fields for a new name, splitting off a trailing price if it is unquoted.
 
     For example, "call it plum jam 2 euro" changes both the name and the price.
     """
     if QUOTED.fullmatch(name):
         return {"name": name[1:-1].strip()}
-    priced = take_price(name, about.currency, about.measure, about.habits)
+    priced = take_price(name, context.currency, context.measure, context.habits)
     if priced.price is None or not priced.price.minor or not priced.text.endswith(GAP):
         return {"name": name}
-    return {"name": priced.text.strip(), "price": NewPrice(priced.price, about.lot.price)}
+    return {"name": priced.text.strip(), "price": NewPrice(priced.price, context.lot.price)}
 
 
-def _for_whom(said: str, about: BeforeChange) -> dict[str, Any] | None:
+def _parse_limit_or_audience(clause: str, context: BeforeChange) -> dict[str, Any] | None:
     """Parse a limit such as "max 2 a person", or an audience: "first for people I trust"."""
-    rest, share = take_share(say_person(said), about.measure)
-    if share is not None and _is_nothing(rest):
-        return {"per_person": in_unit_of(about.lot.amount, share).value}
+    rest, share = take_share(say_person(clause), context.measure)
+    if share is not None and _is_filler(rest):
+        return {"per_person": in_unit_of(context.lot.amount, share).value}
     try:
-        first = take_trust(said, about.now)
+        audience = take_trust(clause, context.now)
     except (OverflowError, ValueError):
         return None
-    if first.until_ms is None or not _is_nothing(first.text):
+    if audience.until_ms is None or not _is_filler(audience.text):
         return None
-    return {"trusted_until_ms": first.until_ms}
+    return {"trusted_until_ms": audience.until_ms}
 
 
-def _longer(said: str, about: BeforeChange) -> dict[str, Any] | None:
+def _parse_extension(clause: str, context: BeforeChange) -> dict[str, Any] | None:
     """Parse an extension such as "a week longer" or "one more week".
 
     It counts from the offer's expiry, or from now if there is none or it has passed.
     """
-    found = LONGER.fullmatch(said)
-    if not found:
+    match = LONGER.fullmatch(clause)
+    if not match:
         return None
     groups = ("behind", "before", "by", "stretch")
-    length = next(filter(None, map(found.group, groups)), f"{found['number']} {found['unit']}")
+    length = next(filter(None, map(match.group, groups)), f"{match['number']} {match['unit']}")
     length = re.sub(r"^another\b", "a", length.casefold())
     length = re.sub(r"^(?:noch|nog|encore|um|met)\s+", "", length)
-    now_ms = about.now.ms
-    start = about.now._replace(ms=max(about.lot.until_ms or now_ms, now_ms))
+    now_ms = context.now.ms
+    start = context.now._replace(ms=max(context.lot.until_ms or now_ms, now_ms))
     # a unit without a number means one
     until_ms = read_length(length, start) or read_length(f"1 {length}", start)
     return None if until_ms is None else {"until_ms": until_ms}
 
 
-def _back(said: str, about: BeforeChange) -> dict[str, Any] | None:
+def _parse_return_date(clause: str, context: BeforeChange) -> dict[str, Any] | None:
     """Parse a return date such as "back in 2 weeks" or "back by friday" into a loan length."""
-    found = BACK.fullmatch(said)
-    if not found:
+    match = BACK.fullmatch(clause)
+    if not match:
         return None
-    back_ms = read_moment((found["behind"] or found["before"]).casefold(), about.now)
-    if back_ms is None or back_ms <= about.now.ms:
+    back_ms = read_moment((match["behind"] or match["before"]).casefold(), context.now)
+    if back_ms is None or back_ms <= context.now.ms:
         return None
-    return {"lent_s": (back_ms - about.now.ms + 500) // 1000}
+    return {"lent_s": (back_ms - context.now.ms + 500) // 1000}
 
 
-def _left(said: str, about: BeforeChange) -> dict[str, Any] | None:
+def _left(clause: str, context: BeforeChange) -> dict[str, Any] | None:
     """Parse a new quantity: "only 4 jars left", "4 jars", "nur noch eins", "one is gone"."""
-    gone, more = GONE.fullmatch(said), MORE.fullmatch(said)
-    plain, is_left = gone[1] if gone else said, gone is not None or more is not None
+    gone, more = GONE.fullmatch(clause), MORE.fullmatch(clause)
+    quantity_text, is_left = gone[1] if gone else clause, gone is not None or more is not None
     if more:
-        plain = more[1] + more[2]
-    plain, is_said = _bare(plain)
-    is_left |= is_said
-    is_number = plain.isdecimal() or plain.casefold() in NUMBERS
+        quantity_text = more[1] + more[2]
+    quantity_text, has_left_word = _bare(quantity_text)
+    is_left |= has_left_word
+    is_number = quantity_text.isdecimal() or quantity_text.casefold() in NUMBERS
     if is_number and not is_left:
         return None
     try:
-        amount = parse_amount(plain, about.measure, about.habits.mark)
+        amount = parse_amount(quantity_text, context.measure, context.habits.mark)
     except AmbiguousInput:
         raise
     except UsageError:
         return None
-    now = about.lot.amount
-    if isinstance(amount, Counted) and not (is_left or _is_known(plain, about.lot.name)):
+    current = context.lot.amount
+    if isinstance(amount, Counted) and not (
+        is_left or _counts_goods(quantity_text, context.lot.name)
+    ):
         return None  # "half price" is not a quantity
     if is_number and amount.unit is Unit.PIECE:
-        amount = TypedAmount(amount.value, now.unit)
-    if amount.unit is not now.unit:
+        amount = TypedAmount(amount.value, current.unit)
+    if amount.unit is not current.unit:
         if amount.unit is Unit.MINUTE and not is_left:
             return None  # "3 days" is a duration, not a quantity
         raise UsageError(
-            _('"{text}" is another kind of amount than before.', text=shown(said)),
-            _("Say it like this: {amount}", amount=show_amount(now)),
+            _('"{text}" is another kind of amount than before.', text=shown(clause)),
+            _("Say it like this: {amount}", amount=show_amount(current)),
         )
     if more:
-        amount = TypedAmount(now.value + amount.value, now.unit)
+        amount = TypedAmount(current.value + amount.value, current.unit)
     if gone:
-        amount = TypedAmount(now.value - amount.value, now.unit)
+        amount = TypedAmount(current.value - amount.value, current.unit)
     if amount.value <= 0:
         raise NothingLeft(_("Then nothing is left."), _("Close the offer instead of changing it."))
     return {"amount": amount}
 
 
-def _bare(said: str) -> tuple[str, bool]:
+def _bare(text: str) -> tuple[str, bool]:
     """Reduce "only 4 jars left" to "4 jars", and return whether it had a word like "left"."""
     is_left = False
-    while found := LEFT_BEFORE.match(said) or LEADING.match(said):
-        is_left |= LEFT_BEFORE.match(said) is not None
-        said = said[found.end() :]
-    behind = LEFT_BEHIND.search(said)
-    if behind and behind.end() == len(said):
-        return said[: behind.start()], True
-    return said, is_left
+    while prefix := LEFT_BEFORE.match(text) or LEADING.match(text):
+        is_left |= LEFT_BEFORE.match(text) is not None
+        text = text[prefix.end() :]
+    suffix = LEFT_BEHIND.search(text)
+    if suffix and suffix.end() == len(text):
+        return text[: suffix.start()], True
+    return text, is_left
 
 
-def _is_known(said: str, name: str) -> bool:
+def _counts_goods(text: str, name: str) -> bool:
     """Return whether a quantity counts containers or the offered item, as in "4 chairs"."""
-    words = said.casefold().split()
+    words = text.casefold().split()
     return any(word in CONTAINERS or word.rstrip("s") in name.casefold() for word in words[1:])
 
 
-def _cheaper(said: str, about: BeforeChange) -> dict[str, Any] | None:
+def _parse_discount(clause: str, context: BeforeChange) -> dict[str, Any] | None:
     """Parse a discount such as "half price", "20% off" or "2 euro less".
 
     Returns None if the current price is unknown or changes over time.
     """
-    found, before = CHEAPER.fullmatch(said), about.lot.price
-    if not found or before is None or before.knots:
+    match, old_price = CHEAPER.fullmatch(clause), context.lot.price
+    if not match or old_price is None or old_price.knots:
         return None
-    minor = before.minor // 2
-    if found["percent"]:
-        minor = before.minor * (100 - int(found["percent"])) // 100
-    elif found["money"]:
-        off = take_price(found["money"], about.currency, about.measure, about.habits)
-        if off.price is None or not _is_nothing(off.text) or off.price.currency != before.currency:
+    minor = old_price.minor // 2
+    if match["percent"]:
+        minor = old_price.minor * (100 - int(match["percent"])) // 100
+    elif match["money"]:
+        discount = take_price(match["money"], context.currency, context.measure, context.habits)
+        if (
+            discount.price is None
+            or not _is_filler(discount.text)
+            or discount.price.currency != old_price.currency
+        ):
             return None
-        minor = before.minor - off.price.minor
+        minor = old_price.minor - discount.price.minor
     if minor < 0:
         raise UsageError(
             _("It costs less than that already."),
             _("Say the new price, or that it is free now."),
         )
-    return {"price": NewPrice(TypedPrice(minor, before.currency), before)}
+    return {"price": NewPrice(TypedPrice(minor, old_price.currency), old_price)}
 
 
 class NewPrice(NamedTuple):
@@ -251,27 +265,27 @@ class NewPrice(NamedTuple):
         return self.said.price(amount)
 
 
-def _price(said: str, about: BeforeChange) -> dict[str, Any] | None:
+def _price(clause: str, context: BeforeChange) -> dict[str, Any] | None:
     """Parse a new price such as "40 euro", "to 40 euro", "now free" or "auf 40 Euro"."""
-    plain = said
-    while found := LEADING.match(plain):
-        plain = plain[found.end() :]
-    if plain.isdecimal() and about.lot.amount.value > 1:
-        money = f"{plain} {about.currency or 'EUR'}"
-        raise AmbiguousInput(plain, (money, f"{plain} left"))
-    if _BARE.fullmatch(plain):
-        price = parse_price(plain, about.currency, about.measure, about.habits.mark)
-        return {"price": NewPrice(price, about.lot.price)}
-    priced = take_price(plain, about.currency, about.measure, about.habits)
-    if priced.price is None or not _is_nothing(priced.text):
+    price_text = clause
+    while prefix := LEADING.match(price_text):
+        price_text = price_text[prefix.end() :]
+    if price_text.isdecimal() and context.lot.amount.value > 1:
+        money = f"{price_text} {context.currency or 'EUR'}"
+        raise AmbiguousInput(price_text, (money, f"{price_text} left"))
+    if _BARE_PRICE.fullmatch(price_text):
+        price = parse_price(price_text, context.currency, context.measure, context.habits.mark)
+        return {"price": NewPrice(price, context.lot.price)}
+    priced = take_price(price_text, context.currency, context.measure, context.habits)
+    if priced.price is None or not _is_filler(priced.text):
         return None
     price = priced.price
     if priced.is_for_all and price.per is None:
         price = price._replace(per="all")
-    return {"price": NewPrice(price, about.lot.price)}
+    return {"price": NewPrice(price, context.lot.price)}
 
 
-_BARE: Final = re.compile(
+_BARE_PRICE: Final = re.compile(
     rf"{DIGITS}|[0-9]+ (?:for|für|voor) \S+(?: ?[^\W\d]+)?"
     rf"|{DIGITS} (?:each|apiece|je|jeweils|elk|chacune?|cada un[oa])"
     rf"|{DIGITS}(?: ?/ ?| (?:an?|per|pro|par|por|das|het|la|le|el) )[^\W\d]+",
@@ -280,7 +294,7 @@ _BARE: Final = re.compile(
 """Matches a price that needs no currency: a bare number, "2 for 5 euro" or "2.50 a jar"."""
 
 
-def _is_nothing(rest: str) -> bool:
+def _is_filler(rest: str) -> bool:
     """Return whether leftover text is only punctuation and filler, such as "instead"."""
     return (
         re.fullmatch(r"[\W_]*(?:(?:now|instead|jetzt|nu|only|please|bitte)[\W_]*)*", rest, re.I)
@@ -288,26 +302,28 @@ def _is_nothing(rest: str) -> bool:
     )
 
 
-def _times(said: str, about: BeforeChange) -> dict[str, Any] | None:
+def _parse_times(clause: str, context: BeforeChange) -> dict[str, Any] | None:
     """Parse times and places: "until friday", "saturday 10-12 at the school", "not before 6".
 
     A duration such as "for 3 days" sets the length of a loan, or the expiry of any other offer.
     """
-    said = _COLLECTED.sub("", STILL.sub("", said))
-    since = NOT_BEFORE.fullmatch(said)
+    clause = _PICKUP_PREFIX.sub("", STILL.sub("", clause))
+    since = NOT_BEFORE.fullmatch(clause)
     if since:
-        return _since(since[1].casefold().removesuffix(" on").removesuffix(" an"), about)
+        return _parse_earliest_pickup(
+            since[1].casefold().removesuffix(" on").removesuffix(" an"), context
+        )
     try:
-        times = take_times(said, about.now)
+        times = take_times(clause, context.now)
     except (OverflowError, ValueError):
         return None
     rest, place = take_place(f"{_HELD} {times.text}")
-    if not _is_nothing(rest.replace(_HELD, "")):
-        length_ms = read_length(said.casefold(), about.now)
+    if not _is_filler(rest.replace(_HELD, "")):
+        length_ms = read_length(clause.casefold(), context.now)
         if length_ms is None:
             return None
         # a bare duration such as "3 days"
-        times = Times("", lent_s=(length_ms - about.now.ms + 500) // 1000)
+        times = Times("", lent_s=(length_ms - context.now.ms + 500) // 1000)
     fields: dict[str, Any] = {
         "until_ms": times.until_ms,
         "window": times.span,
@@ -315,40 +331,40 @@ def _times(said: str, about: BeforeChange) -> dict[str, Any] | None:
         "lent_s": times.lent_s,
         "place": place,
     }
-    if times.lent_s is not None and not about.lot.is_lent:
-        fields |= {"lent_s": None, "until_ms": about.now.ms + times.lent_s * 1000}
+    if times.lent_s is not None and not context.lot.is_lent:
+        fields |= {"lent_s": None, "until_ms": context.now.ms + times.lent_s * 1000}
     return {key: value for key, value in fields.items() if value is not None} or None
 
 
 _HELD: Final = "\ue000"
 """Placeholder for the offer's name, because `take_place` only finds a place after a name."""
-_COLLECTED: Final = re.compile(
+_PICKUP_PREFIX: Final = re.compile(
     r"^(?:to )?(?:pick(?:ed)? ?up|collect(?:ed|ion)?|abzuholen|abholen|abholung|op te halen"
     r"|ophalen|afhalen) ",
     re.IGNORECASE,
 )
 
 
-def _since(plain: str, about: BeforeChange) -> dict[str, Any] | None:
+def _parse_earliest_pickup(time_text: str, context: BeforeChange) -> dict[str, Any] | None:
     """Parse the time in "not before 6" into a new pickup window.
 
     An hour refers to the day of the current window, if that window has not started yet.
     """
-    window, now = about.lot.window, about.now
+    window, now = context.lot.window, context.now
     if window is not None and window.from_ms > now.ms:
         day = from_ms(window.from_ms, now.tz)
         now = now._replace(ms=to_ms(datetime.combine(day.date(), time(), now.tz)) - 1)
-    when = read_when(f"at {plain}", now) or read_when(plain, now)
+    when = read_when(f"at {time_text}", now) or read_when(time_text, now)
     if when is None:
         return None
     start_ms = span_of(when, now).from_ms
-    last = to_ms(datetime.combine(from_ms(start_ms, now.tz).date(), time.max, now.tz))
+    end_ms = to_ms(datetime.combine(from_ms(start_ms, now.tz).date(), time.max, now.tz))
     if window is not None and start_ms < window.until_ms:
-        last = window.until_ms
+        end_ms = window.until_ms
     # "from friday on" lasts until the offer expires
-    elif when.clock is None and about.lot.until_ms is not None:
-        last = max(last, about.lot.until_ms)
-    return {"window": Span(start_ms, last)}
+    elif when.clock is None and context.lot.until_ms is not None:
+        end_ms = max(end_ms, context.lot.until_ms)
+    return {"window": Span(start_ms, end_ms)}
 
 
 # Regexes for the phrases of an edit, in five languages: "only two left", "a week longer", "call it
@@ -360,7 +376,7 @@ def _since(plain: str, about: BeforeChange) -> dict[str, Any] | None:
 _TABLES: Final = tables(__file__)
 
 
-def _any(text: str) -> str:
+def _alternatives(text: str) -> str:
     """Return a regex that matches any phrase of a table, trying the longest first."""
     return "(?:" + "|".join(map(re.escape, sorted(phrases(text), key=len, reverse=True))) + ")"
 
@@ -368,21 +384,27 @@ def _any(text: str) -> str:
 JOINING: Final = re.compile(r"\s*[,;]\s+|\s+(?:and|und|en|et|y|but|aber)\s+", re.IGNORECASE)
 """Matches the comma, semicolon or conjunction between two clauses of an edit."""
 
-NAMES: Final = re.compile(_any(_TABLES["names"]) + r"(?:\s*[:=]\s*|\s+)(.+)", re.IGNORECASE)
+NAMES: Final = re.compile(
+    _alternatives(_TABLES["names"]) + r"(?:\s*[:=]\s*|\s+)(.+)", re.IGNORECASE
+)
 
-LEADING: Final = re.compile(_any(_TABLES["leading"]) + r"(?:\s*[:=]\s*|\s+)", re.IGNORECASE)
+LEADING: Final = re.compile(
+    _alternatives(_TABLES["leading"]) + r"(?:\s*[:=]\s*|\s+)", re.IGNORECASE
+)
 
-LEFT_BEFORE: Final = re.compile(_any(_TABLES["left_before"]) + r"(?:\s*[:=]\s*|\s+)", re.IGNORECASE)
-LEFT_BEHIND: Final = re.compile(r"\s+" + _any(_TABLES["left_behind"]), re.IGNORECASE)
+LEFT_BEFORE: Final = re.compile(
+    _alternatives(_TABLES["left_before"]) + r"(?:\s*[:=]\s*|\s+)", re.IGNORECASE
+)
+LEFT_BEHIND: Final = re.compile(r"\s+" + _alternatives(_TABLES["left_behind"]), re.IGNORECASE)
 
-GONE: Final = re.compile(r"(.+?)\s+" + _any(_TABLES["gone"]), re.IGNORECASE)
+GONE: Final = re.compile(r"(.+?)\s+" + _alternatives(_TABLES["gone"]), re.IGNORECASE)
 
 LONGER: Final = re.compile(
     r"(?:"
-    + _any(_TABLES["keep_it"])
+    + _alternatives(_TABLES["keep_it"])
     + r"\s+)*(?:"
     + r"(?P<behind>.+?)\s+"
-    + _any(_TABLES["longer"])
+    + _alternatives(_TABLES["longer"])
     + r"|(?:extend(?: it)?(?: by)?|verlängern um|verlengen met)\s+(?P<by>.+)"
     + r"|(?P<stretch>.+?)\s+(?:verlängern|verlengen)"
     + r"|(?P<before>(?:another|noch|nog|encore)\s+.+)"
@@ -398,9 +420,9 @@ STILL: Final = re.compile(
 """Matches filler around a new expiry date, like the "noch" in "noch bis Sonntag"."""
 
 CHEAPER: Final = re.compile(
-    _any(_TABLES["half_price"])
+    _alternatives(_TABLES["half_price"])
     + r"|(?:(?P<percent>[0-9]{1,2})\s?%|(?P<money>.+?))\s+"
-    + _any(_TABLES["cheaper"]),
+    + _alternatives(_TABLES["cheaper"]),
     re.IGNORECASE,
 )
 
@@ -411,11 +433,11 @@ AWAY: Final = words(_TABLES["away"])
 
 BACK: Final = re.compile(
     r"(?:"
-    + _any(_TABLES["back_on"])
+    + _alternatives(_TABLES["back_on"])
     + r"\s+(?P<behind>.+)|(?P<before>.+?)\s+"
-    + _any(_TABLES["on_back"])
+    + _alternatives(_TABLES["on_back"])
     + ")",
     re.IGNORECASE,
 )
 
-NOT_BEFORE: Final = re.compile(_any(_TABLES["not_before"]) + r"\s+(.+)", re.IGNORECASE)
+NOT_BEFORE: Final = re.compile(_alternatives(_TABLES["not_before"]) + r"\s+(.+)", re.IGNORECASE)

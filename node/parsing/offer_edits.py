@@ -108,59 +108,61 @@ def read_change(
         UsageError: a value is invalid, or a clause is not recognised. In the latter case, the hint
             explains how to set a new name.
     """
-    plain = " ".join(text.split()).strip(" .,;!")
-    if not plain or len(text) > SENTENCE_MAX:
-        raise _unread(plain)
-    if plain.casefold().replace(" ", "-") in AWAY:
+    normalised = " ".join(text.split()).strip(" .,;!")
+    if not normalised or len(text) > SENTENCE_MAX:
+        raise _unrecognised_error(normalised)
+    if normalised.casefold().replace(" ", "-") in AWAY:
         raise NothingLeft(_("Then nothing is left."), _("Close the offer instead of changing it."))
-    if plain.casefold() in RESERVED:
+    if normalised.casefold() in RESERVED:
         raise UsageError(
             _("What is reserved is no longer on offer."),
             _("Pause it, or say how many are left."),
         )
-    if plain.casefold().startswith(f"{lot.name.casefold()} "):
-        plain = plain[len(lot.name) :].strip(" ,:")
+    if normalised.casefold().startswith(f"{lot.name.casefold()} "):
+        normalised = normalised[len(lot.name) :].strip(" ,:")
     if lot.price is not None:
         currency = lot.price.currency
-    about = BeforeChange(lot, Now(now_ms, zone, habits.month_first), currency, measure, habits)
-    pieces, joints = _pieces(plain)
-    read = cache(lambda said: one_change(said, about))
-    fields = _all(pieces, joints, {}, read)
+    context = BeforeChange(lot, Now(now_ms, zone, habits.month_first), currency, measure, habits)
+    pieces, separators = _split_pieces(normalised)
+    parse_clause = cache(lambda clause: one_change(clause, context))
+    fields = _all(pieces, separators, {}, parse_clause)
     if fields is None:
-        raise _unread(next((one for one in pieces if read(one) is None), plain))
-    priced: NewPrice | None = fields.pop("price", None)
+        raise _unrecognised_error(
+            next((piece for piece in pieces if parse_clause(piece) is None), normalised)
+        )
+    new_price: NewPrice | None = fields.pop("price", None)
     change = TypedChange(**fields)
-    if priced is not None:
-        change = change._replace(price=priced.of(change.amount or lot.amount))
-    return change._replace(understood=tuple(_understood(change, lot, now_ms, zone)))
+    if new_price is not None:
+        change = change._replace(price=new_price.of(change.amount or lot.amount))
+    return change._replace(understood=tuple(_summary(change, lot, now_ms, zone)))
 
 
-def _unread(piece: str) -> UsageError:
+def _unrecognised_error(piece: str) -> UsageError:
     return UsageError(
         _('"{text}" is no change that passby understands.', text=shown(piece)),
         _('For a new name write: call it "{text}"', text=shown(piece) or "..."),
     )
 
 
-def _pieces(text: str) -> tuple[list[str], list[str]]:
+def _split_pieces(text: str) -> tuple[list[str], list[str]]:
     """Split text at commas and conjunctions outside quotes. Returns pieces and separators."""
-    quotes = [found.span() for found in QUOTED.finditer(text)]
+    quotes = [match.span() for match in QUOTED.finditer(text)]
     pieces: list[str] = []
-    joints: list[str] = []
+    separators: list[str] = []
     start = 0
-    for found in JOINING.finditer(text):
-        if any(first < found.start() < last for first, last in quotes):
+    for match in JOINING.finditer(text):
+        if any(first < match.start() < last for first, last in quotes):
             continue
         if len(pieces) == PIECES_MAX - 1:
             break
-        pieces.append(text[start : found.start()])
-        joints.append(found[0])
-        start = found.end()
-    return [*pieces, text[start:]], joints
+        pieces.append(text[start : match.start()])
+        separators.append(match[0])
+        start = match.end()
+    return [*pieces, text[start:]], separators
 
 
 def _all(
-    pieces: list[str], joints: list[str], so_far: dict[str, Any], read: Reader
+    pieces: list[str], separators: list[str], collected: dict[str, Any], parse_clause: Reader
 ) -> dict[str, Any] | None:
     """Parse all pieces into changed fields, or return None if no grouping of them works.
 
@@ -168,23 +170,23 @@ def _all(
     may belong to the previous one, as in "call it bread and butter".
     """
     if not pieces:
-        return so_far
-    said = pieces[0]
+        return collected
+    clause = pieces[0]
     for size in range(1, len(pieces) + 1):
         if size > 1:
-            said += joints[size - 2] + pieces[size - 1]
-        found = read(said)
-        if found is not None and not found.keys() & so_far.keys():
-            whole = _all(pieces[size:], joints[size:], so_far | found, read)
-            if whole is not None:
-                return whole
+            clause += separators[size - 2] + pieces[size - 1]
+        fields = parse_clause(clause)
+        if fields is not None and not fields.keys() & collected.keys():
+            result = _all(pieces[size:], separators[size:], collected | fields, parse_clause)
+            if result is not None:
+                return result
     return None
 
 
 # --- summary for the user ----------------------------------------------------------------
 
 
-def _understood(change: TypedChange, lot: LotFacts, now_ms: int, zone: tzinfo) -> Iterator[str]:
+def _summary(change: TypedChange, lot: LotFacts, now_ms: int, zone: tzinfo) -> Iterator[str]:
     if change.name is not None:
         yield _('called "{name}"', name=change.name)
     if change.amount is not None:

@@ -110,64 +110,74 @@ def read_sentence(
             _("That has {length} characters.", length=len(text)),
             _("Say it in at most {most}, and the rest in a text.", most=SENTENCE_MAX),
         )
-    plain, names = _quoted(_SPAN.sub("-", " ".join(text.split())))
-    plain, said = take_opening(_ABOUT.sub("", _POLITE.sub("", plain)).strip())
+    rest, names = _mask_quoted(_RANGE_DASH.sub("-", " ".join(text.split())))
+    rest, verb = take_opening(_APPROXIMATELY.sub("", _POLITE.sub("", rest)).strip())
     now = Now(now_ms, zone, habits.month_first)
-    plain, is_back = take_back(plain)
-    lend = True if lend is None and (is_back or said == "lend") else lend
-    plain, haggled, is_fixed = take_haggling(plain)
-    plain, falling = take_falling(plain)
-    first = _trusted(plain, now)
-    priced = take_price(say_person(first.text), currency, measure, habits)
-    if priced.price is None and said != "give":
+    rest, is_back = take_back(rest)
+    lend = True if lend is None and (is_back or verb == "lend") else lend
+    rest, haggling_word, is_fixed = take_haggling(rest)
+    rest, falling = take_falling(rest)
+    audience = _take_audience(rest, now)
+    priced = take_price(say_person(audience.text), currency, measure, habits)
+    if priced.price is None and verb != "give":
         priced = take_unit_price(priced.text, currency, measure, habits)
-    plain, person = take_share(priced.text, measure, priced.price)
-    plain, is_collected = take_collected(plain)
-    plain, is_lent = take_lending(plain)
+    rest, per_person = take_share(priced.text, measure, priced.price)
+    rest, is_collected = take_collected(rest)
+    rest, is_lent = take_lending(rest)
     lend = True if lend is None and is_lent else lend
-    times = _times(_lent_for(plain) if lend else plain, now)
-    plain, place = take_place(_GONE_BY.sub(GAP, times.text))
+    times = _take_valid_times(_with_loan_preposition(rest) if lend else rest, now)
+    rest, place = take_place(_GONE_BY.sub(GAP, times.text))
     if priced.price is None:
-        priced = take_bare_price(plain, currency, measure, habits)
-        plain = priced.text
-    price = _price_of(priced.price, falling, now_ms, currency, is_gift=said == "give")
+        priced = take_bare_price(rest, currency, measure, habits)
+        rest = priced.text
+    price = _price_of(priced.price, falling, now_ms, currency, is_gift=verb == "give")
     per = price.per if price is not None else None
-    much = _much(plain, per, measure, habits)
-    if per == ONE and price and _unit_of(much.amount or person) is Unit.SEAT:
+    extracted = _extract_amount(rest, per, measure, habits)
+    if per == ONE and price and _unit_of(extracted.amount or per_person) is Unit.SEAT:
         price = price._replace(per=TypedAmount(1, Unit.SEAT))  # "2 seats, 5 euro each"
-    check_trust(tidy_name(much.text), " ".join(text.split()))
-    name = _name(much, names)
-    several = count_things(name) if per == ONE and priced.is_each and much.amount is None else 1
-    amount = much.amount or _amount_of(price, person, several)
-    person = person and in_unit_of(amount, person)
-    found = Sentence(
+    check_trust(tidy_name(extracted.text), " ".join(text.split()))
+    name = _name(extracted, names)
+    item_count = (
+        count_things(name) if per == ONE and priced.is_each and extracted.amount is None else 1
+    )
+    amount = extracted.amount or _inferred_amount(price, per_person, item_count)
+    per_person = per_person and in_unit_of(amount, per_person)
+    sentence = Sentence(
         name=name,
         amount=amount,
         price=price,
         until_ms=times.until_ms,
         every_s=times.every_s,
-        per_person=person,
+        per_person=per_person,
         place=place,
-        start=_way(name, "from|von|vom|van|de|desde"),
-        to=_way(name, "to|nach|zum|zur|naar|vers|à|a"),
-        trusted_until_ms=first.until_ms,
+        start=_ride_place(name, "from|von|vom|van|de|desde"),
+        to=_ride_place(name, "to|nach|zum|zur|naar|vers|à|a"),
+        trusted_until_ms=audience.until_ms,
     )
-    if price is not None and price.minor and per is None and found.amount.value > 1:
-        is_for_all = priced.is_for_all or _DOZEN.search(plain) is not None
-        if priced.is_for_all and person is not None and much.amount is None:
-            found = found._replace(price=price._replace(per=person))  # "for 3 euro, six a person"
+    if price is not None and price.minor and per is None and sentence.amount.value > 1:
+        is_for_all = priced.is_for_all or _DOZEN.search(rest) is not None
+        if priced.is_for_all and per_person is not None and extracted.amount is None:
+            sentence = sentence._replace(
+                price=price._replace(per=per_person)
+            )  # "for 3 euro, six a person"
         elif not is_for_all:
-            _check_whole(priced, price, found, is_guess=much.amount is None)
+            _check_price_scope(priced, price, sentence, is_guess=extracted.amount is None)
         else:
-            found = found._replace(price=price._replace(per="all"))
-    found = with_times(found, times, now, lend=False if lend is None and is_collected else lend)
+            sentence = sentence._replace(price=price._replace(per="all"))
+    sentence = with_times(
+        sentence, times, now, lend=False if lend is None and is_collected else lend
+    )
     hours = None
-    if much.amount is None and times.lent_s is None:
-        found, hours = offered_again(found)
-    notes = _notes(found, times, haggled, is_fixed=is_fixed, is_guess=much.amount is None)
-    found = found._replace(notes=(*found.notes, *notes, *_doubts(hours, tidy_name(much.text))))
-    parts = _understood(found, now, is_only=first.is_only, is_by_hour=hours is not None)
-    return found._replace(understood=tuple(parts))
+    if extracted.amount is None and times.lent_s is None:
+        sentence, hours = offered_again(sentence)
+    notes = _notes(
+        sentence, times, haggling_word, is_fixed=is_fixed, is_guess=extracted.amount is None
+    )
+    sentence = sentence._replace(
+        notes=(*sentence.notes, *notes, *_warnings(hours, tidy_name(extracted.text)))
+    )
+    parts = _summary(sentence, now, is_only=audience.is_only, is_by_hour=hours is not None)
+    return sentence._replace(understood=tuple(parts))
 
 
 def _price_of(
@@ -184,33 +194,35 @@ def _price_of(
     return price if falling is None else falling_price(price, falling, now_ms)
 
 
-def _trusted(text: str, now: Now) -> TrustedFirst:
+def _take_audience(text: str, now: Now) -> TrustedFirst:
     try:
         return take_trust(text, now)
     except (OverflowError, ValueError):  # an impossible date, such as "until 31 February"
         return TrustedFirst(text)
 
 
-def _lent_for(text: str) -> str:
+def _with_loan_preposition(text: str) -> str:
     """Insert "for" before a stand-alone duration in a loan, as in "fondue set, 3 days"."""
 
-    def joined(part: str) -> str:
-        much, _, unit = part.strip().casefold().partition(" ")
-        is_length = unit in LENGTHS and (much.isdecimal() or much in NUMBERS)
+    def with_for(part: str) -> str:
+        count, _, unit = part.strip().casefold().partition(" ")
+        is_length = unit in LENGTHS and (count.isdecimal() or count in NUMBERS)
         return f" for {part.strip()}" if is_length else part
 
     first, *rest = re.split(rf"([,{GAP}])", text)
-    return first + "".join(map(joined, rest))
+    return first + "".join(map(with_for, rest))
 
 
-def _times(text: str, now: Now) -> Times:
+def _take_valid_times(text: str, now: Now) -> Times:
     try:
         return take_times(text, now)
     except (OverflowError, ValueError):
         return Times(text)
 
 
-def _check_whole(priced: Priced, price: TypedPrice, found: Sentence, *, is_guess: bool) -> None:
+def _check_price_scope(
+    priced: Priced, price: TypedPrice, sentence: Sentence, *, is_guess: bool
+) -> None:
     """Reject a price for several units that does not say whether it is for each or for all.
 
     A price for a weight, volume or number of seats is accepted, unless the total amount was guessed
@@ -220,11 +232,11 @@ def _check_whole(priced: Priced, price: TypedPrice, found: Sentence, *, is_guess
         AmbiguousInput: the price could be either.
     """
     money = f"{priced.said} {price.currency}" if priced.said[-1:].isdecimal() else priced.said
-    is_shared = found.per_person is not None and is_guess
-    if found.amount.unit is Unit.PIECE or (found.amount.unit is Unit.SEAT and is_shared):
+    is_shared = sentence.per_person is not None and is_guess
+    if sentence.amount.unit is Unit.PIECE or (sentence.amount.unit is Unit.SEAT and is_shared):
         raise AmbiguousInput(priced.said, (f"{money} each", f"{money} for all"))
-    if found.per_person is not None and is_guess:  # "2 kilo per person, 5 euro"
-        share = show_amount(found.per_person)
+    if sentence.per_person is not None and is_guess:  # "2 kilo per person, 5 euro"
+        share = show_amount(sentence.per_person)
         raise AmbiguousInput(priced.said, (f"{money} per {share}", f"{money} in all"))
 
 
@@ -232,7 +244,7 @@ def _unit_of(amount: TypedAmount | None) -> Unit | None:
     return None if amount is None else amount.unit
 
 
-def _much(
+def _extract_amount(
     text: str, per: TypedAmount | str | None, measure: Measure | None, habits: LocaleConventions
 ) -> ExtractedAmount:
     """Extract the amount from `text`, using the price's unit `per` as a hint.
@@ -240,9 +252,9 @@ def _much(
     With a price per piece, a weight or volume describes each piece and is not the amount.
     """
     priced_in = per.unit if isinstance(per, TypedAmount) else None
-    much = take_amount(text, measure, habits.mark, priced_in)
-    if per != ONE or much.amount is None or much.amount.unit in (Unit.PIECE, Unit.SEAT):
-        return much
+    extracted = take_amount(text, measure, habits.mark, priced_in)
+    if per != ONE or extracted.amount is None or extracted.amount.unit in (Unit.PIECE, Unit.SEAT):
+        return extracted
     first, comma, rest = text.partition(",")  # "5 jars of honey, 500 g, 6 euro each"
     counted = take_amount(first, measure, habits.mark)
     if counted.amount is not None and counted.amount.unit is Unit.PIECE:
@@ -251,19 +263,19 @@ def _much(
 
 
 def _notes(
-    found: Sentence, times: Times, haggled: str, *, is_fixed: bool, is_guess: bool
+    sentence: Sentence, times: Times, haggling_word: str, *, is_fixed: bool, is_guess: bool
 ) -> Iterator[str]:
     """Yield notes for the user about a guessed total and about words that were left out."""
-    if found.per_person is not None and is_guess:
+    if sentence.per_person is not None and is_guess:
         yield _(
             "How many there are was not said: {amount} are enough for {people} people.",
-            amount=show_amount(found.amount),
+            amount=show_amount(sentence.amount),
             people=PEOPLE,
         )
-    if haggled and is_fixed:
-        yield _('"{word}" is left out: you can say no to whoever offers less.', word=haggled)
-    elif haggled:
-        yield _('"{word}" is left out: everybody can offer less.', word=haggled)
+    if haggling_word and is_fixed:
+        yield _('"{word}" is left out: you can say no to whoever offers less.', word=haggling_word)
+    elif haggling_word:
+        yield _('"{word}" is left out: everybody can offer less.', word=haggling_word)
     if times.other_days:
         yield _(
             "An offer comes again on one day of the week. Make another one for {days}.",
@@ -271,7 +283,7 @@ def _notes(
         )
 
 
-def _doubts(hours: TypedAmount | None, name: str) -> Iterator[str]:
+def _warnings(hours: TypedAmount | None, name: str) -> Iterator[str]:
     """Yield notes about guessed bookable hours and about unparsed terms left in the name."""
     if hours is not None:
         yield hours_said(hours)
@@ -292,7 +304,7 @@ _POLITE: Final = re.compile(
     r"(?![\w-])",
     re.IGNORECASE,
 )
-_ABOUT: Final = re.compile(
+_APPROXIMATELY: Final = re.compile(
     r"(?<!\w)(?:about|around|roughly|approximately|approx\.?|etwa|ungefähr|rund|ongeveer|zo'n|environ"
     r"|unos|unas|aproximadamente)\s(?=[0-9]+(?:[.,][0-9]+)?\s?(?!eur|uhr|o'clock|am\b|pm\b)[^\W\d_])",
     re.IGNORECASE,
@@ -303,24 +315,24 @@ _DOZEN: Final = re.compile(
 )
 """Matches "a dozen", which counts as twelve but is priced as a whole."""
 _HOUR: Final = r"[0-9]{1,2}(?:[:.][0-9]{2}(?:[ap]m)?|[ap]m)"
-_SPAN: Final = re.compile(rf"(?<=[0-9m]) [-–] (?={_HOUR}(?![0-9]))", re.IGNORECASE)
+_RANGE_DASH: Final = re.compile(rf"(?<=[0-9m]) [-–] (?={_HOUR}(?![0-9]))", re.IGNORECASE)
 """Matches the dash in "18:00 - 20:00", which must not be treated as a separator."""
 _QUOTES: Final = re.compile(r"(?<![0-9])[\"“„«]([^\"“”„«»]{1,120})[\"”“»]")
 _HELD: Final = "\ue000"
 """Placeholder for a quoted name, which keeps its words from being parsed."""
 
 
-def _quoted(text: str) -> tuple[str, list[str]]:
+def _mask_quoted(text: str) -> tuple[str, list[str]]:
     text = text.replace(_HELD, "")
-    return _QUOTES.sub(_HELD, text), [found.strip() for found in _QUOTES.findall(text)]
+    return _QUOTES.sub(_HELD, text), [name.strip() for name in _QUOTES.findall(text)]
 
 
-def _name(much: ExtractedAmount, names: list[str]) -> str:
-    name = tidy_name(much.text)
-    if much.amount is not None and much.amount.unit is Unit.SEAT:
-        name = _TO.sub(lambda found: f"{_RIDE[found[0].casefold()]} {found[0]}", name)
-    for held in names:
-        name = name.replace(_HELD, held, 1)
+def _name(extracted: ExtractedAmount, names: list[str]) -> str:
+    name = tidy_name(extracted.text)
+    if extracted.amount is not None and extracted.amount.unit is Unit.SEAT:
+        name = _TO.sub(lambda match: f"{_RIDE[match[0].casefold()]} {match[0]}", name)
+    for quoted in names:
+        name = name.replace(_HELD, quoted, 1)
     if not name:
         raise UsageError(
             _("That does not say what it is."), _('Say it like this: "a ladder for 5 euro".')
@@ -333,20 +345,22 @@ _TO: Final = re.compile(r"^(?:to|nach|naar)(?= )", re.IGNORECASE)
 """Matches a leading "to". With an amount in seats, "to Amsterdam" is a ride."""
 
 
-def _way(name: str, joining: str) -> str | None:
+def _ride_place(name: str, joining: str) -> str | None:
     """Return the place that follows a preposition from the regex `joining` in a ride's name.
 
     Returns None if the name is not a ride or has no such place.
     """
     if not RIDES.intersection(name.casefold().split()[:3]):
         return None
-    way = re.search(
+    match = re.search(
         rf"\s(?:{joining})\s(.+?)(?=\s(?:from|to|von|vom|nach|zum|zur|van|naar|à)\s|,|$)", name
     )
-    return way[1] if way else None
+    return match[1] if match else None
 
 
-def _amount_of(price: TypedPrice | None, person: TypedAmount | None, several: int) -> TypedAmount:
+def _inferred_amount(
+    price: TypedPrice | None, per_person: TypedAmount | None, item_count: int
+) -> TypedAmount:
     """Infer the total amount when the text gives none.
 
     With a per-person limit in a compatible unit ("eggs, six a person"), the total is enough for
@@ -354,55 +368,59 @@ def _amount_of(price: TypedPrice | None, person: TypedAmount | None, several: in
     covers ("apples, 2 euro a kilo").
     """
     per = price.per if price is not None and isinstance(price.per, TypedAmount) else ONE
-    if person is not None and (person.unit is per.unit or per == ONE):
-        least = per.value if person.unit is per.unit else 1
-        return TypedAmount(max(person.value * PEOPLE, least), person.unit)
-    return TypedAmount(several, per.unit) if several > 1 else per
+    if per_person is not None and (per_person.unit is per.unit or per == ONE):
+        minimum = per.value if per_person.unit is per.unit else 1
+        return TypedAmount(max(per_person.value * PEOPLE, minimum), per_person.unit)
+    return TypedAmount(item_count, per.unit) if item_count > 1 else per
 
 
-def _loan_said(found: Sentence, zone: tzinfo, *, is_due: bool) -> str:
-    if is_due and found.until_ms is not None:
-        return _("lent {until}", until=until_said(found.until_ms, zone))
-    if found.lent_s is not None:
-        return _("lent for {span}", span=show_span(found.lent_s * 1000))
+def _describe_loan(sentence: Sentence, zone: tzinfo, *, is_due: bool) -> str:
+    if is_due and sentence.until_ms is not None:
+        return _("lent {until}", until=until_said(sentence.until_ms, zone))
+    if sentence.lent_s is not None:
+        return _("lent for {span}", span=show_span(sentence.lent_s * 1000))
     return _("lent")
 
 
-def _understood(found: Sentence, now: Now, *, is_only: bool, is_by_hour: bool) -> list[str]:
+def _summary(sentence: Sentence, now: Now, *, is_only: bool, is_by_hour: bool) -> list[str]:
     """Return a short translated phrase for each parsed part, for the user to check."""
     zone = now.tz
-    said = [found.name, show_amount(found.amount)]
-    price = found.price
+    phrases = [sentence.name, show_amount(sentence.amount)]
+    price = sentence.price
     if price is not None:
-        said.append(
-            show_price(price.price(found.amount), found.amount.unit, 0)
+        phrases.append(
+            show_price(price.price(sentence.amount), sentence.amount.unit, 0)
             if is_by_hour
-            else price_said(price, found.amount)
+            else price_said(price, sentence.amount)
         )
     if price is not None and price.knots:
-        said.append(falling_said(price.currency, *price.knots[-1], zone))
-    is_due = found.is_lent and found.window is not None and found.window.until_ms == found.until_ms
-    if found.is_lent:
-        said.append(_loan_said(found, zone, is_due=is_due))
-    if found.per_person is not None:
-        share = found.per_person
+        phrases.append(falling_said(price.currency, *price.knots[-1], zone))
+    is_due = (
+        sentence.is_lent
+        and sentence.window is not None
+        and sentence.window.until_ms == sentence.until_ms
+    )
+    if sentence.is_lent:
+        phrases.append(_describe_loan(sentence, zone, is_due=is_due))
+    if sentence.per_person is not None:
+        share = sentence.per_person
         number = share.value if share.unit in (Unit.PIECE, Unit.SEAT) else show_amount(share)
-        said.append(_("{number} a person", number=number))
-    if found.every_s is not None:
-        said.append(every_said(found.every_s))
-    if found.window is not None and not (is_due and found.window.from_ms == now.ms):
-        said.append(window_said(found.window, zone, is_moment=found.is_moment))
-    if found.until_ms is not None and not is_due:
-        said.append(until_said(found.until_ms, zone))
-    if found.place is not None:
-        said.append(_("at {place}", place=found.place))
-    if found.start is not None:
-        said.append(_("from {place}", place=found.start))
-    if found.to is not None:
-        said.append(_("to {place}", place=found.to))
-    if found.trusted_until_ms is not None:
-        said.append(trusted_said(found.trusted_until_ms, zone, is_only=is_only))
-    return said
+        phrases.append(_("{number} a person", number=number))
+    if sentence.every_s is not None:
+        phrases.append(every_said(sentence.every_s))
+    if sentence.window is not None and not (is_due and sentence.window.from_ms == now.ms):
+        phrases.append(window_said(sentence.window, zone, is_moment=sentence.is_moment))
+    if sentence.until_ms is not None and not is_due:
+        phrases.append(until_said(sentence.until_ms, zone))
+    if sentence.place is not None:
+        phrases.append(_("at {place}", place=sentence.place))
+    if sentence.start is not None:
+        phrases.append(_("from {place}", place=sentence.start))
+    if sentence.to is not None:
+        phrases.append(_("to {place}", place=sentence.to))
+    if sentence.trusted_until_ms is not None:
+        phrases.append(trusted_said(sentence.trusted_until_ms, zone, is_only=is_only))
+    return phrases
 
 
 # Text that stays in the name but looks like a time, price or condition. It is reported to the user
@@ -431,7 +449,7 @@ _CONDITION: Final = re.compile(
 _ONLY: Final = re.compile(
     r"^(?:only|nur|alleen|solo|seulement|uniquement)\s|\s(?:only|seulement)$", re.IGNORECASE
 )
-_SHORT: Final = 30
+_REPORTED_MAX: Final = 30
 """Maximum length in characters of a leftover part that is reported in full."""
 
 
@@ -440,33 +458,33 @@ def left_over(name: str) -> str | None:
 
     Sums that are not a price, as in "a 50 euro note" and "new 80 euro", do not count.
     """
-    for at, part in enumerate(name.split(", ")):
+    for index, part in enumerate(name.split(", ")):
         low = part.casefold()
         if not BEFORE.isdisjoint(low.split()):
             continue
         if any(f" {thing} " in f" {low} " for thing in MONEY_THINGS):
             continue
-        starts = [found.start() for found in (_CONDITION.search(part),) if found]
-        starts += [found.start() for found in _PRICE.finditer(part) if _is_money(found)]
-        starts += _days(part)
-        if at and _ONLY.search(part):
+        starts = [match.start() for match in (_CONDITION.search(part),) if match]
+        starts += [match.start() for match in _PRICE.finditer(part) if _is_money(match)]
+        starts += _weekday_offsets(part)
+        if index and _ONLY.search(part):
             starts.append(0)
         if starts:
-            return part if len(part) <= _SHORT else part[min(starts) :]
+            return part if len(part) <= _REPORTED_MAX else part[min(starts) :]
     return None
 
 
-def _is_money(found: re.Match[str]) -> bool:
-    unit = (found[1] or found[2]).casefold()
+def _is_money(match: re.Match[str]) -> bool:
+    unit = (match[1] or match[2]).casefold()
     return unit in _MONEY and not unit.startswith("pound")
 
 
-def _days(part: str) -> list[int]:
+def _weekday_offsets(part: str) -> list[int]:
     """Return the offsets of weekday names that look like a time, unlike "Friday night lights"."""
-    said = words_in(part)
+    tokens = words_in(part)
     return [
         word.start
-        for at, word in enumerate(said)
+        for index, word in enumerate(tokens)
         if word.low in _DAYS
-        and (at == len(said) - 1 or (at > 0 and said[at - 1].low in _BEFORE_DAYS))
+        and (index == len(tokens) - 1 or (index > 0 and tokens[index - 1].low in _BEFORE_DAYS))
     ]

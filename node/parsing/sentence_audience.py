@@ -105,18 +105,18 @@ _NOW: Final = (
     r"(?:(?:from|as of|ab|vanaf|dès|desde)\s)?(?:now|today|jetzt|heute|sofort|nu|vandaag"
     r"|maintenant|aujourd['’]hui|ahora|hoy)"
 )
-_KEPT: Final = r"(?:keep it|kept|held|reserved|reserviert|gereserveerd|réservée?|reservad[oa])"
+_RESERVED: Final = r"(?:keep it|kept|held|reserved|reserviert|gereserveerd|réservée?|reservad[oa])"
 _TILL: Final = r"(?:until|till|bis|tot|jusqu['’]\w+|hasta(?: el)?)"
 _TRUSTED: Final = (
     rf"(?<![^\s,;(])(?:(?:(?P<first>{_FIRST})|(?P<only>{_ONLY}))\s{_TO}{_PEOPLE}(?![^\s,;.)!])"
     rf"|(?:(?P<first2>{_FIRST})|(?P<only2>{_ONLY}))\s{_PEOPLE}{_END}"
     rf"|(?:{_TO})?{_PEOPLE}{_GET}\s(?:(?P<first3>{_PRIORITY}|{_FIRST})|(?P<only3>{_ONLY})){_END}"
-    rf"|(?:(?P<first4>{_PRIORITY})|(?P<only4>{_KEPT}))\s{_TO}{_PEOPLE}(?![^\s,;.)!])"
+    rf"|(?:(?P<first4>{_PRIORITY})|(?P<only4>{_RESERVED}))\s{_TO}{_PEOPLE}(?![^\s,;.)!])"
     rf"|(?<=[,;\n]\s)(?P<first5>(?:{_TO})?{_PEOPLE})(?=\s{_TILL}\s)"
     rf"|(?<=[,;\n]\s)(?P<first6>(?:{_TO})?{_PEOPLE}{_GET}(?:\s{_NOW})?)"
     rf"(?=[,;]?\s(?:(?:and|und|en|et|y)\s)?(?:{_ALL}\s(?:{_SINCE}|{_LATER})|{_LATER}\s{_ALL})))"
 )
-_BEGINS: Final = (
+_TIME_FIRST: Final = (
     rf"(?<![^\s,;(])(?:{_TILL}\s(?P<until>[^,;]{{2,30}}?)"
     r"|(?:(?:for|in|für|in den|de|pendant|durante)\s)?(?:the|die|den|de|het|les|la|los)\s"
     r"(?:first|ersten?|eerste|premi(?:ers?|ères?)|primer[oa]s?)\s(?P<long>[^,;]{3,20}?))"
@@ -127,14 +127,14 @@ _BEGINS: Final = (
 Examples are "until friday only for friends" and "the first week only friends".
 """
 _JOIN: Final = r"[\s,;.]*(?:(?:and|but|und|aber|en|maar|et|mais|y|pero)\s)?"
-_THEN: Final = (
+_OPENS_AT: Final = (
     rf"{_JOIN}(?:(?:{_LATER}|only),?\s)*"
     rf"(?:{_SINCE}\s(?P<from>[^,;]+?),?(?:\s(?:on|an))?\s{_ALL}"
     rf"|{_ALL}\s{_SINCE}\s(?P<from2>[^,;]+?)(?:\s(?:on|an))?(?=$|[,;])"
     rf"|(?P<on>on\s[^,;]+?)\s{_ALL})"
 )
 """Regex for the time from which an offer is open to everyone: "from friday for all"."""
-_SOME_DAY: Final = (
+_OPENS_LATER: Final = (
     rf"{_JOIN}(?:{_LATER},?\s(?:also\s|auch\s|ook\s|aussi\s|también\s)?{_ALL}|{_ALL}\s{_LATER})"
     r"(?=\s*(?:$|[,;:.)!\n]))"
 )
@@ -143,12 +143,12 @@ _UNTIL: Final = re.compile(
     r"\s*,?\s*(?:until|till|bis|tot|jusqu['’]\w+|hasta|for|für|voor|pendant|durante)\s",
     re.IGNORECASE,
 )
-_LONG: Final = 7
+_TIME_WORDS_MAX: Final = 7
 """Maximum number of words in a time, as in "until Friday 24 December at 18:00"."""
 
 _STRANGERS: Final = r"(?<!\w)(?:strangers|fremde|vreemden|inconnus|desconocidos|extraños)$"
-_ALONE: Final = rf"(?:{_TO})?{_PEOPLE}"
-_LEFT: Final = (
+_BARE_AUDIENCE: Final = rf"(?:{_TO})?{_PEOPLE}"
+_UNPARSED: Final = (
     rf"(?<!\w)(?:(?:not?|nicht|keine|niet|geen|pas|no)\s(?:{_TO})?"
     r"(?:strangers|fremde|vreemden|inconnus|desconocidos|extraños)$"
     r"|(?:everyone|everybody|jeder|iedereen|tout le monde|todos)"
@@ -185,34 +185,34 @@ def take_trust(text: str, now: Now) -> TrustedFirst:
     """
     if not _ABOUT_PEOPLE.search(text):
         return TrustedFirst(text)
-    begins = re.search(_BEGINS, text, re.IGNORECASE)
-    if begins:
-        until_ms = _ending(begins, now)
+    time_first = re.search(_TIME_FIRST, text, re.IGNORECASE)
+    if time_first:
+        until_ms = _restriction_end_ms(time_first, now)
         if until_ms is not None:
-            end = begins.end()
-            if later := re.match(_SOME_DAY, text[end:], re.IGNORECASE):
+            end = time_first.end()
+            if later := re.match(_OPENS_LATER, text[end:], re.IGNORECASE):
                 end += later.end()
-            return TrustedFirst(cut(text, begins.start(), end), until_ms)
-    found = re.search(_TRUSTED, text, re.IGNORECASE)
-    if found is None:
+            return TrustedFirst(cut(text, time_first.start(), end), until_ms)
+    match = re.search(_TRUSTED, text, re.IGNORECASE)
+    if match is None:
         return TrustedFirst(text)
-    start, end = found.span()
-    then = re.match(_THEN, text[end:], re.IGNORECASE)
-    if then:
-        from_ms = _beginning((then["from"] or then["from2"] or then["on"]).casefold(), now)
+    start, end = match.span()
+    opens = re.match(_OPENS_AT, text[end:], re.IGNORECASE)
+    if opens:
+        from_ms = _opening_ms((opens["from"] or opens["from2"] or opens["on"]).casefold(), now)
         if from_ms is not None:
-            return TrustedFirst(cut(text, start, end + then.end()), from_ms)
-    is_only = any(found[name] for name in ("only", "only2", "only3", "only4"))
+            return TrustedFirst(cut(text, start, end + opens.end()), from_ms)
+    is_only = any(match[name] for name in ("only", "only2", "only3", "only4"))
     until_ms = None
     if until := _UNTIL.match(text, end):
-        words = words_in(text[end:])[:_LONG]
+        words = words_in(text[end:])[:_TIME_WORDS_MAX]
         for word in reversed(words[1:]):
-            said = text[until.start() : end + word.end].strip(" ,")
-            until_ms = read_moment(said.casefold(), now)
+            time_text = text[until.start() : end + word.end].strip(" ,")
+            until_ms = read_moment(time_text.casefold(), now)
             if until_ms is not None:
                 end += word.end
                 break
-    if later := re.match(_SOME_DAY, text[end:], re.IGNORECASE):
+    if later := re.match(_OPENS_LATER, text[end:], re.IGNORECASE):
         end, is_only = end + later.end(), False
     if until_ms is not None:
         return TrustedFirst(cut(text, start, end), until_ms)
@@ -220,18 +220,18 @@ def take_trust(text: str, now: Now) -> TrustedFirst:
     return TrustedFirst(cut(text, start, end), until_ms, is_only)
 
 
-def _ending(begins: re.Match[str], now: Now) -> int | None:
-    """Return the end, in Unix milliseconds, of the time in a `_BEGINS` match, or None."""
-    if begins["until"]:
-        return read_moment(f"until {begins['until'].casefold()}", now)
-    long = begins["long"].casefold()
-    return read_length(long, now) or read_length(f"a {long}", now)
+def _restriction_end_ms(match: re.Match[str], now: Now) -> int | None:
+    """Return the end, in Unix milliseconds, of the time in a `_TIME_FIRST` match, or None."""
+    if match["until"]:
+        return read_moment(f"until {match['until'].casefold()}", now)
+    duration = match["long"].casefold()
+    return read_length(duration, now) or read_length(f"a {duration}", now)
 
 
-def _beginning(said: str, now: Now) -> int | None:
+def _opening_ms(time_text: str, now: Now) -> int | None:
     """Return when "friday" starts or "2 days" end, in Unix milliseconds, or None."""
-    when = read_when(said, now)
-    return read_length(said, now) if when is None else span_of(when, now).from_ms
+    when = read_when(time_text, now)
+    return read_length(time_text, now) if when is None else span_of(when, now).from_ms
 
 
 def check_trust(name: str, text: str) -> None:
@@ -247,20 +247,20 @@ def check_trust(name: str, text: str) -> None:
         AmbiguousInput: the words may be a restriction or part of the name.
         UsageError: the same, but the words are not contiguous in `text` and cannot be replaced.
     """
-    for at, part in enumerate(name.split(", ") if _ABOUT_PEOPLE.search(name) else ()):
-        found = re.search(_LEFT, part, re.IGNORECASE) or (
-            re.fullmatch(_ALONE, part, re.IGNORECASE) if at else None
+    for index, part in enumerate(name.split(", ") if _ABOUT_PEOPLE.search(name) else ()):
+        match = re.search(_UNPARSED, part, re.IGNORECASE) or (
+            re.fullmatch(_BARE_AUDIENCE, part, re.IGNORECASE) if index else None
         )
-        if found:
-            words = part if at else part[found.start() :].strip()
-            said = re.search(rf"(?:(?<!\w){_TO})?{re.escape(words)}", text, re.IGNORECASE)
-            if said is None:
+        if match:
+            words = part if index else part[match.start() :].strip()
+            original = re.search(rf"(?:(?<!\w){_TO})?{re.escape(words)}", text, re.IGNORECASE)
+            if original is None:
                 raise UsageError(
                     _('"{words}" may say who can have it.', words=words),
                     _('Say it like this: "first for people I trust", or put a name in quotes.'),
                 )
-            words = said[0]
-            is_only = re.fullmatch(_ALONE, part, re.IGNORECASE) or re.search(
+            words = original[0]
+            is_only = re.fullmatch(_BARE_AUDIENCE, part, re.IGNORECASE) or re.search(
                 _STRANGERS, part, re.IGNORECASE
             )
             raise AmbiguousInput(
