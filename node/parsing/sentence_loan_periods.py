@@ -1,4 +1,4 @@
-"""The times of an offer: days are those of a loan, of work, or when to come."""
+"""Decides whether a listing's times are a loan period, an amount of work or a pickup window."""
 
 from __future__ import annotations
 
@@ -15,11 +15,16 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 MEETING_MS: Final = 30 * 60_000
-"""Who says "at seven" is there for half an hour."""
+"""Length of the pickup window for a single time such as "at seven": half an hour."""
 
 
 def with_times(found: Sentence, times: Times, now: Now, *, lend: bool | None) -> Sentence:
-    """Return `found` with its times: days are those of a loan, or when to come."""
+    """Return the sentence with its parsed times applied as a window, loan length or amount.
+
+    For a service such as dog sitting, a duration becomes the amount. If `lend` is None, the listing
+    is a loan if it is priced by the day (services excepted), has a duration, or is free for several
+    days and does not repeat.
+    """
     span, lent_s = times.span, times.lent_s
     if span is not None and times.is_moment:
         span = Span(span.from_ms, span.from_ms + MEETING_MS)
@@ -28,7 +33,7 @@ def with_times(found: Sentence, times: Times, now: Now, *, lend: bool | None) ->
         days = (from_ms(span.until_ms, now.tz).date() - from_ms(span.from_ms, now.tz).date()).days
     is_for_work = lend is not True and is_work(found.name)
     if is_for_work and (lent_s or (days and _is_by_day(found))):
-        # two weeks of dog sitting, or a lesson for 2 hours
+        # Two weeks of dog sitting, or a lesson of 2 hours.
         minutes = (days + 1) * _DAY_MIN if span is not None and days else (lent_s or 0) // 60
         amount = TypedAmount(max(1, minutes), Unit.MINUTE)
         return found._replace(amount=amount, window=span, is_moment=times.is_moment)
@@ -51,10 +56,12 @@ def with_times(found: Sentence, times: Times, now: Now, *, lend: bool | None) ->
 
 
 def lent_until(until_ms: int, span: Span | None, now: Now) -> tuple[Span | None, int | None]:
-    """Return when to fetch what is lent "until Sunday", and for how many seconds it is lent.
+    """Return the pickup window and the length in seconds of a loan "until Sunday".
 
-    Days to fetch it last until it is due: so it is due then, whenever it is fetched. Where hours to
-    fetch it were named, it is due no later.
+    If the window is shorter than twelve hours, the length counts from its end, so that the item is
+    never due after `until_ms`. Otherwise, if more than a day remains, the window is set to end at
+    `until_ms`, which makes the item due then whenever it is picked up. The length is None if no
+    time remains.
     """
     from_ms = now.ms if span is None else max(span.from_ms, now.ms)
     if span is not None and span.until_ms - span.from_ms < _DAY_MIN // 2 * _MINUTE_MS:
@@ -72,13 +79,16 @@ _HOUR_MS: Final = 3_600_000
 
 
 def _is_by_day(found: Sentence) -> bool:
-    """Tell whether the price is for half a day or more."""
+    """Return whether the price is per period of half a day or more."""
     per = found.price.per if found.price is not None else None
     return isinstance(per, TypedAmount) and per.unit is Unit.MINUTE and per.value >= _DAY_MIN // 2
 
 
 def is_work(name: str) -> bool:
-    """Tell "dog sitting, 10 euro a day" from "bike, 5 euro a day", which is lent."""
+    """Guess from word lists and endings whether a name describes a service, not an item.
+
+    This distinguishes "dog sitting, 10 euro a day" from "bike, 5 euro a day", which is a loan.
+    """
     words = name.casefold().split()
     return words[-1:] != ["machine"] and any(
         word in _WORK
@@ -115,7 +125,11 @@ _DAY_MIN: Final = 1440
 
 
 def _rented(found: Sentence, lent_s: int | None) -> tuple[Sentence, int | None]:
-    """Return a loan whose price is for a time, "10 euro a day", with the price of all its days."""
+    """Convert a loan's rate, such as "10 euro a day", to a price for the whole loan.
+
+    Returns the sentence and the loan's length in seconds. Without a length, the loan lasts one
+    period and a note says so. A price that is not per period is left unchanged.
+    """
     price = found.price
     if price is None or not isinstance(price.per, TypedAmount) or price.per.unit is not Unit.MINUTE:
         return found, lent_s
@@ -133,13 +147,14 @@ def _rented(found: Sentence, lent_s: int | None) -> tuple[Sentence, int | None]:
     ), lent_s or each_s
 
 
-# Lessons, help and other work by the hour, which one person offers again and again.
+# Lessons, help and other services that can be booked repeatedly.
 
 
 TIMES: Final = 40
-"""Hours, or days where the price is for a day: a week of work, so that no booking takes all.
+"""Default number of bookable hours, days or sessions of a service.
 
-A guess that is too high costs little, since its owner says yes to each.
+Forty hours are a working week, so one booking does not use them all. Guessing too high costs
+little, because the seller accepts each booking individually.
 """
 _IN_A_DAY: Final = 8
 _HOUR: Final = 60
@@ -148,9 +163,11 @@ _MINUTE_MS: Final = 60_000
 
 
 def offered_again(found: Sentence) -> tuple[Sentence, TypedAmount | None]:
-    """Return `found`, whose amount nobody named, with the hours that can be booked, and those.
+    """Give a service without a stated amount a default bookable amount.
 
-    They are None where it is no work by the hour, or its days say how long it lasts.
+    Returns the updated sentence and that amount. The amount is None, and the sentence unchanged,
+    for a loan, for a listing that is not priced by time or per session, and for one whose amount
+    already differs from the price's unit. Sessions with a time window are also left unchanged.
     """
     per = found.price.per if found.price is not None else None
     if isinstance(per, Counted) and TURNS.intersection(per.words.casefold().split()):
@@ -164,7 +181,7 @@ def offered_again(found: Sentence) -> tuple[Sentence, TypedAmount | None]:
     minutes = TIMES * (_DAY if per.value >= _DAY else _HOUR)
     if found.window is not None and per.value < _DAY:
         open_min = round((found.window.until_ms - found.window.from_ms) / _MINUTE_MS)
-        open_min += open_min % _HOUR == _HOUR - 1  # until 23:59
+        open_min += open_min % _HOUR == _HOUR - 1  # round up a window that ends at 23:59
         days = max(1, round(open_min / _DAY))
         is_long = found.is_moment or open_min >= _DAY - _HOUR
         minutes = min(minutes, days * _IN_A_DAY * _HOUR if is_long else open_min)
@@ -173,7 +190,7 @@ def offered_again(found: Sentence) -> tuple[Sentence, TypedAmount | None]:
 
 
 def hours_said(amount: TypedAmount) -> str:
-    """Return for people that `amount` was guessed."""
+    """Return a translated note that tells the user which bookable amount was guessed."""
     if amount.unit is Unit.PIECE:
         return _(
             "How often it can be booked was not said: up to {number} times.", number=amount.value

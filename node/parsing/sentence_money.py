@@ -1,4 +1,4 @@
-"""The price in a whole sentence, and the money in it that is none: "a 50 euro note"."""
+"""Extracts the price from a listing's description, skipping sums like "a 50 euro note"."""
 
 from __future__ import annotations
 
@@ -30,10 +30,11 @@ from passby.protocol.i18n import gettext as _
 
 
 class Priced(NamedTuple):
-    """A price, and the text without it.
+    """A price extracted from a sentence, and the text that remains.
 
-    `is_for_all` tells that "for" stood before it: "3 chairs for 20 euro". `said` is the money as it
-    was typed. `is_each` tells that the price is for each thing, and names none.
+    `price` is None if no price was found. `is_for_all` means that "for" preceded the price, as in
+    "3 chairs for 20 euro". `said` is the sum as typed, or "" if it was not recorded. `is_each`
+    means that the price is per piece because of a word such as "each".
     """
 
     price: TypedPrice | None
@@ -57,18 +58,27 @@ _NIGHT: Final = re.compile(
     r"\s?(?:night|nacht|nuit|noche)(?!\w)",
     re.IGNORECASE,
 )
-"""A room for a night is lent for a day."""
+"""Matches a price per night, which is treated as a price per day."""
 _ALONE: Final = re.compile(r"(?:^|[,;\n])\s*\n\s*(?:$|[,;\n])")
-"""Nothing stood beside the "free" that was cut out, unlike in "30 euro, first lesson free"."""
+"""Matches the gap left by a "free" that formed a whole clause by itself.
+
+It does not match after "30 euro, first lesson free".
+"""
 _ASKED: Final = re.compile(r"[,;]\s(?:for|für|voor|pour|por)\s$", re.IGNORECASE)
-"""Before the price, where other money is named too: "gift card 50 euro, for 45 euro"."""
+"""Matches the ", for " that marks the price among several sums.
+
+An example is "gift card 50 euro, for 45 euro".
+"""
 _PEOPLE_MAX: Final = 12
-"""A tent for 4 is no tent for 4 euro; a tent for 40 is."""
+"""Largest bare number that may count people instead of money.
+
+"A tent for 4" is ambiguous, whereas "a tent for 40" names a price.
+"""
 
 
 @cache
 def _money() -> re.Pattern[str]:
-    """Return what finds a number with a currency. It is made once, and only for sentences."""
+    """Return the regex for a sum of money. It is compiled on first use."""
     signs = sorted(word for word in CURRENCIES if not word.isalpha())
     codes = "|".join([*map(re.escape, reversed(signs)), *DECIMALS])
     named = [word for word in (CURRENCIES | CENTS) if word not in UNSURE]
@@ -87,7 +97,7 @@ def _money() -> re.Pattern[str]:
 
 @cache
 def _gaps() -> re.Pattern[str]:
-    """Return what finds the thousands of money that blanks part: 12 000 euro."""
+    """Return the regex for a sum with spaces as thousands separators, such as "12 000 euro"."""
     after = "|".join(map(re.escape, sorted(CURRENCIES.keys() | set(DECIMALS), reverse=True)))
     end = rf"(?=(?:[.,][0-9]{{2}}|[.,][-–])?\s?(?:{after}))"
     return re.compile(rf"(?<![\w.,])[1-9][0-9]{{0,2}}(?: [0-9]{{3}})+{end}", re.IGNORECASE)
@@ -101,13 +111,16 @@ _PER: Final = re.compile(
 def take_price(
     text: str, currency: str | None, measure: Measure | None, habits: LocaleConventions
 ) -> Priced:
-    """Return the price in `text`, and the text without it.
+    """Cut a price with a currency, or a word such as "free", out of a sentence.
+
+    If there is neither, the result's `price` is None.
 
     Raises:
-        UsageError: as `parse_price`.
+        UsageError: the price is invalid or ambiguous (see `parse_price`), or is per an unknown
+            unit.
     """
     text = _gaps().sub(
-        # Golf 5 500 euro
+        # A space may instead separate two numbers, as in "Golf 5 500 euro".
         lambda found: (
             found[0].replace(" ", "\u202f") if habits.has_gaps or " 0" in found[0] else found[0]
         ),
@@ -148,7 +161,8 @@ def take_price(
             if several is not None:
                 start, price = several
         unknown = _PER.match(text[end:]) if price.per is None else None
-        if unknown is not None:  # else all of it would cost what one yard does
+        # otherwise a price per yard would become the price of the whole lot
+        if unknown is not None:
             raise UsageError(
                 _('What does "{words}" mean here? Say it in other words.', words=unknown[1]),
                 _("Say how many there are, and what each costs."),
@@ -163,22 +177,28 @@ _PER_UNIT: Final = re.compile(
     r"([^\W\d_]+)|(?:each|apiece)(?!\w))(?=\s*(?:$|[,;\n]))",
     re.IGNORECASE,
 )
-"""2.50 a kilo, 2,50/kg, 3 each."""
+"""Matches a unit price without a currency: "2.50 a kilo", "2,50/kg", "3 each"."""
 
 
 _SMALL: Final = re.compile(r"[,;]\s*([0-5][.,][0-9]{2})(?=\s*(?:$|[,;\n]))")
-"""An hour at which nobody meets: "soup tomorrow, 2.50"."""
+"""Matches a decimal below 6, which is too early to be a pickup time: "soup tomorrow, 2.50"."""
 
 
 def take_unit_price(
     text: str, currency: str | None, measure: Measure | None, habits: LocaleConventions
 ) -> Priced:
-    """Return a price without a currency that cannot be an hour: "apples tomorrow, 2.50 a kilo"."""
+    """Cut out a price that has no currency but cannot be a time of day.
+
+    An example is "apples tomorrow, 2.50 a kilo". Finds nothing if `currency` is None.
+
+    Raises:
+        AmbiguousInput: a small number with "each" may be a price or a per-person limit.
+    """
     found, small = _PER_UNIT.search(text), _SMALL.search(text)
     if found and currency:
         unit = (found[2] or "").casefold()
         has_cents = found[1][-3:-2] in (".", ",")
-        is_measured = UNITS.get(unit, "IE") != "IE"  # 6 a person is a share
+        is_measured = UNITS.get(unit, "IE") != "IE"  # "6 a person" is a limit, not a price
         is_price = is_measured or (unit in CONTAINERS | UNITS.keys() and has_cents)
         if not unit and found[1].isdecimal() and int(found[1]) <= _PEOPLE_MAX:
             raise AmbiguousInput(found[0], (f"{found[1]} {currency} each", f"{found[1]} a person"))
@@ -198,15 +218,17 @@ def take_bare_price(
     measure: Measure | None = None,
     habits: LocaleConventions = UNKNOWN,
 ) -> Priced:
-    """Return a price without a currency: "bike for 50", "bike, 50", "apples, 2.50 a kilo".
+    """Cut out a price without a currency: "bike for 50", "bike, 50", "eggs 10 for 3".
+
+    Finds nothing if `currency` is None.
 
     Raises:
-        TwoReadings: "a tent for 4", which may be people.
+        AmbiguousInput: the number may count people, as in "a tent for 4".
     """
     several = re.search(rf"\s([0-9]+) (?:{'|'.join(FOR)}) {DIGITS}(?=\s*(?:$|[,;\n]))", text, re.I)
     before = [word for word in words_in(text) if several and word.end <= several.end(1)]
     is_alone = several and text[: several.start(1)].rstrip(" ")[-1:] in (",", ";", "\n")
-    if several and currency and (is_alone or _is_count(before)):  # eggs 10 for 3
+    if several and currency and (is_alone or _is_count(before)):  # "eggs 10 for 3"
         price = parse_price(several[0].strip(), currency, measure, habits.mark)
         return Priced(price, cut(text, *several.span()), is_for_all=True)
     found = re.search(rf"(?:^|\s)(?:{'|'.join(FOR)})\s({DIGITS})(?=\s*(?:$|[,;\n]))", text, re.I)
@@ -223,13 +245,13 @@ def take_bare_price(
         price = parse_price(found[1], currency)
         return Priced(price, cut(text, found.start(), found.end()), said=found[0].strip())
     found = re.search(r"\s([0-9]+[.,][0-9]{2})$", text)
-    if found and currency:  # table 75.50
+    if found and currency:  # "table 75.50"
         return Priced(parse_price(found[1], currency), text[: found.start()], said=found[1])
     return Priced(None, text)
 
 
 def _gift(text: str) -> str | None:
-    """Return `text` without its "for nothing"; None where it says no such thing."""
+    """Return `text` without its "free" or "for nothing", or None if it does not mark a gift."""
     words = words_in(text)
     for at in range(len(words)):
         for size in range(min(5, len(words) - at), 0, -1):
@@ -249,7 +271,10 @@ def _gift(text: str) -> str | None:
 
 
 def _is_price(text: str, money: re.Match[str], currency: str | None) -> bool:
-    """Tell a price from a 50 euro note, 2 pounds of apples and "was 80 euro"."""
+    """Return whether a sum is the price, unlike "a 50 euro note" or "was 80 euro".
+
+    Deposits and weights such as "2 pounds of apples" are not prices either.
+    """
     before = text[: money.start()].rstrip(" :").rpartition(" ")[2].casefold().strip(",;\n")
     after = re.match(r"\s(gift \w+|[^\W\d_]+)", text[money.end() :], re.IGNORECASE)
     then = after[1].casefold() if after else ""
@@ -261,7 +286,10 @@ def _is_price(text: str, money: re.Match[str], currency: str | None) -> bool:
 
 
 def _tails(text: str, end: int, words: list[SaidWord]) -> Iterator[tuple[int, int]]:
-    """Yield how many words behind money may belong to it, and where they end; the most first."""
+    """Yield the word count and end offset of each possible suffix of a sum, longest first.
+
+    A suffix is text such as "per kilo". The last result is the empty suffix.
+    """
     after = [word for word in words if word.end > end]
     between = text[end : after[0].start] if after else ""
     is_apart = "," in between and after[0].low not in ("each", "per", "je")
@@ -274,13 +302,16 @@ def _tails(text: str, end: int, words: list[SaidWord]) -> Iterator[tuple[int, in
 
 
 _TAIL_MAX: Final = 5
-"""Words: "for two and a half litres"."""
+"""Maximum number of words in a price's suffix, as in "for two and a half litres"."""
 
 
 def _price(
     said: str, currency: str | None, measure: Measure | None, mark: Mark | None, *, must_be: bool
 ) -> TypedPrice | None:
-    """Return the price in `said`; None where words behind it are no part of it."""
+    """Parse a sum with a possible suffix, or return None if the suffix does not belong to it.
+
+    If `must_be` is true, any suffix that parses is accepted, and invalid text raises `UsageError`.
+    """
     try:
         price = parse_price(said, currency, measure, mark)
     except AmbiguousInput:
@@ -297,7 +328,10 @@ def _price(
 
 
 def _is_count(part: list[SaidWord]) -> bool:
-    """Tell the 4 of "AA batteries 4 for 2 euro" from that of a Golf 4, and from a size."""
+    """Return whether a phrase ends with a count, as in "AA batteries 4" (for 2 euro).
+
+    The number in a model name such as "Golf 4", or in a clothing size, is not a count.
+    """
     if len(part) < 2:
         return False
     *name, last = part
@@ -305,7 +339,7 @@ def _is_count(part: list[SaidWord]) -> bool:
         last.text.isdecimal()
         and 1 < int(last.text[:6]) <= _DOZEN
         and not WORN.intersection(word.low for word in name)
-        and name[-1].text.islower()  # Ocean's 11
+        and name[-1].text.islower()  # unlike "Ocean's 11"
         and is_plural(name[-1:])
     )
 
@@ -316,25 +350,29 @@ _DOZEN: Final = 12
 def _several(
     text: str, before: list[SaidWord], money: str, currency: str | None, mark: Mark | None
 ) -> tuple[int, TypedPrice] | None:
-    """Return where "6 for 2 euro" begins, and its price; None where the number is the thing's."""
+    """Return the start offset and the price of a bundle such as "6 for 2 euro".
+
+    Returns None if no count precedes the price, or if the number belongs to the item's name.
+    Removes the words that it examines from `before`.
+    """
     part: list[SaidWord] = []
     while before and not (part and before[-1].is_last):
         part.insert(0, before.pop())
     if len(part) > 1 and _is_count(part):
-        before.extend(part[:-1])  # AA batteries 4 for 2 euro
+        before.extend(part[:-1])  # "AA batteries 4 for 2 euro"
         part = part[-1:]
     if not part or len(part) > 2 or not (part[0].text[:1].isdecimal() or part[0].low in NUMBERS):
         return None
     if len(part) == 2 and part[1].low not in CONTAINERS:
         return None
     if not before and not words_in(text[text.index(money) + len(money) :]):
-        return None  # nothing else is named: two bags for 5 euro
+        return None  # the count is the item itself: "two bags for 5 euro"
     said = text[part[0].start : part[-1].end]
     price = _price(f"{said} for {money}", currency, None, mark, must_be=True)
     return None if price is None else (part[0].start, price)
 
 
-# A price that falls by itself until somebody takes it: "20 euro, 5 euro less every day".
+# Prices that fall automatically until the item is taken: "20 euro, 5 euro less every day".
 
 
 _MONEY: Final = (
@@ -388,7 +426,7 @@ _LONGER: Final = {
 
 
 class Falling(NamedTuple):
-    """How a price falls: by how much, as it was typed, how often, and down to what."""
+    """A price reduction schedule: the step and the minimum as typed, and the interval in ms."""
 
     by: str
     every_ms: int
@@ -396,7 +434,10 @@ class Falling(NamedTuple):
 
 
 def take_falling(text: str) -> tuple[str, Falling | None]:
-    """Return `text` without what it says of a falling price, and how that falls."""
+    """Cut a phrase such as "5 euro less every day" out of a sentence.
+
+    Returns the remaining text and the schedule, which is None if there is no such phrase.
+    """
     found = _FALLING.search(text)
     if found is None:
         return text, None
@@ -410,10 +451,11 @@ def take_falling(text: str) -> tuple[str, Falling | None]:
 
 
 def falling_price(price: TypedPrice | None, falling: Falling, now_ms: int) -> TypedPrice:
-    """Return a price that soon begins to fall, in a straight line.
+    """Return a price that falls linearly to its minimum, starting ten minutes from now.
 
     Raises:
-        UsageError: no price was named from which it could fall, or it cannot fall so.
+        UsageError: there is no starting price, the step is zero or exceeds the price, or the
+            minimum is not below the price.
     """
     if price is None or not price.minor:
         raise UsageError(
@@ -435,7 +477,7 @@ def falling_price(price: TypedPrice | None, falling: Falling, now_ms: int) -> Ty
 
 
 _FIRST_MS: Final = 600_000
-"""As long it stays as it was said: who has just said 20 euro must not read 19.99."""
+"""Delay before a price starts to fall, so that a user who typed 20 euro does not see 19.99."""
 
 
 _PERCENT: Final = re.compile(r"([0-9]{1,2})\s?(?:%|p)", re.IGNORECASE)

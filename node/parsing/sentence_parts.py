@@ -1,4 +1,4 @@
-"""The parts of a sentence in which something is offered or asked for."""
+"""The parsed form of a listing's description, with helpers to tokenise and summarise it."""
 
 from __future__ import annotations
 
@@ -20,25 +20,25 @@ ONE: Final = TypedAmount(1, Unit.PIECE)
 
 
 class Sentence(NamedTuple):
-    """What somebody offers or asks for.
+    """An offer or a request, as parsed from its description.
 
     Args:
-        name: what it is, with its condition and the numbers that belong to it.
-        amount: how much; one piece where nothing was said.
-        price: None where no money and no gift was named.
-        is_lent: it comes back.
-        lent_s: after how many seconds, where that was said.
-        until_ms: when the offer ends, Unix milliseconds.
-        window: when to meet, Unix milliseconds.
-        is_moment: only the beginning of `window` was named, as for a ride.
-        per_person: the most that one person can have.
-        every_s: after how many seconds it comes again.
-        place: where it is: "the school".
-        start: where a ride begins.
-        to: where it goes.
-        trusted_until_ms: until when only people whom its owner trusts can have it.
-        notes: what was guessed or left out, in whole sentences for people.
-        understood: all that, in short parts for people.
+        name: the item's name, including its condition and numbers such as a model or size.
+        amount: the quantity. If the text gives none, it is inferred, and is one piece by default.
+        price: the price, or None if the text names neither a price nor a gift.
+        is_lent: whether the listing is a loan.
+        lent_s: the length of the loan in seconds, if the text determines it.
+        until_ms: when the listing expires, in Unix milliseconds.
+        window: the pickup window, in Unix milliseconds.
+        is_moment: the text named only the start of `window`, as is usual for a ride.
+        per_person: the maximum quantity per person.
+        every_s: the interval in seconds at which the listing repeats.
+        place: the location as typed, such as "the school".
+        start: the starting point of a ride.
+        to: the destination of a ride.
+        trusted_until_ms: until when only people whom the seller trusts can take the offer.
+        notes: translated sentences that tell the user about guesses and ignored words.
+        understood: a short phrase for each parsed part, for the user to check.
     """
 
     name: str
@@ -60,23 +60,23 @@ class Sentence(NamedTuple):
 
     @property
     def is_free(self) -> bool:
-        """Tell whether it was said to cost nothing."""
+        """Whether the price is explicitly zero."""
         return self.price is not None and self.price.minor == 0
 
     def terms(self) -> Price | None:
-        """Return the price of the whole lot, None where none was named.
+        """Return the `Price` for the listing's amount, or None if the text named no price.
 
         Raises:
-            UsageError: the price is for another kind of unit than the amount.
+            UsageError: the price's unit does not match the amount's unit.
         """
         return None if self.price is None else self.price.price(self.amount)
 
 
-# A text from which parts are cut out one by one, as they are understood.
+# Helpers for cutting parts out of a text one by one, as they are parsed.
 
 
 GAP: Final = "\n"
-"""Stands where a part was, so that the words around it are not joined."""
+"""Marks where a part was cut out of the text, so that the words around it stay separate."""
 _WORD: Final = re.compile(r"[^\s()]+")
 _PARTING: Final = re.compile(
     r"\s*(?:[,;:](?=\s|$)|[()\n|]|\s[-–—](?=\s)|(?<=\w{4})[.!?]+(?=\s|$))\s*"
@@ -84,9 +84,10 @@ _PARTING: Final = re.compile(
 
 
 class SaidWord(NamedTuple):
-    """A word of a text, without the punctuation behind it.
+    """A word and its offsets in a text, without trailing punctuation.
 
-    `is_last` tells that a comma, a bracket or a part that was cut out follows it.
+    `is_last` means that the word ends a phrase: it is followed by a separator such as a comma or
+    bracket, by a `GAP`, or by the end of the text.
     """
 
     start: int
@@ -96,12 +97,12 @@ class SaidWord(NamedTuple):
 
     @property
     def low(self) -> str:
-        """Return it in lower case."""
+        """The word in lower case."""
         return self.text.casefold()
 
 
 def words_in(text: str) -> list[SaidWord]:
-    """Return the words of `text` with their places."""
+    """Split text into words, each with its offsets and whether it ends a phrase."""
     found = []
     for match in _WORD.finditer(text):
         plain = match[0].rstrip(",;:!?")
@@ -116,29 +117,39 @@ def words_in(text: str) -> list[SaidWord]:
 
 
 _ABBREVIATED: Final = 5
-"""Letters with the point: "Dec." keeps it, the end of a sentence does not."""
+"""Maximum length of a word, including its full stop, that counts as an abbreviation.
+
+"Dec." keeps its full stop, whereas a longer word at the end of a sentence loses it.
+"""
 
 
 def cut(text: str, start: int, end: int) -> str:
-    """Return `text` without what stands from `start` to `end`."""
+    """Replace `text[start:end]` and the whitespace around it with a `GAP`."""
     return f"{text[:start].rstrip()}{GAP}{text[end:].lstrip()}"
 
 
-# What was understood, in short parts for people: "2.00 EUR each, 6.00 EUR for all".
+# Short translated phrases that summarise the parsed parts: "2.00 EUR each, 6.00 EUR for all".
 
 
 _ONE_OF: Final = {
     Unit.PIECE: 1, Unit.SEAT: 1, Unit.MINUTE: 60,
     Unit.GRAM: 1000, Unit.MILLILITRE: 1000, Unit.METRE: 1,
 }  # fmt: skip
-"""Of more than this a price may be meant for each: "10 kg, 2.50"."""
+"""The quantity of each unit that counts as one: a piece, an hour, a kilogram and so on.
+
+For a larger amount, as in "10 kg, 2.50", the user may have meant a unit price, so the summary adds
+"for all".
+"""
 
 
 def price_said(price: TypedPrice | Price, amount: TypedAmount) -> str:
-    """Return "2.00 EUR each, 6.00 EUR for all": whichever was meant, the other stands beside it.
+    """Format a price for the user to check, as in "2.00 EUR each, 6.00 EUR for all".
+
+    Shows only the total if the listing is free, the amount is 1, or the price covers the whole
+    amount.
 
     Raises:
-        UsageError: the price is for another kind of unit than the amount.
+        UsageError: the price's unit does not match the amount's unit.
     """
     terms = price.price(amount) if isinstance(price, TypedPrice) else price
     one, total = show_price(terms, amount.unit, 0), terms.total_minor(amount.value, 0)
@@ -152,7 +163,7 @@ def price_said(price: TypedPrice | Price, amount: TypedAmount) -> str:
 
 
 def window_said(window: Span, zone: tzinfo, *, is_moment: bool) -> str:
-    """Return "Fri 2026-12-25 18:00-20:00", or only its beginning where no end was named."""
+    """Format a window as "Fri 2026-12-25 18:00-20:00", or only its start if `is_moment`."""
     start, end = (from_ms(at_ms, zone) for at_ms in window)
     if is_moment:
         return _("{day} {time}", day=day_said(start), time=show_moment(window.from_ms, zone))
@@ -160,19 +171,25 @@ def window_said(window: Span, zone: tzinfo, *, is_moment: bool) -> str:
 
 
 def until_said(until_ms: int, zone: tzinfo) -> str:
-    """Return "until Fri 2026-12-25"; `until_ms` is in Unix milliseconds."""
+    """Format an expiry time, given in Unix milliseconds, as "until Fri 2026-12-25"."""
     day = day_said(from_ms(until_ms, zone))
     return _("until {day} {time}", day=day, time=show_until(until_ms, zone))
 
 
 def falling_said(currency: str, end_ms: int, minor: int, zone: tzinfo) -> str:
-    """Return "falls to 5.00 EUR by Fri 2026-12-25 12:00"; `end_ms` is in Unix milliseconds."""
+    """Format the end of a falling price: "falls to 5.00 EUR by Fri 2026-12-25 12:00".
+
+    `end_ms` is in Unix milliseconds, and `minor` is the final price in minor units.
+    """
     time = f"{day_said(from_ms(end_ms, zone))} {show_until(end_ms, zone)}"
     return _("falls to {price} by {time}", price=show_money(minor, currency), time=time)
 
 
 def trusted_said(until_ms: int, zone: tzinfo, *, is_only: bool) -> str:
-    """Return until when only trusted people can have it; `until_ms` is in Unix milliseconds."""
+    """Describe an offer's restriction to trusted people, for display to the user.
+
+    `until_ms` is its end in Unix milliseconds, which is not shown if `is_only` is true.
+    """
     if is_only:
         return _("only for people you trust")
     return _(
@@ -183,7 +200,7 @@ def trusted_said(until_ms: int, zone: tzinfo, *, is_only: bool) -> str:
 
 
 def every_said(every_s: int) -> str:
-    """Return how often something comes again, after so many seconds: "every week"."""
+    """Format a repeat interval, given in seconds, as a phrase such as "every week"."""
     if months := months_in(every_s):
         return gettext_plural(months, "every month", "every {number} months")
     days = round(every_s / 86_400)
@@ -192,6 +209,6 @@ def every_said(every_s: int) -> str:
 
 
 def day_said(moment: datetime) -> str:
-    """Return the day of the week in three letters."""
+    """Return the translated short name of a date's weekday, such as "Fri"."""
     week = _("Mon Tue Wed Thu Fri Sat Sun").split()
     return week[moment.weekday()]

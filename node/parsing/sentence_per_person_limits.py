@@ -1,4 +1,7 @@
-"""How much each person can have, in a whole sentence: "six a person", "max 2 kilo per family"."""
+"""Extracts per-person limits from a listing's description: "six a person", "max 2 each".
+
+Also extracts the place, the opening verb, and phrases about lending, pickup and haggling.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,7 @@ _MOST_EACH: Final = re.compile(rf"(?<!\w)({_MOST}\s+[0-9]+)\s+(?:each|apiece)(?!
 _SLASH: Final = re.compile(
     rf"(?<=\w)\s?/\s?(?=(?:{'|'.join(sorted(PERSONS))})(?!\w))", re.IGNORECASE
 )
-"""2 kilo/person."""
+"""Matches the slash in "2 kilo/person"."""
 _MOST_BETWEEN: Final = re.compile(
     rf"(?<=\w)()\s{_MOST}\s(?=(?:per|pro|je|par|por|a)\s(?:{'|'.join(sorted(PERSONS))})(?!\w))",
     re.IGNORECASE,
@@ -57,17 +60,17 @@ _PERSON_FIRST: Final = re.compile(
     rf"\s(?:{_MOST}\s)?([0-9]+(?:\s?[^\W\d_]+)?)(?=\s*(?:$|[,;.)\n]))",
     re.IGNORECASE,
 )
-"""Per person 2 jars; everyone gets 2; limit 2."""
+"""Matches a limit whose number comes last: "per person 2 jars", "everyone gets 2", "limit 2"."""
 _EACH: Final = frozenset({"each", "apiece", "chacun", "chacune"})
 _EVERY: Final = (PER - {"de"}) | {"each", "every", "jede", "jeden", "elke", "elk", "chaque"}
 _ABBREVIATED: Final = frozenset({"pp", "p.p", "p.p.", "p/p"})
 _JOINING: Final = AND | OF | {"x", "×"}
 _LONG: Final = 5
-"""Words of an amount at most: "two and a half litres"."""
+"""Maximum number of words in an amount, as in "two and a half litres"."""
 
 
 def say_person(text: str) -> str:
-    """Return `text` with "max 2 each" and "everyone gets 2" as "2 per person"."""
+    """Rewrite limits such as "max 2 each" and "everyone gets 2" to use "2 per person"."""
     text = _SLASH.sub(" per ", text)
     text = _MOST_EACH.sub(r"\1 per person", text)
     text = _MOST_BETWEEN.sub(r"\1 ", text)
@@ -77,16 +80,18 @@ def say_person(text: str) -> str:
 def take_share(
     text: str, measure: Measure | None = None, price: TypedPrice | None = None
 ) -> tuple[str, TypedAmount | None]:
-    """Return `text` without its "six a person" or "2 kilo each", and that amount.
+    """Cut a per-person limit such as "six a person" or "2 kilo each" out of a sentence.
+
+    Returns the remaining text and the limit, which is None if there is none.
 
     Args:
-        text: a sentence, without its price.
-        measure: which quarts are meant.
-        price: what was cut out. Apples at 2 euro a kilo are shared out in kilos.
+        text: the sentence, with its price already removed.
+        measure: US or imperial, for units such as quarts.
+        price: the removed price. If apples cost 2 euro a kilo, "2 kilo each" is a limit.
 
     Raises:
-        AmbiguousMeasure: quarts and the like without a `measure`.
-        TwoReadings: "2 kilo each" may be how heavy each one is.
+        AmbiguousMeasure: the limit has a unit such as quarts, and `measure` is None.
+        AmbiguousInput: "2 kilo each" may be a limit or the weight of each item.
     """
     words = words_in(text)
     for at in range(1, len(words)):
@@ -115,7 +120,7 @@ def take_share(
 
 
 def _person_at(words: list[SaidWord], at: int) -> int:
-    """Return how many words at `at` say "per person"; 0 where they say something else."""
+    """Return the number of words at index `at` that mean "per person", or 0 if they do not."""
     low = words[at].low
     if words[at - 1].is_last:
         return 0
@@ -130,7 +135,7 @@ def _person_at(words: list[SaidWord], at: int) -> int:
 def _amount_before(
     text: str, words: list[SaidWord], measure: Measure | None
 ) -> tuple[SaidWord, TypedAmount] | None:
-    """Return the amount with which `words` end, and its first word."""
+    """Return the first word and the value of the amount at the end of `words`, or None."""
     last = next((at for at in range(len(words) - 2, -1, -1) if words[at].is_last), -1)
     part = words[last + 1 :][-_LONG:]
     if part and part[-1].low in CURRENCIES.keys() | CENTS.keys():
@@ -154,7 +159,7 @@ def _is_number(word: SaidWord) -> bool:
 
 
 def _is_counted(words: list[SaidWord]) -> bool:
-    """Tell whether `words` are a number, or numbers and one unit."""
+    """Return whether `words` are a number, optionally followed by one unit or container."""
     *numbers, last = words
     if not _is_number(words[0]):
         return False
@@ -163,10 +168,16 @@ def _is_counted(words: list[SaidWord]) -> bool:
 
 
 def _is_share(amount: TypedAmount, rest: str, price: TypedPrice | None, said: str) -> bool:
-    """Tell "10 kg apples, 2 kg each" from "5 jars of honey, 500 g each"."""
+    """Return whether an amount with "each" is a per-person limit, not the size of each item.
+
+    It is a limit in "10 kg apples, 2 kg each", and a size in "5 jars of honey, 500 g each".
+
+    Raises:
+        AmbiguousInput: it could be either.
+    """
     if re.fullmatch(r"\w+ \w+", said):
-        return True  # 6 each
-    whole = take_amount(rest, "us", None).amount  # only its unit counts here
+        return True  # "6 each"
+    whole = take_amount(rest, "us", None).amount  # any measure will do for this rough comparison
     if whole is not None:
         return whole.unit is amount.unit and whole.value >= amount.value
     per = price.per if price is not None else None
@@ -183,10 +194,12 @@ def _is_share(amount: TypedAmount, rest: str, price: TypedPrice | None, said: st
 
 
 def in_unit_of(amount: TypedAmount, person: TypedAmount) -> TypedAmount:
-    """Return what one person can have, in the unit of `amount`.
+    """Return the per-person limit `person` in the unit of the listing's `amount`.
+
+    Only pieces and seats are interchangeable.
 
     Raises:
-        UsageError: it is in another unit: 2 apples of 10 kg.
+        UsageError: the units do not match, as with a limit of 2 apples out of 10 kg.
     """
     if person.unit is amount.unit:
         return person
@@ -202,33 +215,40 @@ def in_unit_of(amount: TypedAmount, person: TypedAmount) -> TypedAmount:
     )
 
 
-# The place in a whole sentence: "chair, 5 euro, at the school".
+# The place in a description: "chair, 5 euro, at the school".
 
 
 def take_place(text: str) -> tuple[str, str | None]:
-    """Return `text` without "at the school", and "the school"."""
+    """Cut a place such as "at the school" out of a sentence.
+
+    Returns the remaining text and the place ("the school"), which is None if there is none.
+    """
     words = words_in(text)
     for at in range(1, len(words)):
         if words[at - 1].low in ("hilfe", "help", "hulp"):
-            continue  # Hilfe beim Umzug
+            continue  # "Hilfe beim Umzug" (help with moving) names no place
         for size in (3, 2, 1):
             said = " ".join(word.low for word in words[at : at + size])
             rest = words[at + size :]
             if said not in PLACE_AT or not rest or rest[0].low in NO_PLACES | LENGTHS.keys():
                 continue
             if rest[0].is_last and rest[0].text.isdecimal():
-                continue  # at 7
+                continue  # "at 7" is a time
             end = next((place for place, word in enumerate(rest) if word.is_last), len(rest) - 1)
             first = words[at + size - 1] if size > 1 else rest[0]
             return cut(text, words[at].start, rest[end].end), text[first.start : rest[end].end]
     return text, None
 
 
-# What somebody does with a thing: lend it, sell it, give it away, haggle, have it collected.
+# Phrases about the terms: lending, selling, giving away, haggling and pickup.
 
 
 def take_opening(text: str) -> tuple[str, str]:
-    """Return `text` without its "I lend" or "for sale", and which it was."""
+    """Strip an opening such as "I lend" or "for sale" from a sentence.
+
+    Returns the remaining text and the kind of opening: "lend", "give", "offer", or "" if there is
+    none. Without an opening, a "for sale" after the name is removed instead.
+    """
     words = words_in(text)
     for size in (4, 3, 2, 1):
         if len(words) <= size:
@@ -243,15 +263,15 @@ def take_opening(text: str) -> tuple[str, str]:
 _FOR_SALE: Final = re.compile(
     r"(?<=\w) (?:for sale|zu verkaufen|te koop|à vendre|en venta)(?=[,;:])", re.IGNORECASE
 )
-"""What ends a name, and is no part of it."""
+"""Matches a "for sale" that follows an item's name and is not part of it."""
 _END: Final = re.compile(
     r"^([0-9]+ [^,;]+?) (?:weg|ab|away|left|over|übrig)(?=\s*(?:$|[,;]))", re.IGNORECASE
 )
-"""The other half of an opening: "ik geef 3 planten weg", "nog 4 potten over"."""
+"""Matches the detached end of an opening: "ik geef 3 planten weg", "nog 4 potten over"."""
 
 
 def take_lending(text: str) -> tuple[str, bool]:
-    """Return `text` without "to lend", and whether it says so."""
+    """Cut out a phrase such as "to lend". Returns the rest and whether one was found."""
     words = words_in(text)
     for at in range(len(words)):
         for size in (3, 2, 1):
@@ -261,14 +281,14 @@ def take_lending(text: str) -> tuple[str, bool]:
 
 
 def take_collected(text: str) -> tuple[str, bool]:
-    """Return `text` without "pick up", which a time follows, and whether it says so."""
+    """Cut out a phrase such as "pick up". Returns the rest and whether one was found."""
     text = _FETCHED.sub("collect", _FETCHED_BEFORE.sub("collect before ", text))
     for at, word in enumerate(words := words_in(text)):
         if word.low in COLLECT:
             last = words[at + 1] if words[at + 1 : at + 2] and words[at + 1].low == "up" else word
             then = words[words.index(last) + 1 :][:1]
             if then and then[0].low in _YOURS:
-                continue  # can pick up your parcels
+                continue  # "can pick up your parcels" is a service
             if word.low != "pick" or last is not word:
                 return cut(text, word.start, last.end), True
     return text, False
@@ -297,9 +317,10 @@ _HAGGLE: Final = re.compile(
 
 
 def take_haggling(text: str) -> tuple[str, str, bool]:
-    """Return `text` without its "VB" or "fixed price", that word, and whether the price is fixed.
+    """Cut out a phrase about haggling, such as "VB", "negotiable" or "fixed price".
 
-    The word is empty where no price can stand beside it.
+    Returns the remaining text, the phrase, and whether it says that the price is fixed. The phrase
+    is "" if there is none, or if the text has no digit and so no price.
     """
     found = _HAGGLE.search(text)
     if found is None or not re.search("[0-9]", text):
@@ -316,7 +337,7 @@ _BACK: Final = re.compile(
 
 
 def take_back(text: str) -> tuple[str, bool]:
-    """Return `text` without the "back" of "back by sunday", and whether it says so."""
+    """Remove the "back" of "back by sunday". Returns the rest and whether it was found."""
     found = _BACK.search(text)
     if found is None:
         return text, False

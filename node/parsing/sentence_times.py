@@ -1,4 +1,4 @@
-"""The times in a whole sentence: when to meet, until when, for how long it is lent, how often."""
+"""Extracts a listing's times from its description: pickup, expiry, loan length and repeats."""
 
 from __future__ import annotations
 
@@ -53,9 +53,9 @@ from passby.node.parsing.sentence_words import DENIED, DONE, LOOSE, RESERVED
 
 _DAY_S: Final = 86_400
 _LONG: Final = 9
-"""Words of a time at most: "from Thursday 24 December 18:00 to 20:00"."""
+"""Maximum number of words in a time, as in "from Thursday 24 December 18:00 to 20:00"."""
 _PARTS_MAX: Final = 4
-"""Times in one sentence: to meet, until when, how long, how often."""
+"""Maximum number of times in one sentence: pickup, expiry, duration and repeat interval."""
 _HOUR: Final = re.compile(r"([01]?[0-9]|2[0-4])(?:[:.]([0-5][0-9]))?([ap]\.?m\.?|h[0-5][0-9]|uhr)?")
 _DATE: Final = re.compile(
     r"[0-9]{4}-[0-9]{2}-[0-9]{2}.*|[0-9]{1,2}([-/.])[0-9]{1,2}\1(?:[0-9]{4}|[0-9]{2})?"
@@ -68,20 +68,24 @@ _BEFORE: Final = re.compile(
     rf"|voor\s(?=(?:{_DAYS_OF_WEEK})\s(?:weg|opgehaald|ophalen|afhalen)(?!\w)))",
     re.IGNORECASE,
 )
-"""Dutch "soep voor vrijdag" is soup for that day."""
+"""Matches German, French, Spanish and Dutch words for "before" in front of a weekday.
+
+Dutch "voor" counts only with a word such as "weg", because "soep voor vrijdag" is soup for that
+day.
+"""
 
 
 class Times(NamedTuple):
-    """What was said of time, and the text without it.
+    """The times extracted from a sentence, and the text that remains.
 
     Args:
-        text: what is left.
-        until_ms: when it ends.
-        span: when to meet, or the days that were named.
-        is_moment: only the start of `span` was named: "friday at seven".
-        lent_s: for how long.
-        every_s: after what time it comes again.
-        other_days: further days of the week on which it comes again, as they were typed.
+        text: the sentence without the times.
+        until_ms: the end named by a phrase such as "until friday", in Unix milliseconds.
+        span: the pickup window, or the days that were named.
+        is_moment: only the start of `span` was named, as in "friday at seven".
+        lent_s: a duration in seconds, usually the length of a loan.
+        every_s: the repeat interval in seconds.
+        other_days: further weekdays that were named, which one listing cannot cover.
     """
 
     text: str
@@ -94,10 +98,10 @@ class Times(NamedTuple):
 
 
 def take_times(text: str, now: Now) -> Times:
-    """Return the times that `text` names.
+    """Cut up to four time expressions out of a sentence, and return them with the rest.
 
     Raises:
-        UsageError: a day that cannot be, or one with two readings.
+        UsageError: a date is impossible or ambiguous.
     """
     text = _BEFORE.sub("before ", re.sub("fin de semana", "finde", text, flags=re.IGNORECASE))
     found = Times(normalise_day_phrases(text))
@@ -111,7 +115,7 @@ def take_times(text: str, now: Now) -> Times:
 
 @cache
 def timely_words() -> frozenset[str]:
-    """Return all words that may stand in a time."""
+    """Return all words that can occur in a time expression."""
     joined = (" ".join(UNTIL)).split()
     return frozenset().union(
         WEEKDAYS, MONTHS, DAYS_ON, HOURS, HOURS_TODAY, WEEKENDS, WEEKS, MONTH, HOLIDAYS, THIS, NEXT,
@@ -130,7 +134,7 @@ def _is_timely(word: SaidWord) -> bool:
 
 
 def _next(so_far: Times, now: Now) -> Times | None:
-    """Return `so_far` with one more time, the first that is still in its text."""
+    """Extract the first remaining time from `so_far.text`, or return None if there is none."""
     text = so_far.text
     words = words_in(text)
     for at, first in enumerate(words):
@@ -143,7 +147,7 @@ def _next(so_far: Times, now: Now) -> Times | None:
             if GAP in text[run[-1].end : word.start] or not _is_timely(word):
                 break
             if run[-1].is_last and word.is_last and word.text.isdecimal():
-                break  # 14 February, 2, 80 euro each
+                break  # the 2 in "14 February, 2, 80 euro each" is not part of the date
             run.append(word)
         for size in range(len(run), 0, -1):
             then = words[at + size] if at + size < len(words) else None
@@ -156,13 +160,13 @@ def _next(so_far: Times, now: Now) -> Times | None:
 
 
 def _is_back(words: list[SaidWord], at: int) -> bool:
-    """Tell a "sac à dos" from what is at two in Spanish."""
+    """Return whether a word is part of French "à dos" (as in "sac à dos"), not Spanish "at two"."""
     pairs = (words[first : first + 2] for first in (at - 1, at) if first >= 0)
     return any([word.low for word in pair] == ["à", "dos"] for pair in pairs)
 
 
 def _is_denied(words: list[SaidWord], at: int) -> bool:
-    """Tell whether the time at `at` is one for others, or none: "not on sundays"."""
+    """Return whether the time at index `at` is negated ("not on sundays") or reserved."""
     before = at - 1
     while before >= 0 and _is_timely(words[before]) and not words[before].is_last:
         before -= 1
@@ -175,7 +179,7 @@ def _is_denied(words: list[SaidWord], at: int) -> bool:
 
 
 def _read(so_far: Times, said: list[SaidWord], then: SaidWord | None, now: Now) -> Times | None:
-    """Return `so_far` with what `said` means as a time; None where it is something else."""
+    """Return `so_far` with the words parsed as one more time, or None if they are not one."""
     low = [word.low for word in said]
     plain = " ".join(low)
     first = low[0]
@@ -186,7 +190,7 @@ def _read(so_far: Times, said: list[SaidWord], then: SaidWord | None, now: Now) 
     is_size = low[-1].isdecimal() and then is not None and then.low in UNITS.keys() | OTHER_MEASURES
     if (
         until
-        and not is_size  # a seat for children up to 18 kg
+        and not is_size  # "a seat for children up to 18 kg"
         and so_far.until_ms is None
         and len(low) > until
         and _is_sure(low[until:], strict=False)
@@ -194,11 +198,12 @@ def _read(so_far: Times, said: list[SaidWord], then: SaidWord | None, now: Now) 
         if so_far.span is not None and not any(
             _is_day(low, at, strict=True) for at in range(until, len(low))
         ):
-            now = now._replace(ms=so_far.span.from_ms)  # tomorrow until 18:00
+            now = now._replace(ms=so_far.span.from_ms)  # "tomorrow until 18:00"
         until_ms = read_moment(plain, now)
         return None if until_ms is None else so_far._replace(until_ms=until_ms)
     if first in FOR and so_far.lent_s is None and len(low) > 1:
-        is_span = LENGTHS.get(low[-1]) not in (None, "months", "years")  # toys for 2 years
+        # "toys for 2 years" names an age
+        is_span = LENGTHS.get(low[-1]) not in (None, "months", "years")
         end_ms = read_length(plain, now) if is_span else None
         if end_ms is not None:
             return so_far._replace(lent_s=(end_ms - now.ms + 500) // 1000)
@@ -224,12 +229,15 @@ def _read(so_far: Times, said: list[SaidWord], then: SaidWord | None, now: Now) 
 
 
 def _often(low: list[str]) -> list[str] | None:
-    """Return `low` from its "every" on, which may be left out; None if it does not come again."""
+    """Normalise a recurring time to start with "every" or a word such as "weekly".
+
+    Returns None if the words do not describe a recurrence.
+    """
     if low[0] in AT and low[1:] and low[1] in EACH_WEEK:
         return low[1:]
     day = next((at for at, word in enumerate(low) if word in WEEKDAYS), len(low))
     if low[day + 1 :] and low[day + 1] in EACH_DAY and AT.issuperset(low[:day]):
-        return ["every", *low[day:]]  # on monday evenings
+        return ["every", *low[day:]]  # "on monday evenings"
     is_each_day = low[-1] in EACH_DAY and AT.issuperset(low[:-1])
     if is_each_day or " ".join(low) in ("le matin", "le soir"):
         return ["every", low[-1]]
@@ -237,7 +245,10 @@ def _often(low: list[str]) -> list[str] | None:
 
 
 def _repeated(so_far: Times, low: list[str], now: Now) -> Times | None:
-    """Return the time that comes again: "every saturday", "jeden Samstag 10-12 Uhr", "weekly"."""
+    """Add a recurrence to `so_far`: "every saturday", "jeden Samstag 10-12 Uhr", "weekly".
+
+    Returns None if the words cannot be parsed.
+    """
     if low[0] in OFTEN:
         return so_far._replace(every_s=OFTEN[low[0]] * _DAY_S) if len(low) == 1 else None
     rest = low if low[0] in EACH_WEEK else low[1:]
@@ -248,7 +259,7 @@ def _repeated(so_far: Times, low: list[str], now: Now) -> Times | None:
     if rest[0] in WEEKDAYS:
         rest, other_days = _first_day(rest)
         if not _is_sure(rest, strict=True) and rest[0] not in SHORT_WEEKDAYS:
-            return None  # every Saturday 6 rolls
+            return None  # the 6 in "every Saturday 6 rolls" is not an hour
         plain = " ".join(rest)
         when = read_when(plain, now)
         span = read_span(plain, now) or (span_of(when, now) if when else None)
@@ -256,7 +267,7 @@ def _repeated(so_far: Times, low: list[str], now: Now) -> Times | None:
             return None
         so_far = so_far._replace(every_s=7 * _DAY_S, other_days=other_days)
         return so_far._replace(span=span, is_moment=span.is_moment)
-    if rest[0] in HOURS:  # every morning
+    if rest[0] in HOURS:  # "every morning"
         when = read_when(" ".join(rest), now)
         span = None if when is None else span_of(when, now)
         if span is None:
@@ -273,7 +284,7 @@ def _repeated(so_far: Times, low: list[str], now: Now) -> Times | None:
 
 
 def _first_day(low: list[str]) -> tuple[list[str], tuple[str, ...]]:
-    """Return "tuesdays 10-12" and the other days of "tuesdays and thursdays 10-12"."""
+    """Split "tuesdays and thursdays 10-12" into "tuesdays 10-12" and the other weekdays."""
     others = []
     rest = low[1:]
     while rest:
@@ -285,11 +296,11 @@ def _first_day(low: list[str]) -> tuple[list[str], tuple[str, ...]]:
     return [low[0], *rest], tuple(others)
 
 
-# --- a time, or something else -----------------------------------------------------------
+# --- distinguishing times from other text ------------------------------------------------
 
 
 def _during(low: list[str], now: Now) -> Span | None:
-    """Return the span of a loan in "over the weekend" and "for the afternoon"."""
+    """Parse a loan period such as "over the weekend" or "for the afternoon", or return None."""
     is_loan = low[0] in OVER and (WEEKENDS | HOLIDAYS.keys()).intersection(low)
     if not is_loan and not (low[0] in FOR and low[1] in _THE and _is_sure(low, strict=True)):
         return None
@@ -297,7 +308,10 @@ def _during(low: list[str], now: Now) -> Span | None:
 
 
 def _one_day(low: list[str]) -> tuple[list[str], tuple[str, ...]]:
-    """Return "tuesday" and the other days of "tuesday and thursday"; two in a row are a span."""
+    """Split "tuesday and thursday" into its first day and the other days.
+
+    Consecutive days are left together, because they form a range.
+    """
     days = [word for word in low if word not in AT]
     if len(days) < 3 or days[1] not in OR or not {days[0], days[2]} <= WEEKDAYS.keys():
         return low, ()
@@ -310,18 +324,21 @@ _THE: Final = frozenset({"the", "den", "das", "die", "de", "het", "le", "la", "e
 
 
 def _is_open(low: list[str]) -> bool:
-    """Tell whether a day or an hour must follow: "on", but not "5 am"."""
+    """Return whether the words end with a preposition such as "on". "5 am" does not."""
     is_half = low[-1] == "am" and low[-2:-1] != [] and low[-2][-1].isdecimal()
     return low[-1] in AT | FROM | TO | AFTER and not is_half
 
 
 def _is_free(said: list[SaidWord], then: SaidWord | None) -> bool:
-    """Tell "soup, Friday" from "Friday night lights" and "Christmas tree"."""
+    """Return whether time words stand apart from the item's name, as in "soup, Friday".
+
+    They do not in "Friday night lights" or "Christmas tree".
+    """
     if then is None or said[-1].is_last or then.low in LOOSE:
         return True
     low = said[0].low
     if low == "a" and said[1:] and said[1].low in HOLIDAYS | WEEKDAYS:
-        return False  # a Christmas tree; in Spanish the word stands before hours, too
+        return False  # "a Christmas tree", although Spanish "a" can introduce a time
     return (
         (low in AT and low != "the")
         or low in FROM | THIS | NEXT
@@ -332,9 +349,9 @@ def _is_free(said: list[SaidWord], then: SaidWord | None) -> bool:
 
 
 def _is_sure(low: list[str], *, strict: bool) -> bool:
-    """Tell whether `low` is a time and not the number or the word of a thing.
+    """Return whether the words are certainly a time, and not part of an item's name.
 
-    Where it is not `strict`, "until" or the like stands before it.
+    `strict` is false after a word such as "until", in which case any words pass.
     """
     has_day = any(_is_day(low, at, strict=strict) for at in range(len(low)))
     has_hour = False
@@ -349,7 +366,7 @@ def _is_sure(low: list[str], *, strict: bool) -> bool:
         elif _YEAR.fullmatch(word) or (word not in NUMBERS and not word.isdecimal()):
             has_hour |= _is_hour(word, strict=strict and not has_day)
         elif strict and before not in FROM | TO and then not in TO:
-            return False  # the 5 of a Golf
+            return False  # a bare number, like the 5 in "Golf 5"
     return has_day or has_hour or not strict
 
 
@@ -358,14 +375,14 @@ _YEAR: Final = re.compile("20[0-9]{2}")
 
 
 def _beside(low: list[str], at: int) -> tuple[str, str]:
-    """Return the words before and behind the one at `at`, without the point of "Dec."."""
+    """Return the words before and after index `at`, without trailing full stops ("Dec.")."""
     before = low[at - 1] if at else ""
     then = low[at + 1] if at + 1 < len(low) else ""
     return before.rstrip("."), then.rstrip(".")
 
 
 def _is_day(low: list[str], at: int, *, strict: bool) -> bool:
-    """Tell whether the word at `at` names a day, or a part of one."""
+    """Return whether the word at index `at` names a day, a range of days or a part of a day."""
     word = low[at].rstrip(".")
     before, then = _beside(low, at)
     if word in WEEKDAYS:
@@ -375,11 +392,11 @@ def _is_day(low: list[str], at: int, *, strict: bool) -> bool:
     if word in MONTHS:
         return before[:1].isdecimal() or then[:1].isdecimal() or before in ("of", "de")
     if re.fullmatch(r"[0-9]{1,2}/[0-9]{1,2}", word):
-        return before in AT  # on 24/12, but no model in 1/24
+        return before in AT  # "on 24/12" is a date, but a model "in 1/24" is a scale
     return (
         word in _DAYS
         or _DATE.fullmatch(low[at]) is not None
-        or ("-" in word and WEEKDAYS.keys() >= set(word.split("-")))  # fri-sun
+        or ("-" in word and WEEKDAYS.keys() >= set(word.split("-")))  # "fri-sun"
     )
 
 
@@ -387,7 +404,10 @@ _DAYS: Final = frozenset().union(DAYS_ON, HOURS_TODAY, HOLIDAYS, WEEKENDS, HOURS
 
 
 def _is_hour(word: str, *, strict: bool) -> bool:
-    """Tell 18:00, 7pm and 19:00-23:00 from the scale 1:18 and the size 3-6."""
+    """Return whether a word is a time of day or a range, like "18:00", "7pm", "19:00-23:00".
+
+    The size "3-6" is not. If `strict` is true, neither is a possible scale such as "1:18".
+    """
     hours = [_HOUR.fullmatch(part) for part in re.split("[-–]", word)]
     if not all(hours) or len(hours) > 2:
         return False

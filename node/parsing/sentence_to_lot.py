@@ -1,4 +1,4 @@
-"""What a sentence says, in the fields of an offer or a request as the local API takes it."""
+"""Converts a parsed description or edit to the listing fields that the local API accepts."""
 
 from __future__ import annotations
 
@@ -23,23 +23,29 @@ from passby.protocol.price import Price
 from passby.protocol.units import Unit
 
 NAME_MAX: Final = 120
-"""Characters; the same as in protocol/payloads.py, which takes too long to import here."""
+"""Maximum length of a listing's name in characters.
+
+Duplicates the limit in `protocol/payloads.py`, which is too slow to import here.
+"""
 LENT_FOR_S: Final = 7 * 86_400
-"""How long a loan is for whoever does not say it."""
+"""Default length of a loan in seconds: one week."""
 CellOf = Callable[[str], str]
-"""Returns the cell of a place that was named."""
+"""A function that resolves a place name to an H3 cell."""
 
 
 def lot_name(said: Sentence, amount: TypedAmount) -> str:
-    """Return what a lot of `amount` is called.
+    """Return the normalised name for a listing with the given amount.
+
+    An amount of one that was typed in words, such as "half a bottle", is appended to the name.
 
     Raises:
-        UsageError: it has no name, or one that is too long.
+        UsageError: the name is empty or longer than `NAME_MAX`.
     """
     name = unicodedata.normalize("NFC", said.name).strip()
     part = getattr(said.amount, "words", "") if amount is said.amount else ""
     if part and amount.value == 1 and not part[0].isdecimal():
-        name = f"{name}, {part}"  # "half a bottle" is one piece, and others must know which
+        # "half a bottle" counts as one piece, so buyers need to see the words
+        name = f"{name}, {part}"
     if not 1 <= len(name) <= NAME_MAX:
         raise UsageError(
             _(
@@ -53,10 +59,12 @@ def lot_name(said: Sentence, amount: TypedAmount) -> str:
 
 
 def name_for_all(said: Sentence, amount: TypedAmount) -> str:
-    """Return `lot_name` with the crates in which it is counted: neighbours see only pieces.
+    """Return `lot_name` plus the package word, such as "crates", if the amount counts packages.
+
+    Other people would otherwise see only a number of pieces.
 
     Raises:
-        UsageError: as `lot_name`.
+        UsageError: the name is empty or too long.
     """
     name = lot_name(said, amount)
     typed = getattr(said.amount, "words", "").split() if amount is said.amount else []
@@ -71,17 +79,19 @@ _NUMBER_AND_PACK: Final = 2
 def said_besides(
     side: str, said: Sentence, cell_of: CellOf, *, has_place: bool = False, has_way: bool = False
 ) -> dict[str, Any]:
-    """Return the times, places and shares that a sentence names; None for each other.
+    """Return the listing fields for the times, places and limits in a parsed sentence.
+
+    A field that the sentence does not set is either None or absent.
 
     Args:
         side: `offer` or `request`.
-        said: the sentence.
-        cell_of: finds a place.
-        has_place: it is said elsewhere where the lot is.
-        has_way: it is said elsewhere where it goes.
+        said: the parsed sentence.
+        cell_of: resolves a place name to an H3 cell.
+        has_place: the caller already has a location, so the sentence's is ignored.
+        has_way: the caller already has a destination, so the sentence's route is ignored.
 
     Raises:
-        UsageError: a place that nobody knows.
+        UsageError: a place is unknown.
     """
     found: dict[str, Any] = {"until_ms": said.until_ms}
     is_wished_until = side != "offer" and said.is_lent and said.until_ms is not None
@@ -97,10 +107,10 @@ def said_besides(
 
 
 def changed_fields(said: TypedChange, cell_of: CellOf) -> dict[str, Any]:
-    """Return the fields of an offer that a sentence changes.
+    """Convert a parsed edit to the offer fields to update, leaving out the repeat interval.
 
     Raises:
-        UsageError: a place that nobody knows.
+        UsageError: the place is unknown.
     """
     changes: dict[str, Any] = {}
     if said.name is not None:
@@ -125,9 +135,11 @@ def changed_fields(said: TypedChange, cell_of: CellOf) -> dict[str, Any]:
 
 
 def lent_until_ms(lot: dict[str, Any], now_ms: int) -> int | None:
-    """Return when a thing is due whenever it is fetched; None if it is lent for so long.
+    """Return a loan's fixed due date in Unix milliseconds, or None if it has none.
 
-    `lot` is one as the local API shows or takes it; one that is not yet offered is so at `now_ms`.
+    The due date is fixed if the loan ends with the offer's window, whenever the item is picked up.
+    `lot` is a listing in the local API's format. If it is not published yet, `now_ms` is used as
+    its publication time.
     """
     days, lent_s = lot.get("window"), lot.get("lent_s")
     if not days or not lent_s:
@@ -138,7 +150,10 @@ def lent_until_ms(lot: dict[str, Any], now_ms: int) -> int | None:
 
 
 def loan_notes(side: str, said: Sentence) -> tuple[str, ...]:
-    """Return what holds for a loan "until six": a day or less counts from when it is fetched."""
+    """Return a warning if an offer has an end time and a loan period of a day or less.
+
+    Such a period counts from the pickup, so an item lent "until six" may come back later.
+    """
     lent_s = said.lent_s
     if side != "offer" or said.until_ms is None or lent_s is None or lent_s > DAY_S:
         return ()
@@ -152,7 +167,7 @@ def loan_notes(side: str, said: Sentence) -> tuple[str, ...]:
 
 
 def lot_facts(lot: dict[str, Any]) -> LotFacts:
-    """Return what a change counts from, of an offer as the local API shows it."""
+    """Convert an offer in the local API's format to the facts needed for parsing an edit."""
     price, window = lot["price"], lot["window"]
     return LotFacts(
         lot["name"] or "",
@@ -164,7 +179,7 @@ def lot_facts(lot: dict[str, Any]) -> LotFacts:
     )
 
 
-# Where a lot goes that is said in words: "ride to the station", "take a sofa to Utrecht".
+# Routes in a description: "ride to the station", "take a sofa to Utrecht".
 
 
 _RIDE: Final = re.compile(
@@ -178,9 +193,9 @@ _CARRIED: Final = re.compile(
     r"|.+? naar (?P<nl>.+?) (?:brengt|meeneemt|brengen|meenemen|rijdt|vervoert))",
     re.IGNORECASE,
 )
-"""Who wants something brought, and to where."""
+"""Matches a request to transport something, and captures the destination."""
 _SPANISH: Final = re.compile(r"\b(?:viaje|trayecto|llevar|trajet|covoiturage)", re.IGNORECASE)
-"""Where "a" is a direction."""
+"""Matches Spanish and French words for a journey, next to which "a" means "to"."""
 _HOUR: Final = re.compile(
     r"(?<=[a-z])(?<! at)(?<! um)(?<! om)(?<! to) (?=\d{1,2}(?:[:.]\d\d)?(?: ?[ap]m)?(?:$|,| \d))",
     re.IGNORECASE,
@@ -188,22 +203,28 @@ _HOUR: Final = re.compile(
 
 
 def with_hour(words: str) -> str:
-    """Return a sentence in which "friday 7" is an hour, which it is only for a ride."""
+    """Insert "at" before a bare hour in a ride's description: "friday 7" becomes "friday at 7".
+
+    Other descriptions are returned unchanged, because their number need not be an hour.
+    """
     return _HOUR.sub(" at ", words, count=1) if _RIDE.search(words) else words
 
 
 def way_of(
     said: Sentence, cell_of: Callable[[str], str], *, has_place: bool = False
 ) -> dict[str, str]:
-    """Return the cells between which a lot goes, as its words say; none for what stays in place.
+    """Return the H3 cells of a ride's or delivery's destination and starting point.
+
+    The keys are `carry_to` and, if there is a starting point, `cell`. Returns {} if the sentence
+    has no destination.
 
     Args:
-        said: the words.
-        cell_of: finds a place.
-        has_place: it is said elsewhere where the way begins.
+        said: the parsed sentence.
+        cell_of: resolves a place name to an H3 cell.
+        has_place: the caller already has a starting point, so the sentence's is ignored.
 
     Raises:
-        UsageError: a ride to a place that nobody knows: it would fit no other.
+        UsageError: a place of a ride or delivery is unknown, so the listing could match no other.
     """
     goal, start = said.to, said.start
     if carried := _CARRIED.fullmatch(said.name.strip()):
@@ -211,7 +232,7 @@ def way_of(
     if goal is None:
         return {}
     if f" a {goal}" in said.name and not _SPANISH.search(said.name):
-        return {}  # a seat in *a car*
+        return {}  # the English article, as in "a seat in a car"
     try:
         found = {"carry_to": cell_of(goal)}
     except UsageError:
@@ -223,7 +244,7 @@ def way_of(
     return found
 
 
-# Several things in one sentence, each with a price: "a toaster for 8 and a kettle for 6 euro".
+# Several items in one sentence, each with a price: "a toaster for 8 and a kettle for 6 euro".
 
 
 _CURRENCY: Final = r"(?:euros?|eur|€|dollars?|pounds?|£|\$|francs?|franken|chf)"
@@ -259,13 +280,15 @@ _NO_THING: Final = re.compile(
     r"|envío))",
     re.IGNORECASE | re.DOTALL,
 )
-"""What begins so says more about the thing before it."""
+"""Matches text that is not a new item but adds to the previous one: "deposit", "was ..."."""
 
 
 def each_priced(text: str) -> list[str]:
-    """Return a sentence for each thing that has a price of its own; none if fewer than two have.
+    """Split a list of separately priced items into one description per item.
 
-    A currency that is said once is meant for all, and so is what stands behind the last price.
+    Returns [] unless the text is clearly a list of at least two such items. Prices without a
+    currency get the first currency in the text, and any text after the last price is appended to
+    every item.
     """
     plain = _BRACKETS.sub(r" \1", " ".join(text.split()))
     if _QUOTED.search(plain) or take_falling(plain)[1] is not None:
@@ -293,7 +316,10 @@ def each_priced(text: str) -> list[str]:
 
 
 def _are_prices(found: Sequence[re.Match[str]], money: Sequence[str]) -> bool:
-    """Tell whether all numbers are prices: in "iPhone 12, case and charger 200 euro" one is not."""
+    """Return whether all matched numbers are prices.
+
+    In "iPhone 12, case and charger 200 euro", the first number is not.
+    """
     if all(one["for"] or said for one, said in zip(found, money, strict=True)):
         return True
     is_list = len(found) > _LEAST and not any("," in one["thing"] for one in found)
@@ -305,10 +331,13 @@ _MORE: Final = re.compile(
     rf"(?P<more>(?!{_ARTICLE}\s)[^,]+),\s(?:(?:and|und|en|et|y)\s)?(?P<thing>{_ARTICLE}\s.+)",
     re.IGNORECASE,
 )
-"""What is said of the thing before, as in "bike 90 euro, pump included, and a helmet 9 euro"."""
+"""Splits a remark on the previous item from the name of the next item.
+
+An example is "pump included" in "bike 90 euro, pump included, and a helmet 9 euro".
+"""
 _BRACKETS: Final = re.compile(
     rf"\s?\(\s?([€$£]?\s?{DIGITS}(?:\s?{_CURRENCY})?{_EACH}?)\s?\)", re.IGNORECASE
 )
-"""A price in brackets: "a kettle (6 euro), a toaster (8 euro)"."""
+"""Matches a price in brackets, as in "a kettle (6 euro), a toaster (8 euro)"."""
 _QUOTED: Final = re.compile(r"[“”„«»]|\".+\"")
 _LEAST: Final = 2

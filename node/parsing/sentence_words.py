@@ -1,7 +1,8 @@
-"""Words of whole sentences in which something is offered or asked for, in five languages.
+"""Word lists for parsing the descriptions of offers and requests, in five languages.
 
-All are in lower case, as `str.casefold` leaves them. A name with a number in it that is read as an
-amount needs a line here, and one in tests/node/parsing/test_offer_sentence_numbers.py.
+The entries are in `sentence_words.txt`, in the lower case that `str.casefold` produces. If a number
+in an item's name is wrongly parsed as an amount, add an entry there and a case to
+`tests/node/parsing/test_offer_sentence_numbers.py`.
 """
 
 from __future__ import annotations
