@@ -31,13 +31,13 @@ def with_times(found: Sentence, times: Times, now: Now, *, lend: bool | None) ->
     days = 0
     if span is not None:
         days = (from_ms(span.until_ms, now.tz).date() - from_ms(span.from_ms, now.tz).date()).days
-    is_for_work = lend is not True and is_work(found.name)
-    if is_for_work and (lent_s or (days and _is_by_day(found))):
+    is_service = lend is not True and is_work(found.name)
+    if is_service and (lent_s or (days and _is_priced_by_day(found))):
         # Two weeks of dog sitting, or a lesson of 2 hours.
         minutes = (days + 1) * _DAY_MIN if span is not None and days else (lent_s or 0) // 60
         amount = TypedAmount(max(1, minutes), Unit.MINUTE)
         return found._replace(amount=amount, window=span, is_moment=times.is_moment)
-    if lend is None and _is_by_day(found) and not is_for_work:
+    if lend is None and _is_priced_by_day(found) and not is_service:
         lend = True
     if lend is None:
         lend = lent_s is not None or (found.is_free and days > 0 and found.every_s is None)
@@ -49,7 +49,7 @@ def with_times(found: Sentence, times: Times, now: Now, *, lend: bool | None) ->
         elif times.until_ms is not None:
             lent_s = (times.until_ms - now.ms + 500) // 1000
     if lend:
-        found, lent_s = _rented(found, lent_s)
+        found, lent_s = _with_total_rent(found, lent_s)
     return found._replace(
         is_lent=lend, lent_s=lent_s if lend else None, window=span, is_moment=times.is_moment
     )
@@ -63,12 +63,12 @@ def lent_until(until_ms: int, span: Span | None, now: Now) -> tuple[Span | None,
     `until_ms`, which makes the item due then whenever it is picked up. The length is None if no
     time remains.
     """
-    from_ms = now.ms if span is None else max(span.from_ms, now.ms)
+    start_ms = now.ms if span is None else max(span.from_ms, now.ms)
     if span is not None and span.until_ms - span.from_ms < _DAY_MIN // 2 * _MINUTE_MS:
-        from_ms = span.until_ms
-    elif until_ms - from_ms > _DAY_MIN * _MINUTE_MS:
-        span = Span(from_ms, until_ms)
-    return span, (until_ms - from_ms) // 1000 if until_ms > from_ms else None
+        start_ms = span.until_ms
+    elif until_ms - start_ms > _DAY_MIN * _MINUTE_MS:
+        span = Span(start_ms, until_ms)
+    return span, (until_ms - start_ms) // 1000 if until_ms > start_ms else None
 
 
 def _is_whole_day(span: Span, zone: tzinfo) -> bool:
@@ -78,9 +78,9 @@ def _is_whole_day(span: Span, zone: tzinfo) -> bool:
 _HOUR_MS: Final = 3_600_000
 
 
-def _is_by_day(found: Sentence) -> bool:
+def _is_priced_by_day(sentence: Sentence) -> bool:
     """Return whether the price is per period of half a day or more."""
-    per = found.price.per if found.price is not None else None
+    per = sentence.price.per if sentence.price is not None else None
     return isinstance(per, TypedAmount) and per.unit is Unit.MINUTE and per.value >= _DAY_MIN // 2
 
 
@@ -91,18 +91,18 @@ def is_work(name: str) -> bool:
     """
     words = name.casefold().split()
     return words[-1:] != ["machine"] and any(
-        word in _WORK
+        word in _SERVICE_VERBS
         or (
             word.endswith(
                 ("ing", "ung", "hilfe", "oppas", "unterricht", "les", "lesson", "lessons", "sitter")
             )
-            and word not in _NO_WORK
+            and word not in _NOT_SERVICES
         )
         for word in words
     )
 
 
-_WORK: Final = frozenset(
+_SERVICE_VERBS: Final = frozenset(
     [
         "füttern",
         "ausführen",
@@ -118,33 +118,35 @@ _WORK: Final = frozenset(
         "mow",
     ]
 )
-_NO_WORK: Final = frozenset({"ring", "string", "wing", "swing", "spring", "king", "les", "wohnung"})
+_NOT_SERVICES: Final = frozenset(
+    {"ring", "string", "wing", "swing", "spring", "king", "les", "wohnung"}
+)
 
 
 _DAY_MIN: Final = 1440
 
 
-def _rented(found: Sentence, lent_s: int | None) -> tuple[Sentence, int | None]:
+def _with_total_rent(sentence: Sentence, lent_s: int | None) -> tuple[Sentence, int | None]:
     """Convert a loan's rate, such as "10 euro a day", to a price for the whole loan.
 
     Returns the sentence and the loan's length in seconds. Without a length, the loan lasts one
     period and a note says so. A price that is not per period is left unchanged.
     """
-    price = found.price
+    price = sentence.price
     if price is None or not isinstance(price.per, TypedAmount) or price.per.unit is not Unit.MINUTE:
-        return found, lent_s
-    each_s = price.per.value * 60
-    times = max(1, round(lent_s / each_s)) if lent_s else 1
-    amount = ONE if found.amount == price.per else found.amount
-    whole = price._replace(minor=price.minor * times, per="all")
+        return sentence, lent_s
+    period_s = price.per.value * 60
+    periods = max(1, round(lent_s / period_s)) if lent_s else 1
+    amount = ONE if sentence.amount == price.per else sentence.amount
+    total = price._replace(minor=price.minor * periods, per="all")
     note = _(
         "A loan has one length and one price, so this is for {span}. Neighbours can ask for longer "
         'and offer more; or say how long: "5 euro a day, for 3 days".',
-        span=show_span(each_s * 1000),
+        span=show_span(period_s * 1000),
     )
-    return found._replace(
-        price=whole, amount=amount, notes=() if lent_s else (note,)
-    ), lent_s or each_s
+    return sentence._replace(
+        price=total, amount=amount, notes=() if lent_s else (note,)
+    ), lent_s or period_s
 
 
 # Lessons, help and other services that can be booked repeatedly.
@@ -156,7 +158,7 @@ TIMES: Final = 40
 Forty hours are a working week, so one booking does not use them all. Guessing too high costs
 little, because the seller accepts each booking individually.
 """
-_IN_A_DAY: Final = 8
+_WORK_HOURS_PER_DAY: Final = 8
 _HOUR: Final = 60
 _DAY: Final = 1440
 _MINUTE_MS: Final = 60_000
@@ -180,11 +182,11 @@ def offered_again(found: Sentence) -> tuple[Sentence, TypedAmount | None]:
         return found, None
     minutes = TIMES * (_DAY if per.value >= _DAY else _HOUR)
     if found.window is not None and per.value < _DAY:
-        open_min = round((found.window.until_ms - found.window.from_ms) / _MINUTE_MS)
-        open_min += open_min % _HOUR == _HOUR - 1  # round up a window that ends at 23:59
-        days = max(1, round(open_min / _DAY))
-        is_long = found.is_moment or open_min >= _DAY - _HOUR
-        minutes = min(minutes, days * _IN_A_DAY * _HOUR if is_long else open_min)
+        window_min = round((found.window.until_ms - found.window.from_ms) / _MINUTE_MS)
+        window_min += window_min % _HOUR == _HOUR - 1  # round up a window that ends at 23:59
+        days = max(1, round(window_min / _DAY))
+        is_long = found.is_moment or window_min >= _DAY - _HOUR
+        minutes = min(minutes, days * _WORK_HOURS_PER_DAY * _HOUR if is_long else window_min)
     amount = TypedAmount(max(1, minutes // per.value) * per.value, Unit.MINUTE)
     return found._replace(amount=amount), amount
 

@@ -59,12 +59,12 @@ _NIGHT: Final = re.compile(
     re.IGNORECASE,
 )
 """Matches a price per night, which is treated as a price per day."""
-_ALONE: Final = re.compile(r"(?:^|[,;\n])\s*\n\s*(?:$|[,;\n])")
+_STANDALONE_GAP: Final = re.compile(r"(?:^|[,;\n])\s*\n\s*(?:$|[,;\n])")
 """Matches the gap left by a "free" that formed a whole clause by itself.
 
 It does not match after "30 euro, first lesson free".
 """
-_ASKED: Final = re.compile(r"[,;]\s(?:for|für|voor|pour|por)\s$", re.IGNORECASE)
+_ASKING_PRICE_CUE: Final = re.compile(r"[,;]\s(?:for|für|voor|pour|por)\s$", re.IGNORECASE)
 """Matches the ", for " that marks the price among several sums.
 
 An example is "gift card 50 euro, for 45 euro".
@@ -77,7 +77,7 @@ _PEOPLE_MAX: Final = 12
 
 
 @cache
-def _money() -> re.Pattern[str]:
+def _money_pattern() -> re.Pattern[str]:
     """Return the regex for a sum of money. It is compiled on first use."""
     signs = sorted(word for word in CURRENCIES if not word.isalpha())
     codes = "|".join([*map(re.escape, reversed(signs)), *DECIMALS])
@@ -96,7 +96,7 @@ def _money() -> re.Pattern[str]:
 
 
 @cache
-def _gaps() -> re.Pattern[str]:
+def _spaced_thousands_pattern() -> re.Pattern[str]:
     """Return the regex for a sum with spaces as thousands separators, such as "12 000 euro"."""
     after = "|".join(map(re.escape, sorted(CURRENCIES.keys() | set(DECIMALS), reverse=True)))
     end = rf"(?=(?:[.,][0-9]{{2}}|[.,][-–])?\s?(?:{after}))"
@@ -119,47 +119,56 @@ def take_price(
         UsageError: the price is invalid or ambiguous (see `parse_price`), or is per an unknown
             unit.
     """
-    text = _gaps().sub(
+    text = _spaced_thousands_pattern().sub(
         # A space may instead separate two numbers, as in "Golf 5 500 euro".
-        lambda found: (
-            found[0].replace(" ", "\u202f") if habits.has_gaps or " 0" in found[0] else found[0]
+        lambda sums: (
+            sums[0].replace(" ", "\u202f") if habits.has_gaps or " 0" in sums[0] else sums[0]
         ),
         text,
     )
     text = _NIGHT.sub(r"\1 per day", text)
-    text = _FREE_SEATS.sub(lambda found: found[1] or found[2], text)
-    found = [one for one in _money().finditer(text) if _is_price(text, one, currency)]
-    gift = _gift(text)
-    if gift is not None and (not found or _ALONE.search(gift)):
+    text = _FREE_SEATS.sub(lambda match: match[1] or match[2], text)
+    match = [match for match in _money_pattern().finditer(text) if _is_price(text, match, currency)]
+    gift = _without_gift_phrase(text)
+    if gift is not None and (not match or _STANDALONE_GAP.search(gift)):
         return Priced(TypedPrice(0, currency or "EUR"), gift)
-    found.sort(key=lambda one: _ASKED.search(text[: one.start()]) is None)
-    mark = habits.mark or mark_of(money[0] for money in _money().finditer(text))
-    for money in found:
+    match.sort(key=lambda match: _ASKING_PRICE_CUE.search(text[: match.start()]) is None)
+    mark = habits.mark or mark_of(money[0] for money in _money_pattern().finditer(text))
+    for money in match:
         start, end, is_for_all = money.start(), money.end(), False
         words = words_in(text)
-        before = [word for word in words if word.end <= start]
-        for size, after in _tails(text, end, words):
-            price = _price(text[start:after], currency, measure, mark, must_be=size == 0)
+        preceding = [word for word in words if word.end <= start]
+        for size, suffix_end in _suffixes(text, end, words):
+            price = _price(text[start:suffix_end], currency, measure, mark, must_be=size == 0)
             if price is not None:
-                end = after
+                end = suffix_end
                 break
         else:
             continue
-        if " ".join(word.low for word in before[-2:]) in ("up to", "at most"):
-            start = before[-2].start
-            del before[-2:]
-        while before and not before[-1].is_last and before[-1].low in ONLY | FOR | {"je", "à", "@"}:
-            word = before.pop()
+        if " ".join(word.low for word in preceding[-2:]) in ("up to", "at most"):
+            start = preceding[-2].start
+            del preceding[-2:]
+        while (
+            preceding
+            and not preceding[-1].is_last
+            and preceding[-1].low in ONLY | FOR | {"je", "à", "@"}
+        ):
+            word = preceding.pop()
             start = word.start
             is_for_all |= word.low in FOR
             if word.low in ("je", "à", "@") and price.per is None:
                 price = price._replace(per=ONE)
-        if before and price.per is None and before[-1].low in _TOGETHER and not before[-1].is_last:
-            start, price = before.pop().start, price._replace(per="all")
+        if (
+            preceding
+            and price.per is None
+            and preceding[-1].low in _TOGETHER
+            and not preceding[-1].is_last
+        ):
+            start, price = preceding.pop().start, price._replace(per="all")
         if is_for_all and price.per is None:
-            several = _several(text, before, text[money.start() : end], currency, mark)
-            if several is not None:
-                start, price = several
+            bundle = _bundle_price(text, preceding, text[money.start() : end], currency, mark)
+            if bundle is not None:
+                start, price = bundle
         unknown = _PER.match(text[end:]) if price.per is None else None
         # otherwise a price per yard would become the price of the whole lot
         if unknown is not None:
@@ -180,7 +189,7 @@ _PER_UNIT: Final = re.compile(
 """Matches a unit price without a currency: "2.50 a kilo", "2,50/kg", "3 each"."""
 
 
-_SMALL: Final = re.compile(r"[,;]\s*([0-5][.,][0-9]{2})(?=\s*(?:$|[,;\n]))")
+_SMALL_DECIMAL: Final = re.compile(r"[,;]\s*([0-5][.,][0-9]{2})(?=\s*(?:$|[,;\n]))")
 """Matches a decimal below 6, which is too early to be a pickup time: "soup tomorrow, 2.50"."""
 
 
@@ -194,21 +203,21 @@ def take_unit_price(
     Raises:
         AmbiguousInput: a small number with "each" may be a price or a per-person limit.
     """
-    found, small = _PER_UNIT.search(text), _SMALL.search(text)
-    if found and currency:
-        unit = (found[2] or "").casefold()
-        has_cents = found[1][-3:-2] in (".", ",")
+    match, small_decimal = _PER_UNIT.search(text), _SMALL_DECIMAL.search(text)
+    if match and currency:
+        unit = (match[2] or "").casefold()
+        has_cents = match[1][-3:-2] in (".", ",")
         is_measured = UNITS.get(unit, "IE") != "IE"  # "6 a person" is a limit, not a price
         is_price = is_measured or (unit in CONTAINERS | UNITS.keys() and has_cents)
-        if not unit and found[1].isdecimal() and int(found[1]) <= _PEOPLE_MAX:
-            raise AmbiguousInput(found[0], (f"{found[1]} {currency} each", f"{found[1]} a person"))
+        if not unit and match[1].isdecimal() and int(match[1]) <= _PEOPLE_MAX:
+            raise AmbiguousInput(match[0], (f"{match[1]} {currency} each", f"{match[1]} a person"))
         if not unit or is_price:
-            per = f"per {found[2]}" if unit else "each"
-            price = parse_price(f"{found[1]} {currency} {per}", currency, measure, habits.mark)
-            return Priced(price, cut(text, *found.span()), said=found[0], is_each=not unit)
-    if small and currency:
-        price = parse_price(small[1], currency, measure, habits.mark)
-        return Priced(price, cut(text, *small.span()), said=small[1])
+            per = f"per {match[2]}" if unit else "each"
+            price = parse_price(f"{match[1]} {currency} {per}", currency, measure, habits.mark)
+            return Priced(price, cut(text, *match.span()), said=match[0], is_each=not unit)
+    if small_decimal and currency:
+        price = parse_price(small_decimal[1], currency, measure, habits.mark)
+        return Priced(price, cut(text, *small_decimal.span()), said=small_decimal[1])
     return Priced(None, text)
 
 
@@ -225,46 +234,46 @@ def take_bare_price(
     Raises:
         AmbiguousInput: the number may count people, as in "a tent for 4".
     """
-    several = re.search(rf"\s([0-9]+) (?:{'|'.join(FOR)}) {DIGITS}(?=\s*(?:$|[,;\n]))", text, re.I)
-    before = [word for word in words_in(text) if several and word.end <= several.end(1)]
-    is_alone = several and text[: several.start(1)].rstrip(" ")[-1:] in (",", ";", "\n")
-    if several and currency and (is_alone or _is_count(before)):  # "eggs 10 for 3"
-        price = parse_price(several[0].strip(), currency, measure, habits.mark)
-        return Priced(price, cut(text, *several.span()), is_for_all=True)
-    found = re.search(rf"(?:^|\s)(?:{'|'.join(FOR)})\s({DIGITS})(?=\s*(?:$|[,;\n]))", text, re.I)
-    if found and currency:
-        number = found[1]
+    bundle = re.search(rf"\s([0-9]+) (?:{'|'.join(FOR)}) {DIGITS}(?=\s*(?:$|[,;\n]))", text, re.I)
+    preceding = [word for word in words_in(text) if bundle and word.end <= bundle.end(1)]
+    is_alone = bundle and text[: bundle.start(1)].rstrip(" ")[-1:] in (",", ";", "\n")
+    if bundle and currency and (is_alone or _is_count(preceding)):  # "eggs 10 for 3"
+        price = parse_price(bundle[0].strip(), currency, measure, habits.mark)
+        return Priced(price, cut(text, *bundle.span()), is_for_all=True)
+    match = re.search(rf"(?:^|\s)(?:{'|'.join(FOR)})\s({DIGITS})(?=\s*(?:$|[,;\n]))", text, re.I)
+    if match and currency:
+        number = match[1]
         if number.isdecimal() and int(number) <= _PEOPLE_MAX:
-            said = found[0].strip()
-            raise AmbiguousInput(said, (f"{said} {currency}", f"{said} people"))
+            phrase = match[0].strip()
+            raise AmbiguousInput(phrase, (f"{phrase} {currency}", f"{phrase} people"))
         return Priced(
-            parse_price(number, currency), cut(text, found.start(), found.end()), is_for_all=True
+            parse_price(number, currency), cut(text, match.start(), match.end()), is_for_all=True
         )
-    found = re.search(rf"(?:[;\n]\s*|,\s+)({DIGITS})(?=\s*(?:$|[,;\n]))", text)
-    if found and currency:
-        price = parse_price(found[1], currency)
-        return Priced(price, cut(text, found.start(), found.end()), said=found[0].strip())
-    found = re.search(r"\s([0-9]+[.,][0-9]{2})$", text)
-    if found and currency:  # "table 75.50"
-        return Priced(parse_price(found[1], currency), text[: found.start()], said=found[1])
+    match = re.search(rf"(?:[;\n]\s*|,\s+)({DIGITS})(?=\s*(?:$|[,;\n]))", text)
+    if match and currency:
+        price = parse_price(match[1], currency)
+        return Priced(price, cut(text, match.start(), match.end()), said=match[0].strip())
+    match = re.search(r"\s([0-9]+[.,][0-9]{2})$", text)
+    if match and currency:  # "table 75.50"
+        return Priced(parse_price(match[1], currency), text[: match.start()], said=match[1])
     return Priced(None, text)
 
 
-def _gift(text: str) -> str | None:
+def _without_gift_phrase(text: str) -> str | None:
     """Return `text` without its "free" or "for nothing", or None if it does not mark a gift."""
     words = words_in(text)
-    for at in range(len(words)):
-        for size in range(min(5, len(words) - at), 0, -1):
-            said = " ".join(word.low for word in words[at : at + size])
-            if said in FREE_ANYWHERE:
-                return cut(text, words[at].start, words[at + size - 1].end)
-    for at, word in enumerate(words):
-        is_first = at == 0 or words[at - 1].is_last
-        then = words[at + 1].low if at + 1 < len(words) else ""
+    for index in range(len(words)):
+        for size in range(min(5, len(words) - index), 0, -1):
+            phrase = " ".join(word.low for word in words[index : index + size])
+            if phrase in FREE_ANYWHERE:
+                return cut(text, words[index].start, words[index + size - 1].end)
+    for index, word in enumerate(words):
+        is_first = index == 0 or words[index - 1].is_last
+        next_word = words[index + 1].low if index + 1 < len(words) else ""
         if word.low in ("free", "gift", "present", "geschenk", "cadeau") and (
             (is_first and word.is_last)
-            or (word.low == "free" and word.is_last and words[at - 1].low not in NOT_FREE)
-            or (word.low == "free" and is_first and then not in FREE_THINGS)
+            or (word.low == "free" and word.is_last and words[index - 1].low not in NOT_FREE)
+            or (word.low == "free" and is_first and next_word not in FREE_THINGS)
         ):
             return cut(text, word.start, word.end)
     return None
@@ -275,17 +284,17 @@ def _is_price(text: str, money: re.Match[str], currency: str | None) -> bool:
 
     Deposits and weights such as "2 pounds of apples" are not prices either.
     """
-    before = text[: money.start()].rstrip(" :").rpartition(" ")[2].casefold().strip(",;\n")
+    previous_word = text[: money.start()].rstrip(" :").rpartition(" ")[2].casefold().strip(",;\n")
     after = re.match(r"\s(gift \w+|[^\W\d_]+)", text[money.end() :], re.IGNORECASE)
-    then = after[1].casefold() if after else ""
-    if before in BEFORE or then in MONEY_THINGS | PLEDGES:
+    next_word = after[1].casefold() if after else ""
+    if previous_word in BEFORE or next_word in MONEY_THINGS | PLEDGES:
         return False
     if re.search(r"pounds?$", money[0], re.IGNORECASE):
-        return (not then or then in PER) and (currency == "GBP" or before in FOR)
+        return (not next_word or next_word in PER) and (currency == "GBP" or previous_word in FOR)
     return True
 
 
-def _tails(text: str, end: int, words: list[SaidWord]) -> Iterator[tuple[int, int]]:
+def _suffixes(text: str, end: int, words: list[SaidWord]) -> Iterator[tuple[int, int]]:
     """Yield the word count and end offset of each possible suffix of a sum, longest first.
 
     A suffix is text such as "per kilo". The last result is the empty suffix.
@@ -295,25 +304,25 @@ def _tails(text: str, end: int, words: list[SaidWord]) -> Iterator[tuple[int, in
     is_apart = "," in between and after[0].low not in ("each", "per", "je")
     if is_apart or GAP in between or (after and text[max(end, after[0].start)].isdecimal()):
         after = []
-    last = next((at for at, word in enumerate(after) if word.is_last), len(after))
-    for size in range(min(last + 1, len(after), _TAIL_MAX), 0, -1):
+    last = next((index for index, word in enumerate(after) if word.is_last), len(after))
+    for size in range(min(last + 1, len(after), _SUFFIX_WORDS_MAX), 0, -1):
         yield size, after[size - 1].end
     yield 0, end
 
 
-_TAIL_MAX: Final = 5
+_SUFFIX_WORDS_MAX: Final = 5
 """Maximum number of words in a price's suffix, as in "for two and a half litres"."""
 
 
 def _price(
-    said: str, currency: str | None, measure: Measure | None, mark: Mark | None, *, must_be: bool
+    text: str, currency: str | None, measure: Measure | None, mark: Mark | None, *, must_be: bool
 ) -> TypedPrice | None:
     """Parse a sum with a possible suffix, or return None if the suffix does not belong to it.
 
     If `must_be` is true, any suffix that parses is accepted, and invalid text raises `UsageError`.
     """
     try:
-        price = parse_price(said, currency, measure, mark)
+        price = parse_price(text, currency, measure, mark)
     except AmbiguousInput:
         raise
     except UsageError:
@@ -321,9 +330,9 @@ def _price(
             raise
         return None
     if not must_be and isinstance(price.per, Counted):
-        joining, last = said.casefold().rsplit(maxsplit=2)[-2:]
-        is_any = joining in ("per", "pro", "par", "por", "je")
-        return price if is_any or last in CONTAINERS | EACH | WHOLE | TURNS else None
+        preposition, last = text.casefold().rsplit(maxsplit=2)[-2:]
+        is_per = preposition in ("per", "pro", "par", "por", "je")
+        return price if is_per or last in CONTAINERS | EACH | WHOLE | TURNS else None
     return price
 
 
@@ -347,7 +356,7 @@ def _is_count(part: list[SaidWord]) -> bool:
 _DOZEN: Final = 12
 
 
-def _several(
+def _bundle_price(
     text: str, before: list[SaidWord], money: str, currency: str | None, mark: Mark | None
 ) -> tuple[int, TypedPrice] | None:
     """Return the start offset and the price of a bundle such as "6 for 2 euro".
@@ -367,8 +376,8 @@ def _several(
         return None
     if not before and not words_in(text[text.index(money) + len(money) :]):
         return None  # the count is the item itself: "two bags for 5 euro"
-    said = text[part[0].start : part[-1].end]
-    price = _price(f"{said} for {money}", currency, None, mark, must_be=True)
+    count_text = text[part[0].start : part[-1].end]
+    price = _price(f"{count_text} for {money}", currency, None, mark, must_be=True)
     return None if price is None else (part[0].start, price)
 
 
@@ -392,13 +401,13 @@ _LESS: Final = (
     r"(?:less|cheaper|lower|off|down|weniger|billiger|günstiger|minder|goedkoper|eraf"
     r"|de moins|moins cher|menos|más barat[oa])"
 )
-_SINKS: Final = (
+_DROPS: Final = (
     r"(?:(?:it |the price |der preis |de prijs |le prix |el precio )?(?:get(?:s|ting)"
     r"|becom(?:es|ing)"
     r"|drop(?:s|ping)?|fall(?:s|ing)?|go(?:es|ing) down|comes down|reduced|minus|less|sinkt|fällt"
     r"|wird|zakt|daalt|wordt|baisse|baja)(?: by| um| met| de| en)?)"
 )
-_LEAST: Final = (
+_MINIMUM: Final = (
     r"(?:,?\s(?:(?:but|and|aber|maar|mais|pero)\s)?"
     r"(?:until (?:it is|it's|it costs)|until|till|(?:down )?to"
     r"|(?:not|never) (?:below|under|less than)"
@@ -409,16 +418,16 @@ _LEAST: Final = (
 )
 _FALLING: Final = re.compile(
     r"(?:^|[\s,;]+)(?:(?:and|then|und|dann|en|et|y)\s)?(?:"
-    rf"(?:{_SINKS}\s)?(?P<by1>{_MONEY})\s{_LESS}\s(?P<every1>{_EVERY})"
-    rf"|{_SINKS}\s(?P<by2>{_MONEY})\s(?P<every2>{_EVERY})"
-    rf"|(?P<every3>{_EVERY})\s(?:{_SINKS}\s)?(?P<by3>{_MONEY})\s{_LESS}"
-    rf"|(?P<every4>{_EVERY})\s{_SINKS}\s(?P<by4>{_MONEY})"
-    rf")(?!\w){_LEAST}",
+    rf"(?:{_DROPS}\s)?(?P<by1>{_MONEY})\s{_LESS}\s(?P<every1>{_EVERY})"
+    rf"|{_DROPS}\s(?P<by2>{_MONEY})\s(?P<every2>{_EVERY})"
+    rf"|(?P<every3>{_EVERY})\s(?:{_DROPS}\s)?(?P<by3>{_MONEY})\s{_LESS}"
+    rf"|(?P<every4>{_EVERY})\s{_DROPS}\s(?P<by4>{_MONEY})"
+    rf")(?!\w){_MINIMUM}",
     re.IGNORECASE,
 )
 _HOUR_MS: Final = 3_600_000
 _DAY_MS: Final = 24 * _HOUR_MS
-_LONGER: Final = {
+_INTERVAL_WORDS: Final = {
     _HOUR_MS: ("hour", "stund", "stünd", "uur", "heure", "hora"),
     7 * _DAY_MS: ("week", "woche", "wöch", "wek", "semain", "seman"),
     30 * _DAY_MS: ("month", "monat", "maand", "mois", "mes"),
@@ -438,16 +447,19 @@ def take_falling(text: str) -> tuple[str, Falling | None]:
 
     Returns the remaining text and the schedule, which is None if there is no such phrase.
     """
-    found = _FALLING.search(text)
-    if found is None:
+    match = _FALLING.search(text)
+    if match is None:
         return text, None
-    by, every = next(
-        (found[f"by{way}"], found[f"every{way}"].casefold()) for way in "1234" if found[f"by{way}"]
+    step, every = next(
+        (match[f"by{variant}"], match[f"every{variant}"].casefold())
+        for variant in "1234"
+        if match[f"by{variant}"]
     )
     every_ms = next(
-        (ms for ms, units in _LONGER.items() if any(unit in every for unit in units)), _DAY_MS
+        (ms for ms, units in _INTERVAL_WORDS.items() if any(unit in every for unit in units)),
+        _DAY_MS,
     )
-    return cut(text, *found.span()), Falling(by.strip(), every_ms, found["least"] or "0")
+    return cut(text, *match.span()), Falling(step.strip(), every_ms, match["least"] or "0")
 
 
 def falling_price(price: TypedPrice | None, falling: Falling, now_ms: int) -> TypedPrice:
@@ -468,15 +480,15 @@ def falling_price(price: TypedPrice | None, falling: Falling, now_ms: int) -> Ty
         if percent
         else parse_price(falling.by, price.currency).minor
     )
-    least = parse_price(falling.least, price.currency).minor
-    if not 0 < step <= price.minor or least >= price.minor:
+    minimum = parse_price(falling.least, price.currency).minor
+    if not 0 < step <= price.minor or minimum >= price.minor:
         raise UsageError(_("A price cannot fall so far."), _("Say a smaller step."))
-    start_ms = now_ms + _FIRST_MS
-    end_ms = start_ms + (price.minor - least) * falling.every_ms // step
-    return price._replace(knots=((start_ms, price.minor), (end_ms, least)))
+    start_ms = now_ms + _FALL_DELAY_MS
+    end_ms = start_ms + (price.minor - minimum) * falling.every_ms // step
+    return price._replace(knots=((start_ms, price.minor), (end_ms, minimum)))
 
 
-_FIRST_MS: Final = 600_000
+_FALL_DELAY_MS: Final = 600_000
 """Delay before a price starts to fall, so that a user who typed 20 euro does not see 19.99."""
 
 

@@ -78,7 +78,7 @@ class Sentence(NamedTuple):
 GAP: Final = "\n"
 """Marks where a part was cut out of the text, so that the words around it stay separate."""
 _WORD: Final = re.compile(r"[^\s()]+")
-_PARTING: Final = re.compile(
+_SEPARATOR: Final = re.compile(
     r"\s*(?:[,;:](?=\s|$)|[()\n|]|\s[-–—](?=\s)|(?<=\w{4})[.!?]+(?=\s|$))\s*"
 )
 
@@ -103,20 +103,20 @@ class SaidWord(NamedTuple):
 
 def words_in(text: str) -> list[SaidWord]:
     """Split text into words, each with its offsets and whether it ends a phrase."""
-    found = []
+    tokens = []
     for match in _WORD.finditer(text):
-        plain = match[0].rstrip(",;:!?")
-        if plain.endswith(".") and plain.count(".") == 1 and not plain[:-1].isdecimal():
-            plain = plain[:-1] if len(plain) > _ABBREVIATED else plain
-        if not plain:
+        word = match[0].rstrip(",;:!?")
+        if word.endswith(".") and word.count(".") == 1 and not word[:-1].isdecimal():
+            word = word[:-1] if len(word) > _ABBREVIATION_MAX else word
+        if not word:
             continue
-        behind = text[match.start() + len(plain) :]
-        is_last = not behind.strip(" ") or _PARTING.match(behind) is not None
-        found.append(SaidWord(match.start(), match.start() + len(plain), plain, is_last))
-    return found
+        following = text[match.start() + len(word) :]
+        is_last = not following.strip(" ") or _SEPARATOR.match(following) is not None
+        tokens.append(SaidWord(match.start(), match.start() + len(word), word, is_last))
+    return tokens
 
 
-_ABBREVIATED: Final = 5
+_ABBREVIATION_MAX: Final = 5
 """Maximum length of a word, including its full stop, that counts as an abbreviation.
 
 "Dec." keeps its full stop, whereas a longer word at the end of a sentence loses it.
@@ -131,7 +131,7 @@ def cut(text: str, start: int, end: int) -> str:
 # Short translated phrases that summarise the parsed parts: "2.00 EUR each, 6.00 EUR for all".
 
 
-_ONE_OF: Final = {
+_SINGLE_QUANTITY: Final = {
     Unit.PIECE: 1, Unit.SEAT: 1, Unit.MINUTE: 60,
     Unit.GRAM: 1000, Unit.MILLILITRE: 1000, Unit.METRE: 1,
 }  # fmt: skip
@@ -152,14 +152,16 @@ def price_said(price: TypedPrice | Price, amount: TypedAmount) -> str:
         UsageError: the price's unit does not match the amount's unit.
     """
     terms = price.price(amount) if isinstance(price, TypedPrice) else price
-    one, total = show_price(terms, amount.unit, 0), terms.total_minor(amount.value, 0)
+    unit_price, total = show_price(terms, amount.unit, 0), terms.total_minor(amount.value, 0)
     if not price.minor or amount.value in (1, terms.per_amount):
-        whole = show_money(total, price.currency)
-        was_named = isinstance(price, TypedPrice) and isinstance(price.per, TypedAmount)
-        is_several = price.minor and amount.value > _ONE_OF[amount.unit]
-        is_several = is_several and (amount.unit in (Unit.PIECE, Unit.SEAT) or not was_named)
-        return _("{price} for all", price=whole) if is_several else whole
-    return _("{price}, {total} for all", price=one, total=show_money(total, price.currency))
+        total_text = show_money(total, price.currency)
+        has_explicit_unit = isinstance(price, TypedPrice) and isinstance(price.per, TypedAmount)
+        is_several = price.minor and amount.value > _SINGLE_QUANTITY[amount.unit]
+        is_several = is_several and (
+            amount.unit in (Unit.PIECE, Unit.SEAT) or not has_explicit_unit
+        )
+        return _("{price} for all", price=total_text) if is_several else total_text
+    return _("{price}, {total} for all", price=unit_price, total=show_money(total, price.currency))
 
 
 def window_said(window: Span, zone: tzinfo, *, is_moment: bool) -> str:
@@ -204,11 +206,11 @@ def every_said(every_s: int) -> str:
     if months := months_in(every_s):
         return gettext_plural(months, "every month", "every {number} months")
     days = round(every_s / 86_400)
-    known = {1: _("every day"), 7: _("every week")}
-    return known.get(days) or _("every {days} days", days=days)
+    common = {1: _("every day"), 7: _("every week")}
+    return common.get(days) or _("every {days} days", days=days)
 
 
 def day_said(moment: datetime) -> str:
     """Return the translated short name of a date's weekday, such as "Fri"."""
-    week = _("Mon Tue Wed Thu Fri Sat Sun").split()
-    return week[moment.weekday()]
+    weekday_names = _("Mon Tue Wed Thu Fri Sat Sun").split()
+    return weekday_names[moment.weekday()]

@@ -38,26 +38,28 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
-_MOST: Final = (
+_MAXIMUM: Final = (
     r"(?:max(?:imum|imal|imaal)?\.?|at most|up to|no more than|not more than|limit(?:ed to)?"
     r"|most|only|höchstens|nicht mehr als|hooguit|niet meer dan|au plus|como máximo|máximo)"
 )
-_AT_MOST: Final = re.compile(rf"(?<!\w){_MOST}:?\s+(?:of\s|de\s)?$", re.IGNORECASE)
-_MOST_BEHIND: Final = re.compile(rf"\s+{_MOST}(?=\s*(?:$|[,;)\n]))", re.IGNORECASE)
-_MOST_EACH: Final = re.compile(rf"(?<!\w)({_MOST}\s+[0-9]+)\s+(?:each|apiece)(?!\w)", re.IGNORECASE)
+_AT_MOST: Final = re.compile(rf"(?<!\w){_MAXIMUM}:?\s+(?:of\s|de\s)?$", re.IGNORECASE)
+_MAXIMUM_AFTER: Final = re.compile(rf"\s+{_MAXIMUM}(?=\s*(?:$|[,;)\n]))", re.IGNORECASE)
+_MAXIMUM_EACH: Final = re.compile(
+    rf"(?<!\w)({_MAXIMUM}\s+[0-9]+)\s+(?:each|apiece)(?!\w)", re.IGNORECASE
+)
 _SLASH: Final = re.compile(
     rf"(?<=\w)\s?/\s?(?=(?:{'|'.join(sorted(PERSONS))})(?!\w))", re.IGNORECASE
 )
 """Matches the slash in "2 kilo/person"."""
-_MOST_BETWEEN: Final = re.compile(
-    rf"(?<=\w)()\s{_MOST}\s(?=(?:per|pro|je|par|por|a)\s(?:{'|'.join(sorted(PERSONS))})(?!\w))",
+_MAXIMUM_BETWEEN: Final = re.compile(
+    rf"(?<=\w)()\s{_MAXIMUM}\s(?=(?:per|pro|je|par|por|a)\s(?:{'|'.join(sorted(PERSONS))})(?!\w))",
     re.IGNORECASE,
 )
 _PERSON_FIRST: Final = re.compile(
     rf"(?<![^\s,;(])(?:(?:per|pro|je|par|por)\s(?:{'|'.join(sorted(PERSONS))}):?"
     r"|(?:everyone|everybody|jeder|iedereen|chacun|cada uno)"
     r"(?:\s(?:can have|can take|may have|may take|gets|bekommt|kriegt|krijgt|mag))?|limit)"
-    rf"\s(?:{_MOST}\s)?([0-9]+(?:\s?[^\W\d_]+)?)(?=\s*(?:$|[,;.)\n]))",
+    rf"\s(?:{_MAXIMUM}\s)?([0-9]+(?:\s?[^\W\d_]+)?)(?=\s*(?:$|[,;.)\n]))",
     re.IGNORECASE,
 )
 """Matches a limit whose number comes last: "per person 2 jars", "everyone gets 2", "limit 2"."""
@@ -65,15 +67,15 @@ _EACH: Final = frozenset({"each", "apiece", "chacun", "chacune"})
 _EVERY: Final = (PER - {"de"}) | {"each", "every", "jede", "jeden", "elke", "elk", "chaque"}
 _ABBREVIATED: Final = frozenset({"pp", "p.p", "p.p.", "p/p"})
 _JOINING: Final = AND | OF | {"x", "×"}
-_LONG: Final = 5
+_AMOUNT_WORDS_MAX: Final = 5
 """Maximum number of words in an amount, as in "two and a half litres"."""
 
 
 def say_person(text: str) -> str:
     """Rewrite limits such as "max 2 each" and "everyone gets 2" to use "2 per person"."""
     text = _SLASH.sub(" per ", text)
-    text = _MOST_EACH.sub(r"\1 per person", text)
-    text = _MOST_BETWEEN.sub(r"\1 ", text)
+    text = _MAXIMUM_EACH.sub(r"\1 per person", text)
+    text = _MAXIMUM_BETWEEN.sub(r"\1 ", text)
     return _PERSON_FIRST.sub(r"\1 per person", text)
 
 
@@ -94,40 +96,42 @@ def take_share(
         AmbiguousInput: "2 kilo each" may be a limit or the weight of each item.
     """
     words = words_in(text)
-    for at in range(1, len(words)):
-        size = _person_at(words, at)
+    for index in range(1, len(words)):
+        size = _per_person_length(words, index)
         if not size:
             continue
-        before = at - 1 if words[at - 1].low in ("for", "für", "voor", "pour", "para") else at
-        found = _amount_before(text, words[:before], measure)
-        if found is None:
+        amount_end = (
+            index - 1 if words[index - 1].low in ("for", "für", "voor", "pour", "para") else index
+        )
+        parsed = _amount_before(text, words[:amount_end], measure)
+        if parsed is None:
             continue
-        first, amount = found
-        start, end = first.start, words[at + size - 1].end
-        if most := _AT_MOST.search(text[:start]):
-            start = most.start()
-        if most := _MOST_BEHIND.match(text, end):
-            end = most.end()
+        first, amount = parsed
+        start, end = first.start, words[index + size - 1].end
+        if max_word := _AT_MOST.search(text[:start]):
+            start = max_word.start()
+        if max_word := _MAXIMUM_AFTER.match(text, end):
+            end = max_word.end()
         rest = cut(text, start, end)
-        is_each = words[at].low in _EACH and size == 1
-        is_article = first.low in ("a", "an") and words[at - 1] == first
-        if is_each and (is_article or not words[at].is_last):
+        is_each = words[index].low in _EACH and size == 1
+        is_article = first.low in ("a", "an") and words[index - 1] == first
+        if is_each and (is_article or not words[index].is_last):
             continue
-        if is_each and not _is_share(amount, rest, price, text[first.start : end]):
+        if is_each and not _is_limit(amount, rest, price, text[first.start : end]):
             continue
         return rest, amount
     return text, None
 
 
-def _person_at(words: list[SaidWord], at: int) -> int:
+def _per_person_length(words: list[SaidWord], at: int) -> int:
     """Return the number of words at index `at` that mean "per person", or 0 if they do not."""
     low = words[at].low
     if words[at - 1].is_last:
         return 0
-    then = words[at + 1].low.rstrip(".") if at + 1 < len(words) else ""
-    if low in _EVERY and then in PERSONS and not words[at].is_last:
+    next_word = words[at + 1].low.rstrip(".") if at + 1 < len(words) else ""
+    if low in _EVERY and next_word in PERSONS and not words[at].is_last:
         return 2
-    if low == "cada" and then in ("uno", "una"):
+    if low == "cada" and next_word in ("uno", "una"):
         return 2
     return int(low in _EACH | _ABBREVIATED)
 
@@ -136,16 +140,16 @@ def _amount_before(
     text: str, words: list[SaidWord], measure: Measure | None
 ) -> tuple[SaidWord, TypedAmount] | None:
     """Return the first word and the value of the amount at the end of `words`, or None."""
-    last = next((at for at in range(len(words) - 2, -1, -1) if words[at].is_last), -1)
-    part = words[last + 1 :][-_LONG:]
+    last = next((index for index in range(len(words) - 2, -1, -1) if words[index].is_last), -1)
+    part = words[last + 1 :][-_AMOUNT_WORDS_MAX:]
     if part and part[-1].low in CURRENCIES.keys() | CENTS.keys():
         return None
     sizes = [size for size in range(len(part), 0, -1) if _is_counted(part[-size:])]
     named = [size for size in range(2, len(part) + 1) if _is_number(part[-size])]
     for size in (*sizes, *named):
-        said = text[part[-size].start : part[-1].end]
+        amount_text = text[part[-size].start : part[-1].end]
         try:
-            amount = parse_amount(said, measure)
+            amount = parse_amount(amount_text, measure)
         except AmbiguousMeasure:
             raise
         except UsageError:
@@ -167,7 +171,7 @@ def _is_counted(words: list[SaidWord]) -> bool:
     return is_unit and all(_is_number(word) or word.low in _JOINING for word in numbers)
 
 
-def _is_share(amount: TypedAmount, rest: str, price: TypedPrice | None, said: str) -> bool:
+def _is_limit(amount: TypedAmount, rest: str, price: TypedPrice | None, phrase: str) -> bool:
     """Return whether an amount with "each" is a per-person limit, not the size of each item.
 
     It is a limit in "10 kg apples, 2 kg each", and a size in "5 jars of honey, 500 g each".
@@ -175,21 +179,21 @@ def _is_share(amount: TypedAmount, rest: str, price: TypedPrice | None, said: st
     Raises:
         AmbiguousInput: it could be either.
     """
-    if re.fullmatch(r"\w+ \w+", said):
+    if re.fullmatch(r"\w+ \w+", phrase):
         return True  # "6 each"
-    whole = take_amount(rest, "us", None).amount  # any measure will do for this rough comparison
-    if whole is not None:
-        return whole.unit is amount.unit and whole.value >= amount.value
+    total = take_amount(rest, "us", None).amount  # any measure will do for this rough comparison
+    if total is not None:
+        return total.unit is amount.unit and total.value >= amount.value
     per = price.per if price is not None else None
     if amount.unit is Unit.PIECE or (isinstance(per, TypedAmount) and per.unit is amount.unit):
         return True
     if amount.unit is Unit.METRE or HOLDERS.intersection(word.low for word in words_in(rest)):
         return False
-    person = " ".join([*said.split()[:-1], "a person"])
+    as_limit = " ".join([*phrase.split()[:-1], "a person"])
     raise AmbiguousInput(
-        said,
-        (person, f'"{said}"'),
-        _('"{words}" may be for each person, or the size of each thing', words=said),
+        phrase,
+        (as_limit, f'"{phrase}"'),
+        _('"{words}" may be for each person, or the size of each thing', words=phrase),
     )
 
 
@@ -224,19 +228,19 @@ def take_place(text: str) -> tuple[str, str | None]:
     Returns the remaining text and the place ("the school"), which is None if there is none.
     """
     words = words_in(text)
-    for at in range(1, len(words)):
-        if words[at - 1].low in ("hilfe", "help", "hulp"):
+    for index in range(1, len(words)):
+        if words[index - 1].low in ("hilfe", "help", "hulp"):
             continue  # "Hilfe beim Umzug" (help with moving) names no place
         for size in (3, 2, 1):
-            said = " ".join(word.low for word in words[at : at + size])
-            rest = words[at + size :]
-            if said not in PLACE_AT or not rest or rest[0].low in NO_PLACES | LENGTHS.keys():
+            preposition = " ".join(word.low for word in words[index : index + size])
+            rest = words[index + size :]
+            if preposition not in PLACE_AT or not rest or rest[0].low in NO_PLACES | LENGTHS.keys():
                 continue
             if rest[0].is_last and rest[0].text.isdecimal():
                 continue  # "at 7" is a time
-            end = next((place for place, word in enumerate(rest) if word.is_last), len(rest) - 1)
-            first = words[at + size - 1] if size > 1 else rest[0]
-            return cut(text, words[at].start, rest[end].end), text[first.start : rest[end].end]
+            end = next((offset for offset, word in enumerate(rest) if word.is_last), len(rest) - 1)
+            first = words[index + size - 1] if size > 1 else rest[0]
+            return cut(text, words[index].start, rest[end].end), text[first.start : rest[end].end]
     return text, None
 
 
@@ -254,9 +258,9 @@ def take_opening(text: str) -> tuple[str, str]:
         if len(words) <= size:
             continue
         first = " ".join(word.low for word in words[:size])
-        for known, said in ((SAYS_LEND, "lend"), (SAYS_GIVE, "give"), (SAYS_OFFER, "offer")):
-            if first in known:
-                return _END.sub(r"\1", text[words[size].start :], count=1), said
+        for openings, verb in ((SAYS_LEND, "lend"), (SAYS_GIVE, "give"), (SAYS_OFFER, "offer")):
+            if first in openings:
+                return _OPENING_PARTICLE.sub(r"\1", text[words[size].start :], count=1), verb
     return _FOR_SALE.sub("", text, count=1), ""
 
 
@@ -264,7 +268,7 @@ _FOR_SALE: Final = re.compile(
     r"(?<=\w) (?:for sale|zu verkaufen|te koop|à vendre|en venta)(?=[,;:])", re.IGNORECASE
 )
 """Matches a "for sale" that follows an item's name and is not part of it."""
-_END: Final = re.compile(
+_OPENING_PARTICLE: Final = re.compile(
     r"^([0-9]+ [^,;]+?) (?:weg|ab|away|left|over|übrig)(?=\s*(?:$|[,;]))", re.IGNORECASE
 )
 """Matches the detached end of an opening: "ik geef 3 planten weg", "nog 4 potten over"."""
@@ -273,21 +277,27 @@ _END: Final = re.compile(
 def take_lending(text: str) -> tuple[str, bool]:
     """Cut out a phrase such as "to lend". Returns the rest and whether one was found."""
     words = words_in(text)
-    for at in range(len(words)):
+    for index in range(len(words)):
         for size in (3, 2, 1):
-            if " ".join(word.low for word in words[at : at + size]) in LENT:
-                return cut(text, words[at].start, words[min(at + size, len(words)) - 1].end), True
+            if " ".join(word.low for word in words[index : index + size]) in LENT:
+                return cut(
+                    text, words[index].start, words[min(index + size, len(words)) - 1].end
+                ), True
     return text, False
 
 
 def take_collected(text: str) -> tuple[str, bool]:
     """Cut out a phrase such as "pick up". Returns the rest and whether one was found."""
-    text = _FETCHED.sub("collect", _FETCHED_BEFORE.sub("collect before ", text))
-    for at, word in enumerate(words := words_in(text)):
+    text = _PICKUP.sub("collect", _PICKUP_BEFORE.sub("collect before ", text))
+    for index, word in enumerate(words := words_in(text)):
         if word.low in COLLECT:
-            last = words[at + 1] if words[at + 1 : at + 2] and words[at + 1].low == "up" else word
-            then = words[words.index(last) + 1 :][:1]
-            if then and then[0].low in _YOURS:
+            last = (
+                words[index + 1]
+                if words[index + 1 : index + 2] and words[index + 1].low == "up"
+                else word
+            )
+            following = words[words.index(last) + 1 :][:1]
+            if following and following[0].low in _YOURS:
                 continue  # "can pick up your parcels" is a service
             if word.low != "pick" or last is not word:
                 return cut(text, word.start, last.end), True
@@ -295,10 +305,10 @@ def take_collected(text: str) -> tuple[str, bool]:
 
 
 _YOURS: Final = words_of("your you the deine ihre jouw uw je vos tes tu sus")
-_FETCHED_BEFORE: Final = re.compile(
+_PICKUP_BEFORE: Final = re.compile(
     r"(?<!\w)(?:zelf |alleen )?(?:ophalen|afhalen) voor (?=\w+dag(?!\w))", re.IGNORECASE
 )
-_FETCHED: Final = re.compile(
+_PICKUP: Final = re.compile(
     r"(?<!\w)(?:you collect|buyer collects|buyer to collect|(?:à )?venir (?:le |la |les )?chercher"
     r"|selbst abholen|nur abholung|nur (?:an )?selbstabholer|zelf (?:ophalen|afhalen)"
     r"|alleen afhalen|a recoger|recogida)(?!\w)",
@@ -322,10 +332,10 @@ def take_haggling(text: str) -> tuple[str, str, bool]:
     Returns the remaining text, the phrase, and whether it says that the price is fixed. The phrase
     is "" if there is none, or if the text has no digit and so no price.
     """
-    found = _HAGGLE.search(text)
-    if found is None or not re.search("[0-9]", text):
+    match = _HAGGLE.search(text)
+    if match is None or not re.search("[0-9]", text):
         return text, "", False
-    return cut(text, *found.span()), found[0], found["fixed"] is not None
+    return cut(text, *match.span()), match[0], match["fixed"] is not None
 
 
 _BACK: Final = re.compile(
@@ -338,7 +348,7 @@ _BACK: Final = re.compile(
 
 def take_back(text: str) -> tuple[str, bool]:
     """Remove the "back" of "back by sunday". Returns the rest and whether it was found."""
-    found = _BACK.search(text)
-    if found is None:
+    match = _BACK.search(text)
+    if match is None:
         return text, False
-    return f"{text[: found.start()]},{text[found.end() :]}", True
+    return f"{text[: match.start()]},{text[match.end() :]}", True

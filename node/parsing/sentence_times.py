@@ -52,9 +52,9 @@ from passby.node.parsing.sentence_parts import GAP, SaidWord, cut, words_in
 from passby.node.parsing.sentence_words import DENIED, DONE, LOOSE, RESERVED
 
 _DAY_S: Final = 86_400
-_LONG: Final = 9
+_TIME_WORDS_MAX: Final = 9
 """Maximum number of words in a time, as in "from Thursday 24 December 18:00 to 20:00"."""
-_PARTS_MAX: Final = 4
+_TIMES_MAX: Final = 4
 """Maximum number of times in one sentence: pickup, expiry, duration and repeat interval."""
 _HOUR: Final = re.compile(r"([01]?[0-9]|2[0-4])(?:[:.]([0-5][0-9]))?([ap]\.?m\.?|h[0-5][0-9]|uhr)?")
 _DATE: Final = re.compile(
@@ -104,28 +104,28 @@ def take_times(text: str, now: Now) -> Times:
         UsageError: a date is impossible or ambiguous.
     """
     text = _BEFORE.sub("before ", re.sub("fin de semana", "finde", text, flags=re.IGNORECASE))
-    found = Times(normalise_day_phrases(text))
-    for _ in range(_PARTS_MAX):
-        more = _next(found, now)
-        if more is None:
+    times = Times(normalise_day_phrases(text))
+    for _ in range(_TIMES_MAX):
+        updated = _next(times, now)
+        if updated is None:
             break
-        found = more
-    return found
+        times = updated
+    return times
 
 
 @cache
 def timely_words() -> frozenset[str]:
     """Return all words that can occur in a time expression."""
-    joined = (" ".join(UNTIL)).split()
+    until_words = (" ".join(UNTIL)).split()
     return frozenset().union(
         WEEKDAYS, MONTHS, DAYS_ON, HOURS, HOURS_TODAY, WEEKENDS, WEEKS, MONTH, HOLIDAYS, THIS, NEXT,
         LENGTHS, NUMBERS, PARTS, AT, FROM, TO, AFTER, EVERY, OFTEN, OCLOCK, FOR_SO_LONG,
-        OVER, _THE, joined,
+        OVER, _THE, until_words,
         ("day", "eve", "am", "pm", "a.m", "p.m", "quarter", "viertel", "kwart", "past", "over"),
     )  # fmt: skip
 
 
-def _is_timely(word: SaidWord) -> bool:
+def _is_time_word(word: SaidWord) -> bool:
     if word.text[0].isdecimal():
         return True
     if word.low.rstrip(".") in timely_words():
@@ -137,98 +137,108 @@ def _next(so_far: Times, now: Now) -> Times | None:
     """Extract the first remaining time from `so_far.text`, or return None if there is none."""
     text = so_far.text
     words = words_in(text)
-    for at, first in enumerate(words):
-        if not _is_timely(first) or (at and words[at - 1].low in DONE) or _is_denied(words, at):
+    for index, first in enumerate(words):
+        if (
+            not _is_time_word(first)
+            or (index and words[index - 1].low in DONE)
+            or _is_excluded(words, index)
+        ):
             continue
-        if _is_back(words, at):
+        if _is_backpack(words, index):
             continue
         run = [first]
-        for word in words[at + 1 : at + _LONG]:
-            if GAP in text[run[-1].end : word.start] or not _is_timely(word):
+        for word in words[index + 1 : index + _TIME_WORDS_MAX]:
+            if GAP in text[run[-1].end : word.start] or not _is_time_word(word):
                 break
             if run[-1].is_last and word.is_last and word.text.isdecimal():
                 break  # the 2 in "14 February, 2, 80 euro each" is not part of the date
             run.append(word)
         for size in range(len(run), 0, -1):
-            then = words[at + size] if at + size < len(words) else None
-            if then is not None and GAP in text[run[size - 1].end : then.start]:
-                then = None
-            more = _read(so_far, run[:size], then, now)
-            if more is not None:
-                return more._replace(text=cut(text, first.start, run[size - 1].end))
+            next_word = words[index + size] if index + size < len(words) else None
+            if next_word is not None and GAP in text[run[size - 1].end : next_word.start]:
+                next_word = None
+            updated = _read(so_far, run[:size], next_word, now)
+            if updated is not None:
+                return updated._replace(text=cut(text, first.start, run[size - 1].end))
     return None
 
 
-def _is_back(words: list[SaidWord], at: int) -> bool:
+def _is_backpack(words: list[SaidWord], at: int) -> bool:
     """Return whether a word is part of French "à dos" (as in "sac à dos"), not Spanish "at two"."""
     pairs = (words[first : first + 2] for first in (at - 1, at) if first >= 0)
     return any([word.low for word in pair] == ["à", "dos"] for pair in pairs)
 
 
-def _is_denied(words: list[SaidWord], at: int) -> bool:
+def _is_excluded(words: list[SaidWord], at: int) -> bool:
     """Return whether the time at index `at` is negated ("not on sundays") or reserved."""
     before = at - 1
-    while before >= 0 and _is_timely(words[before]) and not words[before].is_last:
+    while before >= 0 and _is_time_word(words[before]) and not words[before].is_last:
         before -= 1
     if before >= 0 and words[before].low in DENIED and not words[before].is_last:
         return True
-    behind = at
-    while behind < len(words) and _is_timely(words[behind]) and not words[behind].is_last:
-        behind += 1
-    return behind < len(words) and words[behind].low in RESERVED
+    after = at
+    while after < len(words) and _is_time_word(words[after]) and not words[after].is_last:
+        after += 1
+    return after < len(words) and words[after].low in RESERVED
 
 
-def _read(so_far: Times, said: list[SaidWord], then: SaidWord | None, now: Now) -> Times | None:
+def _read(
+    so_far: Times, tokens: list[SaidWord], next_word: SaidWord | None, now: Now
+) -> Times | None:
     """Return `so_far` with the words parsed as one more time, or None if they are not one."""
-    low = [word.low for word in said]
-    plain = " ".join(low)
+    low = [word.low for word in tokens]
+    time_text = " ".join(low)
     first = low[0]
-    often = _often(low) if so_far.every_s is None else None
-    if often is not None:
-        return _repeated(so_far, often, now)
+    recurrence = _recurrence_words(low) if so_far.every_s is None else None
+    if recurrence is not None:
+        return _with_recurrence(so_far, recurrence, now)
     until = next((size for size in (3, 2, 1) if " ".join(low[:size]) in UNTIL), 0)
-    is_size = low[-1].isdecimal() and then is not None and then.low in UNITS.keys() | OTHER_MEASURES
+    is_size = (
+        low[-1].isdecimal()
+        and next_word is not None
+        and next_word.low in UNITS.keys() | OTHER_MEASURES
+    )
     if (
         until
         and not is_size  # "a seat for children up to 18 kg"
         and so_far.until_ms is None
         and len(low) > until
-        and _is_sure(low[until:], strict=False)
+        and _is_certain_time(low[until:], strict=False)
     ):
         if so_far.span is not None and not any(
             _is_day(low, at, strict=True) for at in range(until, len(low))
         ):
             now = now._replace(ms=so_far.span.from_ms)  # "tomorrow until 18:00"
-        until_ms = read_moment(plain, now)
+        until_ms = read_moment(time_text, now)
         return None if until_ms is None else so_far._replace(until_ms=until_ms)
     if first in FOR and so_far.lent_s is None and len(low) > 1:
         # "toys for 2 years" names an age
         is_span = LENGTHS.get(low[-1]) not in (None, "months", "years")
-        end_ms = read_length(plain, now) if is_span else None
+        end_ms = read_length(time_text, now) if is_span else None
         if end_ms is not None:
             return so_far._replace(lent_s=(end_ms - now.ms + 500) // 1000)
     if low[1:] and so_far.span is None and so_far.lent_s is None:
-        during = _during(low, now)
+        during = _loan_period(low, now)
         if during is not None:
             lent_s = (during.until_ms - max(during.from_ms, now.ms) + 500) // 1000
             return so_far._replace(span=during, lent_s=lent_s)
-    if so_far.span is not None or _is_open(low) or not _is_free(said, then):
+    if so_far.span is not None or _is_open(low) or not _is_standalone(tokens, next_word):
         return None
     low, other_days = _one_day(low)
-    plain = " ".join(low)
+    time_text = " ".join(low)
     so_far = so_far._replace(other_days=so_far.other_days or other_days)
-    if not _is_sure(low, strict=True):
+    if not _is_certain_time(low, strict=True):
         return None
-    span = read_span(plain, now)
+    span = read_span(time_text, now)
     if span is not None:
         return so_far._replace(span=span)
-    when = read_when(plain, now)
+    when = read_when(time_text, now)
     span = None if when is None else span_of(when, now)
     is_moment = span is not None and span.is_moment
     return so_far._replace(span=span, is_moment=True) if is_moment else None
 
 
-def _often(low: list[str]) -> list[str] | None:
+def _recurrence_words(low: list[str]) -> list[str] | None:
     """Normalise a recurring time to start with "every" or a word such as "weekly".
 
     Returns None if the words do not describe a recurrence.
@@ -244,7 +254,7 @@ def _often(low: list[str]) -> list[str] | None:
     return low if low[0] in EVERY | EACH_WEEK | OFTEN.keys() else None
 
 
-def _repeated(so_far: Times, low: list[str], now: Now) -> Times | None:
+def _with_recurrence(so_far: Times, low: list[str], now: Now) -> Times | None:
     """Add a recurrence to `so_far`: "every saturday", "jeden Samstag 10-12 Uhr", "weekly".
 
     Returns None if the words cannot be parsed.
@@ -258,11 +268,11 @@ def _repeated(so_far: Times, low: list[str], now: Now) -> Times | None:
         return None
     if rest[0] in WEEKDAYS:
         rest, other_days = _first_day(rest)
-        if not _is_sure(rest, strict=True) and rest[0] not in SHORT_WEEKDAYS:
+        if not _is_certain_time(rest, strict=True) and rest[0] not in SHORT_WEEKDAYS:
             return None  # the 6 in "every Saturday 6 rolls" is not an hour
-        plain = " ".join(rest)
-        when = read_when(plain, now)
-        span = read_span(plain, now) or (span_of(when, now) if when else None)
+        time_text = " ".join(rest)
+        when = read_when(time_text, now)
+        span = read_span(time_text, now) or (span_of(when, now) if when else None)
         if span is None:
             return None
         so_far = so_far._replace(every_s=7 * _DAY_S, other_days=other_days)
@@ -274,10 +284,10 @@ def _repeated(so_far: Times, low: list[str], now: Now) -> Times | None:
             return None
         return so_far._replace(every_s=_DAY_S, span=span, is_moment=span.is_moment)
     is_counted = rest[0][0].isdecimal() or rest[0] in NUMBERS
-    often = " ".join(rest if is_counted else ["a", *rest])
-    if months := months_said(often):
+    interval_text = " ".join(rest if is_counted else ["a", *rest])
+    if months := months_said(interval_text):
         return so_far._replace(every_s=months * MONTH_S)
-    length = read_length(often, now)
+    length = read_length(interval_text, now)
     if length is None or LENGTHS.get(rest[-1]) not in ("days", "weeks", "fortnights"):
         return None
     return so_far._replace(every_s=(length - now.ms + 500) // 1000)
@@ -299,10 +309,12 @@ def _first_day(low: list[str]) -> tuple[list[str], tuple[str, ...]]:
 # --- distinguishing times from other text ------------------------------------------------
 
 
-def _during(low: list[str], now: Now) -> Span | None:
+def _loan_period(low: list[str], now: Now) -> Span | None:
     """Parse a loan period such as "over the weekend" or "for the afternoon", or return None."""
     is_loan = low[0] in OVER and (WEEKENDS | HOLIDAYS.keys()).intersection(low)
-    if not is_loan and not (low[0] in FOR and low[1] in _THE and _is_sure(low, strict=True)):
+    if not is_loan and not (
+        low[0] in FOR and low[1] in _THE and _is_certain_time(low, strict=True)
+    ):
         return None
     return read_span(" ".join(low[2:] if low[1] in _THE else low[1:]), now)
 
@@ -325,47 +337,47 @@ _THE: Final = frozenset({"the", "den", "das", "die", "de", "het", "le", "la", "e
 
 def _is_open(low: list[str]) -> bool:
     """Return whether the words end with a preposition such as "on". "5 am" does not."""
-    is_half = low[-1] == "am" and low[-2:-1] != [] and low[-2][-1].isdecimal()
-    return low[-1] in AT | FROM | TO | AFTER and not is_half
+    is_am = low[-1] == "am" and low[-2:-1] != [] and low[-2][-1].isdecimal()
+    return low[-1] in AT | FROM | TO | AFTER and not is_am
 
 
-def _is_free(said: list[SaidWord], then: SaidWord | None) -> bool:
+def _is_standalone(tokens: list[SaidWord], next_word: SaidWord | None) -> bool:
     """Return whether time words stand apart from the item's name, as in "soup, Friday".
 
     They do not in "Friday night lights" or "Christmas tree".
     """
-    if then is None or said[-1].is_last or then.low in LOOSE:
+    if next_word is None or tokens[-1].is_last or next_word.low in LOOSE:
         return True
-    low = said[0].low
-    if low == "a" and said[1:] and said[1].low in HOLIDAYS | WEEKDAYS:
+    low = tokens[0].low
+    if low == "a" and tokens[1:] and tokens[1].low in HOLIDAYS | WEEKDAYS:
         return False  # "a Christmas tree", although Spanish "a" can introduce a time
     return (
         (low in AT and low != "the")
         or low in FROM | THIS | NEXT
         or low in DAYS_ON
         or low in HOURS_TODAY
-        or any(":" in word.text for word in said)
+        or any(":" in word.text for word in tokens)
     )
 
 
-def _is_sure(low: list[str], *, strict: bool) -> bool:
+def _is_certain_time(low: list[str], *, strict: bool) -> bool:
     """Return whether the words are certainly a time, and not part of an item's name.
 
     `strict` is false after a word such as "until", in which case any words pass.
     """
-    has_day = any(_is_day(low, at, strict=strict) for at in range(len(low)))
+    has_day = any(_is_day(low, index, strict=strict) for index in range(len(low)))
     has_hour = False
-    for at, word in enumerate(low):
+    for index, word in enumerate(low):
         if not (word[0].isdecimal() or (word in NUMBERS and word not in ("a", "an"))):
             continue
-        before, then = _beside(low, at)
-        if {before, then} & (MONTHS.keys() | {"of", "de"}) or then in LENGTHS:
+        before, after = _adjacent_words(low, index)
+        if {before, after} & (MONTHS.keys() | {"of", "de"}) or after in LENGTHS:
             continue
-        if then in _HOUR_SIGNS or before in BEFORE_HOURS or low[:at][-2:] == ["quarter", "to"]:
+        if after in _HOUR_SIGNS or before in BEFORE_HOURS or low[:index][-2:] == ["quarter", "to"]:
             has_hour = True
         elif _YEAR.fullmatch(word) or (word not in NUMBERS and not word.isdecimal()):
             has_hour |= _is_hour(word, strict=strict and not has_day)
-        elif strict and before not in FROM | TO and then not in TO:
+        elif strict and before not in FROM | TO and after not in TO:
             return False  # a bare number, like the 5 in "Golf 5"
     return has_day or has_hour or not strict
 
@@ -374,23 +386,23 @@ _HOUR_SIGNS: Final = OCLOCK | {"am", "pm", "a.m", "p.m"}
 _YEAR: Final = re.compile("20[0-9]{2}")
 
 
-def _beside(low: list[str], at: int) -> tuple[str, str]:
+def _adjacent_words(low: list[str], at: int) -> tuple[str, str]:
     """Return the words before and after index `at`, without trailing full stops ("Dec.")."""
     before = low[at - 1] if at else ""
-    then = low[at + 1] if at + 1 < len(low) else ""
-    return before.rstrip("."), then.rstrip(".")
+    after = low[at + 1] if at + 1 < len(low) else ""
+    return before.rstrip("."), after.rstrip(".")
 
 
 def _is_day(low: list[str], at: int, *, strict: bool) -> bool:
     """Return whether the word at index `at` names a day, a range of days or a part of a day."""
     word = low[at].rstrip(".")
-    before, then = _beside(low, at)
+    before, after = _adjacent_words(low, at)
     if word in WEEKDAYS:
         return not strict or word not in SHORT_WEEKDAYS
     if word in WEEKS | MONTH | {"night", "nacht"}:
         return not strict or before in THIS | NEXT
     if word in MONTHS:
-        return before[:1].isdecimal() or then[:1].isdecimal() or before in ("of", "de")
+        return before[:1].isdecimal() or after[:1].isdecimal() or before in ("of", "de")
     if re.fullmatch(r"[0-9]{1,2}/[0-9]{1,2}", word):
         return before in AT  # "on 24/12" is a date, but a model "in 1/24" is a scale
     return (
@@ -411,5 +423,7 @@ def _is_hour(word: str, *, strict: bool) -> bool:
     hours = [_HOUR.fullmatch(part) for part in re.split("[-–]", word)]
     if not all(hours) or len(hours) > 2:
         return False
-    sure = [hour for hour in hours if hour and (hour[3] or (hour[2] and ":" in hour[0]))]
-    return bool(sure) and (not strict or any(hour[3] or hour[1] not in "123" for hour in sure))
+    unambiguous = [hour for hour in hours if hour and (hour[3] or (hour[2] and ":" in hour[0]))]
+    return bool(unambiguous) and (
+        not strict or any(hour[3] or hour[1] not in "123" for hour in unambiguous)
+    )

@@ -42,10 +42,10 @@ def lot_name(said: Sentence, amount: TypedAmount) -> str:
         UsageError: the name is empty or longer than `NAME_MAX`.
     """
     name = unicodedata.normalize("NFC", said.name).strip()
-    part = getattr(said.amount, "words", "") if amount is said.amount else ""
-    if part and amount.value == 1 and not part[0].isdecimal():
+    amount_words = getattr(said.amount, "words", "") if amount is said.amount else ""
+    if amount_words and amount.value == 1 and not amount_words[0].isdecimal():
         # "half a bottle" counts as one piece, so buyers need to see the words
-        name = f"{name}, {part}"
+        name = f"{name}, {amount_words}"
     if not 1 <= len(name) <= NAME_MAX:
         raise UsageError(
             _(
@@ -67,10 +67,14 @@ def name_for_all(said: Sentence, amount: TypedAmount) -> str:
         UsageError: the name is empty or too long.
     """
     name = lot_name(said, amount)
-    typed = getattr(said.amount, "words", "").split() if amount is said.amount else []
-    packs = typed[-1] if 1 <= len(typed) <= _NUMBER_AND_PACK and amount.unit is Unit.PIECE else ""
-    is_unsaid = packs.casefold() in PACKS and packs not in name
-    return f"{name}, {packs}"[:NAME_MAX] if is_unsaid else name
+    amount_words = getattr(said.amount, "words", "").split() if amount is said.amount else []
+    pack_word = (
+        amount_words[-1]
+        if 1 <= len(amount_words) <= _NUMBER_AND_PACK and amount.unit is Unit.PIECE
+        else ""
+    )
+    is_missing = pack_word.casefold() in PACKS and pack_word not in name
+    return f"{name}, {pack_word}"[:NAME_MAX] if is_missing else name
 
 
 _NUMBER_AND_PACK: Final = 2
@@ -93,17 +97,19 @@ def said_besides(
     Raises:
         UsageError: a place is unknown.
     """
-    found: dict[str, Any] = {"until_ms": said.until_ms}
-    is_wished_until = side != "offer" and said.is_lent and said.until_ms is not None
-    if said.window is not None and not (is_wished_until and said.window.until_ms == said.until_ms):
-        found["window"] = {"from_ms": said.window.from_ms, "until_ms": said.window.until_ms}
+    fields: dict[str, Any] = {"until_ms": said.until_ms}
+    is_loan_request_with_end = side != "offer" and said.is_lent and said.until_ms is not None
+    if said.window is not None and not (
+        is_loan_request_with_end and said.window.until_ms == said.until_ms
+    ):
+        fields["window"] = {"from_ms": said.window.from_ms, "until_ms": said.window.until_ms}
     if said.place is not None and not has_place:
-        found["cell"] = cell_of(said.place)
+        fields["cell"] = cell_of(said.place)
     if side == "offer":
-        found["lent_s"] = said.lent_s
-        found["trusted_until_ms"] = said.trusted_until_ms
-        found["per_person"] = said.per_person and said.per_person.value
-    return found | ({} if has_way else way_of(said, cell_of, has_place=has_place))
+        fields["lent_s"] = said.lent_s
+        fields["trusted_until_ms"] = said.trusted_until_ms
+        fields["per_person"] = said.per_person and said.per_person.value
+    return fields | ({} if has_way else way_of(said, cell_of, has_place=has_place))
 
 
 def changed_fields(said: TypedChange, cell_of: CellOf) -> dict[str, Any]:
@@ -141,12 +147,12 @@ def lent_until_ms(lot: dict[str, Any], now_ms: int) -> int | None:
     `lot` is a listing in the local API's format. If it is not published yet, `now_ms` is used as
     its publication time.
     """
-    days, lent_s = lot.get("window"), lot.get("lent_s")
-    if not days or not lent_s:
+    window, lent_s = lot.get("window"), lot.get("lent_s")
+    if not window or not lent_s:
         return None
     offered_ms = lot.get("at_ms") or now_ms
-    is_due = is_due_with_window(lent_s, days["from_ms"], days["until_ms"], offered_ms)
-    return int(days["until_ms"]) if is_due else None
+    is_due = is_due_with_window(lent_s, window["from_ms"], window["until_ms"], offered_ms)
+    return int(window["until_ms"]) if is_due else None
 
 
 def loan_notes(side: str, said: Sentence) -> tuple[str, ...]:
@@ -186,7 +192,7 @@ _RIDE: Final = re.compile(
     r"\b(?:ride|lift|seat|carpool|mitfahr\w*|fahrt|rit|meerijden|trajet|covoiturage|viaje)s?\b",
     re.IGNORECASE,
 )
-_CARRIED: Final = re.compile(
+_DELIVERY: Final = re.compile(
     r"(?:(?:somebody|someone|jemand|iemand),? (?:who|to|that|der|die) )?"
     r"(?:(?:takes?|brings?|carry|carries|transports?|moves?|delivers?|drives?) .+? to (?P<en>.+)"
     r"|.+? nach (?P<de>.+?) (?:bringt|mitnimmt|bringen|mitnehmen|fährt|transportiert)"
@@ -194,7 +200,9 @@ _CARRIED: Final = re.compile(
     re.IGNORECASE,
 )
 """Matches a request to transport something, and captures the destination."""
-_SPANISH: Final = re.compile(r"\b(?:viaje|trayecto|llevar|trajet|covoiturage)", re.IGNORECASE)
+_ROMANCE_JOURNEY: Final = re.compile(
+    r"\b(?:viaje|trayecto|llevar|trajet|covoiturage)", re.IGNORECASE
+)
 """Matches Spanish and French words for a journey, next to which "a" means "to"."""
 _HOUR: Final = re.compile(
     r"(?<=[a-z])(?<! at)(?<! um)(?<! om)(?<! to) (?=\d{1,2}(?:[:.]\d\d)?(?: ?[ap]m)?(?:$|,| \d))",
@@ -226,22 +234,22 @@ def way_of(
     Raises:
         UsageError: a place of a ride or delivery is unknown, so the listing could match no other.
     """
-    goal, start = said.to, said.start
-    if carried := _CARRIED.fullmatch(said.name.strip()):
-        goal = next(filter(None, carried.groups()))
-    if goal is None:
+    destination, start = said.to, said.start
+    if delivery := _DELIVERY.fullmatch(said.name.strip()):
+        destination = next(filter(None, delivery.groups()))
+    if destination is None:
         return {}
-    if f" a {goal}" in said.name and not _SPANISH.search(said.name):
+    if f" a {destination}" in said.name and not _ROMANCE_JOURNEY.search(said.name):
         return {}  # the English article, as in "a seat in a car"
     try:
-        found = {"carry_to": cell_of(goal)}
+        cells = {"carry_to": cell_of(destination)}
     except UsageError:
-        if carried or _RIDE.search(said.name):
+        if delivery or _RIDE.search(said.name):
             raise
         return {}
     if start is not None and not has_place:
-        found["cell"] = cell_of(start)
-    return found
+        cells["cell"] = cell_of(start)
+    return cells
 
 
 # Several items in one sentence, each with a price: "a toaster for 8 and a kettle for 6 euro".
@@ -258,14 +266,14 @@ _WHEN: Final = (
     r"(?:until|till|this|today|tonight|tomorrow|bis|heute|morgen|dieses|tot|vandaag|dit"
     r"|jusqu|ce|hasta|hoy|este)"
 )
-_PRICED: Final = re.compile(
+_PRICED_ITEM: Final = re.compile(
     rf"(?P<thing>[^\W\d_][^\n]*?|[0-9]+\s[^\n]*?[^\W\d_][^\n]*?)[\s,:]+"
     rf"(?:(?P<for>{_FOR})\s)?(?P<sign>[€$£]\s?)?(?P<number>{DIGITS})"
     rf"(?:\s?(?P<currency>{_CURRENCY}))?"
     rf"(?P<each>{_EACH})?(?P<end>{_NEXT}|\s*[.!]?$|(?=,?\s{_WHEN}\b[^,;]*$))",
     re.IGNORECASE,
 )
-_NO_THING: Final = re.compile(
+_NOT_AN_ITEM: Final = re.compile(
     r"(?:(?:it|they|was|were|costs?|worth|originally|instead|minus|less|with|without|only|but|or"
     r"|all|both|each|together|the (?:set|lot)|now|then|falls?|falling|at least|down to|until|for"
     r"|es|kostete?|statt|mit|ohne|nur|aber|oder|alles?|beide|zusammen|das stück|für"
@@ -290,40 +298,44 @@ def each_priced(text: str) -> list[str]:
     currency get the first currency in the text, and any text after the last price is appended to
     every item.
     """
-    plain = _BRACKETS.sub(r" \1", " ".join(text.split()))
-    if _QUOTED.search(plain) or take_falling(plain)[1] is not None:
+    normalised = _BRACKETS.sub(r" \1", " ".join(text.split()))
+    if _QUOTED.search(normalised) or take_falling(normalised)[1] is not None:
         return []
-    found, at = [], 0
-    while one := _PRICED.match(plain, at):
-        found.append(one)
-        at = one.end()
-    if len(found) < _LEAST or any(_NO_THING.fullmatch(one["thing"]) for one in found):
+    matches, offset = [], 0
+    while match := _PRICED_ITEM.match(normalised, offset):
+        matches.append(match)
+        offset = match.end()
+    if len(matches) < _ITEMS_MIN or any(
+        _NOT_AN_ITEM.fullmatch(match["thing"]) for match in matches
+    ):
         return []
-    money = [(one["sign"] or one["currency"] or "").strip() for one in found]
-    rest = plain[at:].strip(" ,.")
-    if re.search(rf"[0-9]\s?{_CURRENCY}", rest, re.IGNORECASE) or not _are_prices(found, money):
+    currencies = [(match["sign"] or match["currency"] or "").strip() for match in matches]
+    rest = normalised[offset:].strip(" ,.")
+    if re.search(rf"[0-9]\s?{_CURRENCY}", rest, re.IGNORECASE) or not _are_prices(
+        matches, currencies
+    ):
         return []
-    currency = next((said for said in money if said), "")
-    each: list[str] = []
-    for one, said in zip(found, money, strict=True):
-        thing = one["thing"]
-        if each and (more := _MORE.fullmatch(thing)):
-            each[-1] += f", {more['more']}"
-            thing = more["thing"]
-        price = f"{one['for'] or ''} {one['number']} {said or currency}{one['each'] or ''}"
-        each.append(" ".join(f"{thing} {price}".split()))
-    return [f"{one}, {rest}" if rest else one for one in each]
+    currency = next((named_currency for named_currency in currencies if named_currency), "")
+    descriptions: list[str] = []
+    for match, named_currency in zip(matches, currencies, strict=True):
+        thing = match["thing"]
+        if descriptions and (remark := _MORE.fullmatch(thing)):
+            descriptions[-1] += f", {remark['more']}"
+            thing = remark["thing"]
+        price = f"{match['for'] or ''} {match['number']} {named_currency or currency}{match['each'] or ''}"
+        descriptions.append(" ".join(f"{thing} {price}".split()))
+    return [f"{description}, {rest}" if rest else description for description in descriptions]
 
 
-def _are_prices(found: Sequence[re.Match[str]], money: Sequence[str]) -> bool:
+def _are_prices(matches: Sequence[re.Match[str]], currencies: Sequence[str]) -> bool:
     """Return whether all matched numbers are prices.
 
     In "iPhone 12, case and charger 200 euro", the first number is not.
     """
-    if all(one["for"] or said for one, said in zip(found, money, strict=True)):
+    if all(match["for"] or currency for match, currency in zip(matches, currencies, strict=True)):
         return True
-    is_list = len(found) > _LEAST and not any("," in one["thing"] for one in found)
-    return is_list and bool(money[-1]) and not any(one["for"] for one in found)
+    is_list = len(matches) > _ITEMS_MIN and not any("," in match["thing"] for match in matches)
+    return is_list and bool(currencies[-1]) and not any(match["for"] for match in matches)
 
 
 _ARTICLE: Final = r"(?:an?|the|my|eine?n?|der|die|das|mein\w*|een|de|het|mijn|une?|le|la|una)"
@@ -340,4 +352,4 @@ _BRACKETS: Final = re.compile(
 )
 """Matches a price in brackets, as in "a kettle (6 euro), a toaster (8 euro)"."""
 _QUOTED: Final = re.compile(r"[“”„«»]|\".+\"")
-_LEAST: Final = 2
+_ITEMS_MIN: Final = 2
