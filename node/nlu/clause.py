@@ -129,17 +129,17 @@ def clause_of(text: str, home: KnownHere) -> Clause | None:
     intents, tagged = network().labelled(text)
     tagged = relabelled(tagged, text, is_edit=False, is_published=is_for_all(text))
     labels: dict[str, list[str]] = {}
-    for one in tagged:
-        labels.setdefault(one.label, []).append(text[one.start : one.end])
+    for span in tagged:
+        labels.setdefault(span.label, []).append(text[span.start : span.end])
     people = _people(text, labels.get("who", ()), home)
-    item_spans = [one for one in tagged if one.label in ("thing", "about", "place")]
-    things = [name for one in item_spans if (name := _thing(text[one.start : one.end], people))]
+    item_spans = [span for span in tagged if span.label in ("thing", "about", "place")]
+    things = [name for span in item_spans if (name := _thing(text[span.start : span.end], people))]
     # "The two" and "the two jars" refer back to an earlier item and are not item names.
     count_words = {*NUMBERS, *(CONTAINERS if "amount" in labels else ())}
-    things = [one for one in things if one.casefold() not in count_words]
+    things = [thing for thing in things if thing.casefold() not in count_words]
     tokens = text.split()
     times = labels.get("time") or [" ".join(tokens[start:end]) for start, end in times_in(tokens)]
-    times = [one for one in times if not _NOT_A_TIME.fullmatch(one)]
+    times = [time for time in times if not _NOT_A_TIME.fullmatch(time)]
     clause = Clause(
         text,
         bare,
@@ -147,7 +147,9 @@ def clause_of(text: str, home: KnownHere) -> Clause | None:
         labels,
         people,
         things,
-        any(known.A.intersection(text[: one.start].casefold().split()[-1:]) for one in item_spans),
+        any(
+            known.A.intersection(text[: span.start].casefold().split()[-1:]) for span in item_spans
+        ),
         *_money(text, tagged, times, home),
         list(_amounts(labels.get("amount", ()))),
         times[-1].strip(" ,.;:!?") if times else "",

@@ -315,14 +315,14 @@ def each_priced(text: str) -> list[str]:
         matches, currencies
     ):
         return []
-    currency = next((named_currency for named_currency in currencies if named_currency), "")
+    currency = next((unit for unit in currencies if unit), "")
     descriptions: list[str] = []
-    for match, named_currency in zip(matches, currencies, strict=True):
+    for match, unit in zip(matches, currencies, strict=True):
         thing = match["thing"]
         if descriptions and (remark := _MORE.fullmatch(thing)):
             descriptions[-1] += f", {remark['more']}"
             thing = remark["thing"]
-        price = f"{match['for'] or ''} {match['number']} {named_currency or currency}{match['each'] or ''}"
+        price = f"{match['for'] or ''} {match['number']} {unit or currency}{match['each'] or ''}"
         descriptions.append(" ".join(f"{thing} {price}".split()))
     return [f"{description}, {rest}" if rest else description for description in descriptions]
 
