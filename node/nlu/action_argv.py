@@ -360,9 +360,8 @@ def _wanted_day(context: _ActionContext) -> str | None:
         return None
     parsed = when(clause.time, context.now) or when(_AFTER_WORK.sub("", clause.time), context.now)
     if parsed is None or parsed.doubt:
-        return (
-            clause.time if parsed else None
-        )  # ambiguous: `later` resolves it from the agreed time
+        # Ambiguous: `later` resolves it from the agreed time.
+        return clause.time if parsed else None
     if hour := _BARE_HOUR.fullmatch(clause.time):
         return hour[1]  # `later` infers a.m. or p.m. from the agreed time
     if "lasts" in parsed.fields and not parsed.fields.keys() & set(_TIME_FIELDS):

@@ -85,8 +85,8 @@ class StepChoice(NamedTuple):
 def choices(said: Clause, around: Situation, before: Subject | None = None) -> list[StepChoice]:
     """Return the candidate actions for a clause, highest score first.
 
-    The list always includes an interpretation without a subject. Of several candidates with the
-    same command line, only the best is kept.
+    The candidates include an interpretation without a subject. Of several candidates with the same
+    command line, only the best is kept.
 
     Args:
         said: the clause.
@@ -133,9 +133,8 @@ def choices(said: Clause, around: Situation, before: Subject | None = None) -> l
             )
             if command is None:
                 continue
-            if (
-                step == "buy" and not name_scores[subject.name]
-            ):  # the seller may list it under another name
+            # The seller may list it under another name.
+            if step == "buy" and not name_scores[subject.name]:
                 command = command._replace(is_sure=False)
             awaited_bonus = step in _AWAITED or (step == "later" and subject.day_ms is not None) / 2
             bonus = (

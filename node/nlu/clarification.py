@@ -133,9 +133,8 @@ def ask_if_unclear(
         raise UnclearError(_('Is "{price}" for each, or for all?', price=price), price)
     per = values.get("per", 0)
     is_counted = isinstance(per, int) and not values.keys() & {"unit", "per_unit"}
-    is_below_bundle = (
-        is_counted and values.get("amount", per) < per
-    )  # "3 euro, 2 for 5" has two prices
+    # "3 euro, 2 for 5" has two prices.
+    is_below_bundle = is_counted and values.get("amount", per) < per
     is_weighed = values.get("unit") in ("g", "ml") and values.get("amount", 0) > _KILO
     if do == "sell" and (is_below_bundle or (is_weighed and per == 1 and "per_unit" not in values)):
         raise left_over(said["per"])  # "2 kg apples, 3 euro each": per kilo or per apple?

@@ -232,9 +232,8 @@ def _pattern_wins(phrase_match: SaidInstead, parsed: ReadSentence, line: Sequenc
     if phrase_match.line[0] == "book" and parsed.do in _SEEKING_INTENTS:
         # Prefer searching to publishing a request, unless there is a price or the slot holds more
         # than a name.
-        is_name = _FUNCTION_WORDS.isdisjoint(
-            _bare_words(phrase_match.names)
-        )  # false for "someone who can …"
+        # False for "someone who can …"
+        is_name = _FUNCTION_WORDS.isdisjoint(_bare_words(phrase_match.names))
         return line[0] != "request" or ("price" not in parsed.values and is_name)
     is_pattern_only = phrase_match.line[0] not in OF_THE_READER
     if line[0] != phrase_match.line[0]:
@@ -350,9 +349,8 @@ def line_for_then(line: Sequence[str], said: Sequence[str], now: Now) -> list[st
         said: the words of the sentence.
         now: the current time.
     """
-    is_past_event = (
-        "--ask" in line and plain(said[0]) not in _REMOVAL_VERBS
-    )  # "sold the bike on friday"
+    # "sold the bike on friday"
+    is_past_event = "--ask" in line and plain(said[0]) not in _REMOVAL_VERBS
     if not line or line[0] not in _IMMEDIATE or is_past_event:
         return None
     time_words, moment = _future_time(said, now)

@@ -259,9 +259,8 @@ def _interpret_clause(clause: Clause, situation: Situation, previous: Subject | 
         for candidate in others
         if candidate.likely * AHEAD > best.likely and candidate.told.line
     ]
-    has_one_addressee = (
-        len(clause.people) <= 1
-    )  # an action for a second person must not be dropped silently
+    # An action for a second person must not be dropped silently.
+    has_one_addressee = len(clause.people) <= 1
     if (
         best.step == "say"
         and clause.is_question

@@ -176,9 +176,8 @@ def _read(text: str, now: Now, known: KnownHere, forced_intent: str) -> ReadSent
         and intent not in _ADDRESSABLE_INTENTS
         and _TOWARDS.search(text[: text.index(collector.said["who"])])
     ):
-        raise left_over(
-            collector.said["who"]
-        )  # "lend my drill to anna" must not become a public offer
+        # "lend my drill to anna" must not become a public offer.
+        raise left_over(collector.said["who"])
     ask_if_unclear(intent, text, values, collector.said, now)
     if values.get("currency") == "EUR":
         del values["currency"]  # EUR is implied when a result has no currency
@@ -468,9 +467,8 @@ class _CollectedValues:
             # "plates of soup": "of" is also Dutch for "or"
             is_counted = existing.casefold() in CONTAINERS
             if gap in _AND and self.do not in PUBLISHED and not is_counted:
-                raise left_over(
-                    f"{existing} {gap} {name}"
-                )  # two items, but an action takes only one
+                # Two items, but an action takes only one.
+                raise left_over(f"{existing} {gap} {name}")
             self._comma_count += gap == ","
             if self._comma_count > 1 or (gap == "," and existing.casefold() in CONTAINERS):
                 raise _several_items_error(raw)

@@ -185,9 +185,8 @@ def per(text: str) -> SaidMeaning | None:
         return None
     if normalised in EACH or normalised in ("elk", "a head", "pp", "p.p"):
         return SaidMeaning({"per": 1})
-    is_whole = (
-        normalised.startswith("for the ") and tokens[-1] in CONTAINERS
-    )  # "5 euro for the bag"
+    # "5 euro for the bag"
+    is_whole = normalised.startswith("for the ") and tokens[-1] in CONTAINERS
     if normalised in WHOLE or is_whole or _ALL.intersection(tokens):
         return SaidMeaning({"per": "all"})
     if tokens[0][0] == "/":

@@ -68,7 +68,7 @@ def line_of(found: ReadSentence, text: str = "") -> list[str] | None:
 
 
 def _line(parsed: ReadSentence, unconsumed: set[str], text: str) -> list[str] | None:
-    """Build the command line. Fields that it does not use remain in `left`."""
+    """Build the command line. Fields that it does not use remain in `unconsumed`."""
     first = text.casefold().split()[:1]
     if parsed.do == "dispute" and parsed.values.keys() & {"thing", "who"}:
         unconsumed.clear()  # the forwarded text contains all fields

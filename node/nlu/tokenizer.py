@@ -67,9 +67,8 @@ def words_of(text: str) -> list[TypedWord]:
                 and tokens
                 and _HOUR.search(tokens[-1].text)
             ):
-                tokens.append(
-                    TypedWord("-", "-", "-", "", match.start(), match.end())
-                )  # "10 am - 3 pm"
+                # "10 am - 3 pm"
+                tokens.append(TypedWord("-", "-", "-", "", match.start(), match.end()))
             elif tokens:
                 tokens[-1] = tokens[-1]._replace(mark=tokens[-1].mark or ",")
             continue

@@ -157,9 +157,8 @@ def read_sentence(
     if price is not None and price.minor and per is None and sentence.amount.value > 1:
         is_for_all = priced.is_for_all or _DOZEN.search(rest) is not None
         if priced.is_for_all and per_person is not None and extracted.amount is None:
-            sentence = sentence._replace(
-                price=price._replace(per=per_person)
-            )  # "for 3 euro, six a person"
+            # "for 3 euro, six a person"
+            sentence = sentence._replace(price=price._replace(per=per_person))
         elif not is_for_all:
             _check_price_scope(priced, price, sentence, is_guess=extracted.amount is None)
         else:
