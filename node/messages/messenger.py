@@ -303,7 +303,7 @@ class Messenger:
         return await self._store.try_save()
 
     async def save(self) -> None:
-        """Write the messages sent and received so far to disk, except transient ones (`PASSING`).
+        """Write the messages sent and received so far to disk, except `TRANSIENT_KINDS`.
 
         Raises:
             LocalError: the write failed.

@@ -57,7 +57,7 @@ class NotificationChannel(NamedTuple):
     """Returns a translated description of the channel for status output, e.g. "on the desktop"."""
     is_on: Callable[[Config], bool]
     tell: Callable[[Config, Json], Awaitable[str | None]]
-    """Delivers a `notice_store.told_as` payload. Returns an error message, or None on success."""
+    """Delivers a `notification_payload`. Returns an error message, or None on success."""
 
 
 class Notifier:
@@ -344,7 +344,7 @@ async def run_command(command: str, home: Path, told: Json) -> str | None:
         command: the program and its arguments. It is split like a shell command but run without a
             shell.
         home: the node's data directory.
-        told: the payload returned by `notice_store.told_as`.
+        told: the payload returned by `notice_store.notification_payload`.
     """
     try:
         argv = _split_command(command)

@@ -59,7 +59,7 @@ def with_clear_hour(text: str) -> str:
     """Return `text` with an a.m./p.m. ambiguity resolved from its context words, if possible.
 
     Raises:
-        TwoReadings: the hour is 8 or 9, which would be parsed as a.m., and the context does not
+        AmbiguousInput: the hour is 8 or 9, which would be parsed as a.m., and the context does not
             show whether morning or evening is meant.
     """
     text = with_half_of_day(text, text)

@@ -80,9 +80,9 @@ def read_days(text: str, today: date, *, month_first: bool | None = None) -> Day
     """Parse a lower-case date phrase into a range of days, or return None if it is not one.
 
     Raises:
-        TwoReadings: the phrase is ambiguous. This applies to "12/11/2026" if `month_first` is None
-            and both dates or neither are still to come, and to "next friday" if this week's Friday
-            is still to come.
+        AmbiguousInput: the phrase is ambiguous. This applies to "12/11/2026" if `month_first` is
+            None and both dates or neither are still to come, and to "next friday" if this week's
+            Friday is still to come.
         UsageError: the weekday does not match the date, as in "monday 25 December" when that is a
             Friday.
         ValueError: an ISO date or a date with a month name does not exist, such as "31 february".

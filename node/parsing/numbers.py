@@ -44,7 +44,7 @@ def parse_number(text: str, mark: Mark | None = None) -> Fraction:
     is a comma, because passby itself writes litres and kilograms that way.
 
     Raises:
-        TwoReadings: the number is ambiguous, such as "1,000", and `mark` is None.
+        AmbiguousInput: the number is ambiguous, such as "1,000", and `mark` is None.
         UsageError: the text is not a number.
     """
     text = text.strip()

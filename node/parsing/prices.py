@@ -101,7 +101,7 @@ def parse_price(
     the decimal separator.
 
     Raises:
-        TwoReadings: the number is ambiguous, as in "2.500 EUR", and `mark` is None.
+        AmbiguousInput: the number is ambiguous, as in "2.500 EUR", and `mark` is None.
         UsageError: the currency is unknown or missing, or the price has too many decimals or is too
             large.
         AmbiguousMeasure: the price is per quart, pint, gallon or fluid ounce, and `measure` is

@@ -81,7 +81,7 @@ def parse_moment(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None
     the zone `tz` unless the text includes a UTC offset.
 
     Raises:
-        TwoReadings: the date is ambiguous, such as "12/11/2026" when `month_first` is None.
+        AmbiguousInput: the date is ambiguous, such as "12/11/2026" when `month_first` is None.
         UsageError: the text is not a time.
     """
     # Imported lazily: every command needs the time zone, but few parse a time.
@@ -114,7 +114,7 @@ def parse_window(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None
     the following day. Today's weekday means today if the range has not ended yet.
 
     Raises:
-        TwoReadings: a date is ambiguous, as in `parse_moment`.
+        AmbiguousInput: a date is ambiguous, as in `parse_moment`.
         UsageError: the text is not a range, or the range ends before it starts or is already over.
     """
     from passby.node.parsing.datetime_grammar import Now, read_span

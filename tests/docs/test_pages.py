@@ -90,7 +90,8 @@ def test_cited_source_paths_exist(page):
 
 def test_the_python_api_page_lists_only_current_names():
     page = (ROOT / "docs" / "reference" / "python-api.md").read_text(encoding="utf-8")
-    rows = re.findall(r"(?m)^\| `(passby[\w.]+)` \| (.+?) \|", page)
+    supported = page.partition("## Compatibility")[0]
+    rows = re.findall(r"(?m)^\| `(passby[\w.]+)` \| (.+?) \|", supported)
     assert rows
     for module, names in rows:
         assert set(re.findall(r"\w+", names)) <= vars(import_module(module)).keys()

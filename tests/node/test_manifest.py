@@ -54,6 +54,12 @@ def test_a_feature_requires_exactly_the_features_that_it_imports(manifest):
     assert set(manifest.requires) == imported - {folder.name}
 
 
+@each_manifest
+def test_backup_files_are_known_files_of_the_data_directory(manifest):
+    described = (ROOT / "node/features/diagnostics/file_checks.txt").read_text("utf-8")
+    assert set(manifest.backup_files) <= set(re.findall(r"(?m)^([\w.]+):", described))
+
+
 def test_a_feature_is_disabled_with_the_features_that_it_requires(monkeypatch):
     monkeypatch.setattr(features, "ENABLED", [name for name in features.ENABLED if name != "rides"])
     remaining = {manifest.package.rpartition(".")[2] for manifest in manifests.__wrapped__()}

@@ -6,7 +6,7 @@ it. It stays within the rule's daily limits and never pays more than its own pri
 
 1. Find the matching offers.
 2. Propose a trade for each offer that the search has won, or whose seller runs no auction.
-3. Bid in the auctions of the other offers, as `geo.auction.Seeker` advises.
+3. Bid in the auctions of the other offers, as `geo.auction.BiddingStrategy` advises.
 
 A seller's reports about competing bids cannot be verified, so a dishonest seller could invent bids
 up to the search's limit. A search therefore bids at most halfway between the asking price and its

@@ -200,7 +200,7 @@ def read_passport(document: Any) -> Product:
     """Parse a UNTP product passport into a `Product`, ignoring fields that it cannot hold.
 
     Passports of earlier versions, such as 0.6, are also accepted. The signature is not checked: use
-    `data_integrity.proven_by` for that.
+    `data_integrity.verify_proof` for that.
 
     Raises:
         UsageError: the passport has no product name, or its battery data is invalid.
