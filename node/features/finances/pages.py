@@ -33,7 +33,11 @@ class MoneyLine(NamedTuple):
 
 
 class MoneyMonth(NamedTuple):
-    """One month on the money page: a summary (`says`), bars for income and spending, and deals."""
+    """One month on the web UI's money page.
+
+    It has a summary (`says`), bars for income and spending, and the month's deals (payments, gifts,
+    loans and swaps).
+    """
 
     name: str
     says: str
@@ -136,7 +140,7 @@ def _deal_line(visit: RequestContext, deal: dict[str, Any]) -> MoneyLine:
 
 
 def _figures(sums: dict[str, Any]) -> Iterator[tuple[str, str]]:
-    """Yield (formatted value, label) for each non-zero total."""
+    """Yield (formatted value, label) for each non-zero total on the money page."""
     names = {"earned": _("earned"), "saved": _("saved"), "spent": _("spent")}
     for name, text in names.items():
         if nonzero := [total for total in sums[name] if total["minor"]]:

@@ -234,7 +234,7 @@ class Totals:
 
 
 def totals(deals: Iterable[TradeDeal]) -> Totals:
-    """Add up `deals` into money totals per currency and counts per kind of deal."""
+    """Add up payments, gifts, loans and swaps into totals per currency and a count of each."""
     sums = Totals()
     for deal in deals:
         sums.add(deal)
@@ -242,7 +242,10 @@ def totals(deals: Iterable[TradeDeal]) -> Totals:
 
 
 def totals_by(deals: Iterable[TradeDeal], key: Callable[[TradeDeal], K]) -> dict[K, Totals]:
-    """Group `deals` by `key` and return each group's totals, the group with most deals first."""
+    """Group payments, gifts, loans and swaps by `key` and return each group's totals.
+
+    The group with the most members comes first.
+    """
     groups: defaultdict[K, Totals] = defaultdict(Totals)
     for deal in deals:
         groups[key(deal)].add(deal)
@@ -370,15 +373,19 @@ def _swap_deals(trade: Trade, given: Leg, taken: Leg, own: Container[bytes]) -> 
 
 
 def _delivered_amount(leg: Leg) -> int:
-    """Return the quantity delivered according to the receipt, or else to the handover, or 0."""
+    """Return the quantity delivered in one transfer (leg) of a trade.
+
+    The quantity comes from the receipt, or else from the handover. It is 0 if there is neither.
+    """
     entry = leg.goods_receipt or leg.handover
     return uint_fact(entry, 1) if entry is not None else 0
 
 
 def _delivered_at_ms(trade: Trade, leg: Leg) -> int | None:
-    """Return when a leg's goods were delivered, in Unix milliseconds, or None if they were not.
+    """Return when the goods of one transfer (leg) in a trade were delivered, or None if never.
 
-    Without a receipt, the handover counts as the delivery unless the trade is still IN_CUSTODY.
+    The time is in Unix milliseconds. Without a receipt, the handover counts as the delivery unless
+    the trade is still IN_CUSTODY.
     """
     if leg.goods_receipt is not None:
         return leg.goods_receipt.at_ms if _delivered_amount(leg) else None
@@ -387,8 +394,9 @@ def _delivered_at_ms(trade: Trade, leg: Leg) -> int | None:
 
 
 def _savings(leg: Leg, priced: LotTerms, record: GetRecord) -> int | None:
-    """Return how much less a leg cost than the original asking price, or None if unknown.
+    """Return how far below the original asking price the goods of one trade leg were bought.
 
+    A leg is one transfer of goods within a trade. Returns None if the saving is unknown.
     Underpaying for a complete delivery does not count as a saving.
     """
     listed = _original_price(leg, record)
@@ -405,9 +413,10 @@ def _savings(leg: Leg, priced: LotTerms, record: GetRecord) -> int | None:
 
 
 def _original_price(leg: Leg, record: GetRecord) -> tuple[Price, int] | None:
-    """Return the original price of a leg's offer and the time at which it was listed.
+    """Return the first asking price of the offer traded in `leg`, and when it was listed.
 
-    Uses the traded version if the original is unknown or has another unit or currency.
+    Uses the traded version of the offer if the first version is unknown or has another unit or
+    currency.
     """
     offer_record = record(leg.lot)
     offer = said_in(offer_record)

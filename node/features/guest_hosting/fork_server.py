@@ -142,7 +142,7 @@ class ForkServer:
                 del self._children[name]
 
     def _start_whoever_is_due(self) -> float:
-        """Start the children that are due, and return the seconds until the next check."""
+        """Start the child processes that are due, and return the seconds until the next check."""
         now_s = time.monotonic()
         starting = sum(self._is_starting(name, now_s) for name in self._children)
         wait_s: float = LOOK_EVERY_S

@@ -329,7 +329,7 @@ class GuestGateway:
         return self._page("shared_ask", 200, invite=await self._open_invite(), come=signup_path)
 
     async def _open_invite(self) -> str:
-        """Return an open invite link to the operator's node.
+        """Return an open invite link to the node of the operator who hosts the guests.
 
         Invites always name the operator's node, because a guest's node is unreachable from other
         machines.
@@ -430,9 +430,10 @@ def _session_cookie(guest: KnownGuest, cookies: dict[str, str]) -> str:
 
 
 def _remember_choice(send: Send) -> Send:
-    """Wrap `send` to set the `CHOSEN` cookie whenever the response sets a session cookie.
+    """Wrap `send` so that a sign-in also sets the `CHOSEN` cookie, which selects the guest.
 
-    A browser that several guests share then shows the pages of the guest who signed in last.
+    The cookie is set whenever the response sets a session cookie. A browser that several guests
+    share then shows the pages of the guest who signed in last.
     """
 
     async def send_with_choice(message: Message) -> None:

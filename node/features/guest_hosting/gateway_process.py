@@ -105,7 +105,10 @@ log = logging.getLogger(__name__)
 
 
 async def settle_guests(guests: Guests) -> None:
-    """Set up the vouches and the mailbox for each current and future guest, until cancelled."""
+    """Set up each hosted guest's mailbox and mutual vouches with the operator.
+
+    Covers current and future guests, and runs until cancelled.
+    """
     settled: set[str] = set()
     logged: set[str] = set()
     while True:

@@ -274,7 +274,7 @@ class Guests:
             raise unwritable(self._leaving_dir, error) from error
 
     def put_away(self, name: str, now_ms: int) -> Path:
-        """Move a removed guest's data directory into `.left` and return its new path.
+        """Archive a removed guest's data directory in the `.left` folder and return its new path.
 
         The guest's node must have stopped.
 

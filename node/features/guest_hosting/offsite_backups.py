@@ -32,7 +32,9 @@ log = logging.getLogger(__name__)
 
 
 class OffsiteBackups:
-    """Background task that uploads each guest's newest backup to one peer in the web of trust.
+    """Background task that uploads each hosted guest's newest backup to one trusted peer.
+
+    The peer is chosen from the web of trust.
 
     Args:
         node: the operator's node.

@@ -341,8 +341,8 @@ def from_neighbours(
 ) -> Backup:
     """Build a minimal backup for a user who has none, from the operator's ledger.
 
-    The result has the user's name and last published location, but no chains. `dealings` provides
-    those.
+    The result has the user's name and last published location, but no ledger chains. The function
+    `dealings` provides those.
 
     Args:
         operator: the operator's data directory.

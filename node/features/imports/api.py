@@ -173,7 +173,7 @@ class ImportsFeature(NodeFeature):
 
 
 def _clear_idempotency_key() -> None:
-    """Stop the current request's idempotency key from being stored with the entries it writes.
+    """Stop the current request's idempotency key from being stored with its ledger entries.
 
     Imports track their progress row by row, so a retried request can safely continue after a crash
     instead of being rejected as already done.

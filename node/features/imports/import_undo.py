@@ -38,14 +38,15 @@ class _SoldAndReserved(NamedTuple):
 
 
 class _Reversal(NamedTuple):
-    """The changes that revert one step of an import.
+    """The changes that revert what an import did to one row's listing (one import step).
 
     Args:
         number: the step's number in the ledger's import log.
         place: the source file and key of the row that the step concerned.
-        row: the tracking record to restore for the row, or None to stop tracking it. If `drafts`
-            publish a listing, the record is stored with the ID of that listing.
-        drafts: the entries to append.
+        row: the record that links the row to its listing, as it is to be restored, or None to stop
+            tracking the row. If `drafts` publish a listing, the record is stored with the ID of
+            that listing.
+        drafts: the unsigned ledger entries to append.
         done: the actions taken, each "closed", "listed" or "amount". Empty if there is nothing to
             do.
         kept: a report for the user on what cannot be reverted and why, or None.
@@ -162,10 +163,10 @@ class ImportUndo:
     def _restore_drafts(
         self, step: ImportStep, old: Record, newest: Record, gone: int
     ) -> list[Draft]:
-        """Return the entry drafts that restore a listing which an import step changed or closed.
+        """Return unsigned ledger entries that restore a listing which an import changed or closed.
 
         Args:
-            step: the step to revert.
+            step: the logged change to one imported row that is to be reverted.
             old: the listing as it was before the step.
             newest: the latest version of the listing that the step published, or `old` if there is
                 none.
@@ -246,10 +247,10 @@ class ImportUndo:
 
 
 def _parts(steps: Iterable[tuple[int, ImportStep]]) -> Iterator[list[tuple[int, ImportStep]]]:
-    """Split import steps into batches that can each be reverted in one transaction.
+    """Split an import's logged row changes (steps) into batches, one per undo transaction.
 
-    No batch has two steps for the same row, because reverting the second depends on the entries
-    written for the first. A batch has at most `API_LOTS_MAX` steps.
+    No batch has two steps for the same row, because reverting the second depends on the ledger
+    entries written for the first. A batch has at most `API_LOTS_MAX` steps.
     """
     batch: list[tuple[int, ImportStep]] = []
     row_keys: set[RowKey] = set()

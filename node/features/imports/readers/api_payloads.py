@@ -85,9 +85,10 @@ def keyed_rows(
 ) -> Iterator[tuple[LotDraft | BadRow, str, dict[str, Any]]]:
     """Yield `(row, key, listing JSON)` for each parsed row of a file.
 
-    A `GoneRow` comes with a listing of amount 0. Any other bad row comes with an empty key and an
-    empty listing. A draft whose place `cell_of` cannot resolve is treated as a bad row: it becomes
-    an `UnreadRow` that still identifies its listing. `seen` counts the keys, as in `keys_of`.
+    The key identifies the row when the file is imported again. A sold-out row (`GoneRow`) comes
+    with a listing of amount 0. Any other bad row comes with an empty key and an empty listing. A
+    row whose place name `cell_of` cannot resolve is treated as a bad row: it becomes an `UnreadRow`
+    that still identifies its listing. `seen` counts the keys, as in `keys_of`.
     """
     for row in rows:
         if isinstance(row, LotDraft):

@@ -119,14 +119,15 @@ class ColumnHeader(NamedTuple):
 
     @staticmethod
     def is_loose(rank: int) -> bool:
-        """Return whether a rank denotes a loose match, where the header only contains a keyword."""
+        """Return whether a header's match rank means that it only contains a keyword of the field."""
         return rank >= _LOOSE_RANK
 
 
 def _build_ranks() -> dict[str, list[tuple[str, int]]]:
-    """Map each known header phrase to its `(field, rank)` candidates.
+    """Map each known column header phrase to the listing fields that it may denote.
 
-    The rank is the 1-based position of the phrase in the field's list in `TITLES`.
+    Each candidate is `(field, rank)`, where the rank is the 1-based position of the phrase in the
+    field's list in `TITLES`.
     """
     candidates: dict[str, list[tuple[str, int]]] = {}
     for field, text in TITLES.items():
@@ -195,9 +196,10 @@ def read_title(text: str) -> ColumnHeader:
 
 
 def _match_with_unit(words: list[str]) -> tuple[list[tuple[str, int]], str]:
-    """Return the field candidates and the unit of a header such as "Menge (kg)" or "kg".
+    """Return the listing fields that a header with a unit may denote, and that unit.
 
-    Returns `([], "")` if the header has no unit or is not recognised without it.
+    Examples are "Menge (kg)" (German for "quantity") and a bare "kg". Returns `([], "")` if the
+    header has no unit or is not recognised without it.
     """
     units = [word for word in words if word in _AMOUNT_UNITS]
     phrase = " ".join(word for word in words if word not in units)
@@ -209,14 +211,14 @@ def _match_with_unit(words: list[str]) -> tuple[list[tuple[str, int]], str]:
 
 
 def _share_of(words: list[str]) -> Share:
-    """Return whether a price header refers to "one" unit or "all" of the amount, else ""."""
+    """Return "one" if a column header denotes a unit price, "all" for a total price, or else ""."""
     if any(word in IN_ALL for word in words) or " ".join(words[1:]) in _WHOLE:
         return "all"
     return "one" if any(word in ONE_OF for word in words) else ""
 
 
 def _guess_fields(header: str, words: list[str], currency: str) -> list[tuple[str, int]]:
-    """Guess the field candidates of a header that matches no known phrase as a whole."""
+    """Guess which listing fields a column may hold if its header is not a known phrase."""
     if currency and not words:
         return [("price", _LOOSE_RANK)]
     return _match_keyword(words) or (
@@ -225,9 +227,10 @@ def _guess_fields(header: str, words: list[str], currency: str) -> list[tuple[st
 
 
 def _match_without_brackets(header: str) -> list[tuple[str, int]]:
-    """Return the field candidates of a header without its brackets: "Price [Main Street]".
+    """Return the listing fields that a header may denote when its bracketed text is ignored.
 
-    Returns an empty list if there are no brackets, or if their text marks the column as internal.
+    "Price [Main Street]" is matched as "Price". Returns an empty list if there are no brackets, or
+    if their text marks the column as internal.
     """
     remarks = _BRACKETS.findall(header)
     if not remarks or any(word in OTHERS for word in folded(" ".join(remarks))):
@@ -372,7 +375,7 @@ def _mentions_minimum(words: list[str]) -> bool:
 
 
 def _match_keyword(words: list[str]) -> list[tuple[str, int]]:
-    """Match a header to a field by a keyword or word ending. Returns at most one candidate."""
+    """Match a column header to at most one listing field by a keyword or word ending."""
     if any(word in SETTINGS for word in words) and not _has_suffix(words, PRICES):
         return []
     if any(word in MONEYS for word in words):
@@ -495,9 +498,10 @@ def _merge_header_lines(upper: Sequence[str], lower: Sequence[str]) -> list[str]
 
 
 def _lacks_name(heading: HeaderRow, below: Sequence[str]) -> bool:
-    """Return whether the row `below` the header is blank in every name column, like a row of units.
+    """Return whether the row `below` the header is blank in every product name column.
 
-    Returns False if the header has no name column.
+    A second header row that gives units is an example. Returns False if the header has no name
+    column.
     """
     name_columns = [
         index

@@ -202,7 +202,10 @@ _EMPTY_COLUMN_RANK: Final = 999
 def _is_content_unit(
     columns: Mapping[str, Column], titles: Sequence[ColumnHeader], cells: Sequence[Sequence[str]]
 ) -> bool:
-    """Return whether the unit column describes each piece's content rather than the stock."""
+    """Return whether a table's unit column gives the content of each piece, such as a bottle.
+
+    Otherwise it gives the unit in which the stock is counted.
+    """
     left_index, amount = columns["unit"].place - 1, columns.get("amount")
     if left_index < 0 or amount is None or amount.place in (left_index, left_index + 2):
         return False
@@ -251,7 +254,10 @@ def _variant_columns(titles: Sequence[ColumnHeader], used: set[int]) -> tuple[in
 
 
 def _names_variant(words: Sequence[str]) -> bool:
-    """Return whether a header names the variant itself: "Variation name", not "Variant grams"."""
+    """Return whether a header denotes the column with the name of a product variant.
+
+    "Variation name" does. "Variant grams", which is only a property of the variant, does not.
+    """
     return any(word in VARIATIONS for word in words) and all(
         word in VARIATIONS or word in NAMES or word in ITEMS for word in words
     )
@@ -326,7 +332,7 @@ def _mapped_columns(
 
 
 def _is_plausible(field: str, cells: Sequence[str]) -> bool:
-    """Return whether most of a column's cells are plausible for `field`.
+    """Return whether most of a column's cells look like values of the listing field `field`.
 
     Returns True if the column is empty or the field has no plausibility check.
     """
@@ -358,7 +364,10 @@ _CROSSES: Final = frozenset({"✗", "✘", "✖", "❌", "☒"})
 
 @lru_cache(maxsize=4096)
 def is_gone(cell: str) -> bool:
-    """Return whether a cell marks a product as unavailable: "sold out", "verkauft an Anna"."""
+    """Return whether a table cell marks a product as unavailable, such as "sold out".
+
+    Other languages and a buyer's name are recognised too: "verkauft an Anna" (sold to Anna).
+    """
     words = folded(cell.rpartition("/")[2] if "://" in cell else cell)
     return "".join(words) in GONE or bool(words and words[0] in TAKEN) or cell in _CROSSES
 
@@ -438,10 +447,9 @@ def _detect_by_content(
     cells: Sequence[Sequence[str]],
     constants: Mapping[str, str],
 ) -> None:
-    """Detect missing side, name, price and amount columns from their cell contents.
+    """Detect unidentified columns from their contents: offer or request, name, price, amount.
 
-    Adds the detected columns to `columns` in place. The side is whether a row is an offer or a
-    request.
+    Adds the detected columns to `columns` in place.
     """
     if "side" not in columns and "side" not in constants:
         # A wanted item must never be published as an offer, so ignore the column's header here.

@@ -233,7 +233,10 @@ def shown_with(code: str) -> tuple[bool, str]:
 
 
 class _SheetReader(_PartReader):
-    """Collects a worksheet's rows. A cell without a reference follows the previous cell."""
+    """XML handler that collects the rows of an .xlsx worksheet.
+
+    A cell without a reference such as "B2" is placed after the previous cell.
+    """
 
     def __init__(self, book: Workbook) -> None:
         self.rows: list[GridRow] = []

@@ -115,7 +115,8 @@ class RowConsumer:
     def words(self, longest: int, *titles: str) -> str | None:
         """Return a cell as one line of at most `longest` characters, or None if it is empty.
 
-        A cell that reaches the limit is not consumed, so its full text ends up in the item's notes.
+        A cell that reaches the limit is not marked as read, so its full text ends up in the item's
+        notes with the other unread cells.
         """
         column, text = self._first_filled(titles)
         cleaned = clean(text, longest)
@@ -127,7 +128,10 @@ class RowConsumer:
         return self.words(NAME_MAX, *titles) or name_of("")
 
     def gtin(self, *titles: str) -> str | None:
-        """Consume and return a cell's GTIN. Any other value gives None and stays in the notes."""
+        """Return the GTIN (barcode number) in a cell and mark the cell as read.
+
+        Any other value gives None and ends up in the item's notes.
+        """
         column, text = self._first_filled(titles)
         if not text.strip("0123456789 -"):
             try:
@@ -148,7 +152,10 @@ class RowConsumer:
         return text
 
     def parts(self, between: str, *titles: str) -> tuple[str, ...]:
-        """Consume a cell and split it at the regex `between`, into location levels or tags."""
+        """Split a cell at the regex `between` into tags or the levels of a storage location.
+
+        Marks the cell as read.
+        """
         cleaned = (clean(part, NAME_MAX) for part in re.split(between, self.take(*titles)))
         return tuple(part for part in cleaned if part)
 
@@ -208,8 +215,8 @@ class RowConsumer:
     def typed_amount(self, *titles: str) -> TypedAmount | None:
         """Parse an amount cell such as "3 jars" or "500 ml". Returns None if it is invalid.
 
-        A count of containers is not consumed, so that a word such as "jars" ends up in the item's
-        notes.
+        If the cell counts containers, it is not marked as read, so that a word such as "jars" ends
+        up in the item's notes with the other unread cells.
         """
         column, text = self._first_filled(titles)
         try:

@@ -39,9 +39,10 @@ _SHARED_FIELDS: Final = (
 
 
 def _build_ranks() -> dict[str, list[tuple[str, int]]]:
-    """Map each known header phrase to its `(field, rank)` candidates.
+    """Map each known column header phrase to the item fields that it may denote.
 
-    The rank is the 0-based position of the phrase in the field's list.
+    Each candidate is `(field, rank)`, where the rank is the 0-based position of the phrase in the
+    field's list.
     """
     candidates: dict[str, list[tuple[str, int]]] = {}
     for field, phrases in {
@@ -60,7 +61,7 @@ _QUALIFIER: Final = re.compile(r"\([^()]*\)|\[[^\[\]]*\]|(?<=\S)\s+(?:in|en)\s+\
 
 @lru_cache(maxsize=1024)
 def _fields(title: str) -> tuple[tuple[str, int], ...]:
-    """Return the `(field, rank)` candidates for a column header, or () if it is unknown."""
+    """Return the item fields that a column header may denote, as `(field, rank)`, or ()."""
     normalised = unicodedata.normalize("NFKC", title)
     for text in (normalised, _QUALIFIER.sub(" ", normalised)):
         if candidates := _RANKS.get(" ".join(folded(text))):

@@ -245,7 +245,10 @@ def _amount(
 def _minimum_stock(
     row: RowConsumer, minimum_stock: Fraction | None, unit: str, amount: TypedAmount
 ) -> int:
-    """Return the minimum stock in the base unit of `amount`, or 0 if unset or in another unit."""
+    """Return a Grocy product's minimum stock level in the base unit of `amount`.
+
+    Returns 0 if it is unset or in another unit.
+    """
     minimum = row.amount(minimum_stock, unit) if minimum_stock else None
     return minimum.value if minimum and minimum.unit is amount.unit else 0
 
