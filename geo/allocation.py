@@ -117,7 +117,7 @@ def floors(capacity: Needs, bids: Sequence[AuctionBid], asked: Iterable[Needs]) 
 
 
 class TakenAmount(NamedTuple):
-    """A quantity, in base units, to take from the offer with the ID `lot`."""
+    """A quantity to take from the offer with the ID `lot`, in base units such as grams."""
 
     lot: bytes
     amount: int
@@ -233,7 +233,7 @@ def _solve_flow(matches: Sequence[Match]) -> list[int]:
 
 
 def _distribute_leftovers(matches: Sequence[Match], amounts: list[int]) -> list[int]:
-    """Distribute the stock left over after rounding to minimums and steps, best match first."""
+    """Allocate the stock left after rounding to valid trade quantities, best match first."""
     unallocated = {match.offer.id: match.offer.remaining for match in matches}
     unmet = {match.request.id: match.request.remaining for match in matches}
     for match, amount in zip(matches, amounts, strict=True):
@@ -264,9 +264,10 @@ def around(offers: Book, requests: Book, lot: BookLot, now_ms: int) -> list[Matc
 
 
 def steps_around(offers: Book, requests: Book, lot: BookLot, now_ms: int) -> Iterator[list[Match]]:
-    """Yield the matches of `around` incrementally, in one list per order book query.
+    """Yield the matches connected to a listing, in one list per order book query.
 
-    A list may be empty. The order books may change between steps.
+    This is the incremental form of `around`. A list may be empty. The order books may change
+    between steps.
     """
     seen_pairs: set[tuple[bytes, bytes]] = set()
     seen = {lot.id: lot}

@@ -121,7 +121,7 @@ class FirstCome(Queue):
         return []
 
     def floors_of(self, amounts: Sequence[int]) -> dict[int, int]:
-        """Return a floor of 0 for each of `amounts` that fits into the free stock."""
+        """Return a price to beat of 0 for each of `amounts` that fits into the unallocated stock."""
         free = self.amount - sum(bid.needs[0] for bid in self.held)
         return {amount: 0 for amount in amounts if amount <= free}
 
@@ -161,7 +161,7 @@ class BiddingStrategy:
         self._agreed_lots.discard(lot)
 
     def told(self, lot: bytes, told: LowestTotals) -> None:
-        """Record the current floors of an offer: the bid value to beat for each quantity.
+        """Record the bid value that we must beat to win each quantity of the offer `lot`.
 
         Quantities that are missing from `told` are treated as unavailable.
         """
@@ -169,7 +169,7 @@ class BiddingStrategy:
         self._floors[lot] = new_floors
 
     def beaten(self, lot: bytes, told: LowestTotals) -> None:
-        """Record that our bid for an offer was outbid, and store the offer's new floors `told`."""
+        """Record that we were outbid on an offer, and store its new prices to beat, `told`."""
         self.held.pop(lot, None)
         self._agreed_lots.discard(lot)
         self.told(lot, told)
@@ -181,8 +181,9 @@ class BiddingStrategy:
     def moves(self, me: bytes) -> Moves:
         """Return the bids to withdraw and to place next, and record these moves as made.
 
-        Standing bids are costed at their own value, and new bids at the current floor plus `STEP`.
-        Bids are withdrawn only if the new plan gains more than `LEAVES_FOR` over the current one.
+        Standing bids are costed at their own value, and new bids at the current price to beat plus
+        the increment `STEP`. Bids are withdrawn only if the new plan gains more than `LEAVES_FOR`
+        over the current one.
         """
         net_gains = {lot: self._net_gains(lot) for lot in self.gains}
         standing_gain = sum(net_gains[lot].get(bid.needs[0], 0) for lot, bid in self.held.items())
@@ -223,7 +224,10 @@ class BiddingStrategy:
         return net_gains
 
     def _floor(self, lot: bytes, amount: int) -> int | None:
-        """Return a quantity's floor: 0 if no floors are known yet, None if it is unavailable."""
+        """Return the bid value to beat for a quantity of an offer, or None if unavailable.
+
+        Returns 0 if the offer's prices to beat are not known yet.
+        """
         if lot not in self._floors:
             return 0
         return self._floors[lot].get(amount)
@@ -443,10 +447,10 @@ class Auctioneer:
         return self._status_messages([bid.who for bid in winning_bids if bid.who not in winners])
 
     def _status_messages(self, takers: Sequence[bytes], least: int = 0) -> list[QueueAnswer]:
-        """Build a status message for each of `takers`.
+        """Build an auction status message for each bidder in `takers`.
 
-        Each message has the floors up to the quantity of that taker's bid, or up to `least` if that
-        is larger.
+        Each message has the prices to beat for quantities up to that of the bidder's own bid, or up
+        to `least` if that is larger.
         """
         winners = {bid.who for bid in self.queue.held}
         max_amounts = [max(self._bid_amounts.get(taker, 0), least) for taker in takers]

@@ -169,11 +169,11 @@ class InternTable(Generic[W]):
 
 
 class SlotById:
-    """A compact hash table from listing ID to slot, using open addressing with linear probing.
+    """A compact hash table from listing ID to slot (row index in the order book).
 
-    It needs 40 bytes per listing, where a dict needs 160. An attacker can grind IDs until they
-    share leading bits, so the table indexes by Python's keyed `hash`, which differs between
-    processes.
+    It uses open addressing with linear probing, and needs 40 bytes per listing, where a dict needs
+    160. An attacker can grind IDs until they share leading bits, so the table indexes by Python's
+    keyed `hash`, which differs between processes.
     """
 
     _EMPTY: Final = -1
@@ -269,11 +269,11 @@ class SlotById:
 
 
 class SlotsByKey:
-    """A multimap from integer keys to buckets of slots.
+    """A multimap from integer keys to buckets of slots (row indexes in the order book).
 
-    Values are 64-bit integers, so a slot may carry a mark in its upper bits (see
-    `book_index.marked`). A bucket with one value is stored as a plain `bytes` object, which takes
-    half the memory of an array.
+    Values are 64-bit integers, so a slot may carry its listing's unit and price in its upper bits
+    (see `book_index.marked`). A bucket with one value is stored as a plain `bytes` object, which
+    takes half the memory of an array.
     """
 
     def __init__(self) -> None:

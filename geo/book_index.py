@@ -102,9 +102,9 @@ def cell_in(grid: Grid, cell: int) -> int:
 
 
 def grids_and_cells(rows: Rows, rest: Rows) -> tuple[NDArray[np.int64], Cells]:
-    """Return the grid number and grid cell of many listings, like `grid_of` and `cell_in`.
+    """Return the spatial index level and cell of many listings, like `grid_of` and `cell_in`.
 
-    `rows` and `rest` are the listings' `MATCHED` and `REST` rows.
+    `rows` and `rest` are the listings' two order book arrays, with the dtypes `MATCHED` and `REST`.
     """
     spread, reach = rows["spread_m"], rows["radius_m"].astype(np.int64) + rows["spread_m"]
     grids = np.full(len(rows), len(GRIDS) - 1, np.int64)
@@ -228,7 +228,7 @@ def _category_labels(side: Side, category: str) -> list[str]:
 
 
 def labels_of(lot: BookLot) -> list[str]:
-    """Return all labels under which a listing is indexed."""
+    """Return the search keys (labels), such as product type or GTIN, that index a listing."""
     labels = _category_labels(lot.side, lot.category)
     if lot.gtin is not None:
         labels.append(gtin_label(lot.gtin))
@@ -238,7 +238,7 @@ def labels_of(lot: BookLot) -> list[str]:
 
 
 def bucket_key(label: int, grid: int, cell: int) -> int:
-    """Pack a label number, a grid number and a compact grid cell into a bucket key."""
+    """Pack an interned index label, a spatial index level and a cell into one integer key."""
     return (label << _GRID_BITS | grid) << _CELL_BITS | cell
 
 
@@ -340,9 +340,10 @@ def marked(slot: int, lot: BookLot) -> int:
 
 
 def marked_rows(side: Side, slots: NDArray[np.uint32], rows: Rows, rest: Rows) -> Marked:
-    """Pack unit and price into many slots at once, like `marked`.
+    """Pack each listing's unit and price into the upper bits of its slot, like `marked`.
 
-    `rows` and `rest` are the `MATCHED` and `REST` rows of `slots`.
+    `slots` are row indexes in the order book. `rows` and `rest` are their rows, with the dtypes
+    `MATCHED` and `REST`.
     """
     is_variable = np.isnan(rows["minor"])
     minor = np.where(is_variable, 0, rows["minor"]).astype(np.int64)
@@ -354,9 +355,10 @@ def marked_rows(side: Side, slots: NDArray[np.uint32], rows: Rows, rest: Rows) -
 
 
 def filter_by_unit_and_price(lots: Marked, lot: BookLot, now_ms: int) -> Marked:
-    """Filter the marked slots `lots` down to those whose unit and price may suit the listing `lot`.
+    """Return the candidates in `lots` whose unit and price may suit the listing `lot`.
 
-    `lots` must be from the opposite side of the market. If the name of `lot` has been classified,
+    `lots` are order book row indexes with unit and price in their upper bits (see `marked`), and
+    must be from the opposite side of the market. If the product type of `lot` has been determined,
     listings in other compatible units also pass, regardless of price.
     """
     price = lot.price
@@ -381,12 +383,12 @@ def filter_by_unit_and_price(lots: Marked, lot: BookLot, now_ms: int) -> Marked:
 
 
 def slots_of(lots: Marked) -> NDArray[np.uint32]:
-    """Return the plain slots from an array of marked slots, dropping the unit and price bits."""
+    """Strip the unit and price bits that `marked` added, leaving order book row indexes."""
     return lots.astype(np.uint32)
 
 
 def units_of(lots: Marked) -> NDArray[np.uint8]:
-    """Return the unit number stored in each marked slot."""
+    """Extract the number of each listing's unit of measure from values packed by `marked`."""
     return (lots >> np.uint64(_SLOT_BITS + _PRICE_BITS)).astype(np.uint8)
 
 

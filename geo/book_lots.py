@@ -127,7 +127,10 @@ def to_book_lot(
 
 
 def _check_ranges(at_ms: int, until_ms: int, remaining: int) -> None:
-    """Reject values too large for the book: entry facts have up to 64 bits, but columns only 63."""
+    """Reject times and quantities too large for the order book's signed 64-bit columns.
+
+    A ledger entry can state values of up to 64 bits, but the columns fit only 63.
+    """
     if not (0 <= at_ms <= AMOUNT_MAX and 0 <= until_ms <= AMOUNT_MAX):
         raise RemoteError(Code.BAD_FIELD, "a time beyond all calendars")
     if not 0 <= remaining <= AMOUNT_MAX:

@@ -156,7 +156,7 @@ def parent_at(cell: int, resolution: int) -> int:
 
 
 def topic_cell(cell: int) -> int:
-    """Return the topic cell that determines the gossip topic of a listing located in `cell`."""
+    """Return the coarse H3 cell whose gossip topic carries the listings located in `cell`."""
     return parent_at(cell, TOPIC_RESOLUTION)
 
 

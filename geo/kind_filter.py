@@ -48,10 +48,11 @@ def labels_for(lot: BookLot, *, has_unnamed: bool) -> list[str]:
 
 
 def are_labels_enough(lot: BookLot, *, has_unnamed: bool) -> bool:
-    """Return whether every listing under the labels from `labels_for` matches the type of `lot`.
+    """Return whether an index lookup for `lot` finds only listings of a matching product type.
 
-    If not, the caller must also filter the candidates with `same_kind`. `has_unnamed` says whether
-    the searched book has listings with unclassified names.
+    The lookup uses the labels from `labels_for`. If the result is False, the caller must also
+    filter the candidates with `same_kind`. `has_unnamed` is whether the searched order book has
+    listings whose product type has not been determined yet.
     """
     if lot.kind is None:
         return True

@@ -350,7 +350,11 @@ class _Search(NamedTuple):
         ]
 
     def candidates(self) -> Marked:
-        """Return the marked slots of nearby listings with a suitable label, unit and price."""
+        """Return nearby listings that may suit by product, unit and price.
+
+        Each is an order book row index with unit and price in its upper bits (see
+        `book_index.marked`).
+        """
         book, lot, now_ms = self.book, self.lot, self.now_ms
         assert book.side != lot.side
         if lot.until_ms < now_ms:

@@ -141,7 +141,7 @@ class Book:
         return self.ids_at(self.slots_by(author))
 
     def slots_by(self, author: bytes) -> Slots:
-        """Return the slots of the listings of `author`."""
+        """Return the row indexes (slots) of the listings of `author`."""
         if not (number := self.authors.find(author)):
             return np.empty(0, np.uint32)
         slots = np.flatnonzero(self._matched["author"][: self._high] == number)
@@ -155,7 +155,7 @@ class Book:
         return occupied_ids.tobytes()
 
     def unnamed(self, most: int) -> list[bytes]:
-        """Return the IDs of up to `most` listings whose names have not been classified yet."""
+        """Return the IDs of up to `most` listings whose product type has not been determined yet."""
         rest = self._rest[: self._high if self._unclassified_count else 0]
         slots = np.flatnonzero((rest["category"] != _FREE) & (rest["kind"] == 0))
         return self.ids_at(slots[:most].astype(np.uint32))
@@ -368,7 +368,10 @@ class Book:
         return slots_of(self.marked_near(labels, cell, radius_m))
 
     def marked_near(self, labels: Sequence[str], cell: int, radius_m: int) -> Marked:
-        """Return the same slots as `near`, with each listing's unit and price in the upper bits."""
+        """Return the row indexes of nearby listings like `near`, with unit and price packed in.
+
+        Each listing's unit and price are in the upper bits of its index.
+        """
         numbers = [number for label in labels if (number := self._labels.find(label))]
         if not numbers:
             return np.empty(0, np.uint64)
@@ -417,13 +420,19 @@ class Book:
         return slots, rest["cell"][slots]
 
     def rows(self, slots: Slots) -> Rows:
-        """Return a copy of the `MATCHED` rows of `slots`, in the same order."""
+        """Return a copy of the fields that every match reads, for the listings at `slots`.
+
+        The rows have the dtype `MATCHED` and are in the same order as `slots`.
+        """
         # `take` copies whole rows and is ten times as fast as indexing, which copies field by
         # field.
         return self._matched.take(slots)
 
     def rows_at(self, slots: Slots, at_ms: int) -> Rows:
-        """Return the `MATCHED` rows of `slots`, with time-varying prices evaluated at `at_ms`."""
+        """Return the matching fields of the listings at `slots`, priced as of `at_ms`.
+
+        The rows have the dtype `MATCHED`, with time-varying prices evaluated at `at_ms`.
+        """
         rows, curves = self.rows(slots), self._price_curves
         if curves:
             changing = np.flatnonzero(np.isnan(rows["minor"]))
@@ -448,18 +457,22 @@ class Book:
 
     @property
     def has_unnamed(self) -> bool:
-        """Whether the book has listings whose names have not been classified yet."""
+        """Whether the order book has listings whose product type has not been determined yet."""
         return self._unclassified_count > 0
 
     def other_rows(self, slots: Slots) -> Rows:
-        """Return a copy of the `REST` rows of `slots`, in the same order.
+        """Return a copy of the descriptive fields of the listings at `slots`, in the same order.
 
-        These rows have the cell, GTIN, product type, category, brand and unit.
+        The rows have the dtype `REST`, which has the cell, GTIN, product type, category, brand and
+        unit.
         """
         return self._rest.take(slots)
 
     def holds(self, slots: Slots, units: NDArray[np.uint8]) -> NDArray[np.bool_]:
-        """Return a mask of the `slots` that are occupied and still have the unit in `units`."""
+        """Return a mask of the `slots` that still contain a listing with the expected unit.
+
+        `slots` are row indexes, and `units` has the expected unit of measure for each.
+        """
         rest = self.other_rows(slots)
         is_occupied: NDArray[np.bool_] = (rest["category"] != _FREE) & (rest["unit"] == units)
         return is_occupied
@@ -595,7 +608,9 @@ class Book:
         return lot.id
 
     def categories_with(self, lot: BookLot) -> list[int]:
-        """Return the numbers of this book's categories that match `lot`, from the other side.
+        """Return the interned numbers of this book's categories that match the listing `lot`.
+
+        `lot` must be from the opposite side of the market.
 
         Deprecated: matching no longer uses it.
         """

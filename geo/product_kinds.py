@@ -91,12 +91,15 @@ def _substitute_groups() -> dict[str, frozenset[str]]:
 
 
 def serving_as(kind: str) -> frozenset[str]:
-    """Return `kind` and its substitutes. For example, a cordless drill serves as a drill."""
+    """Return the product type `kind` and the types that it can substitute for.
+
+    For example, a cordless drill serves as a drill.
+    """
     return _substitute_groups().get(kind, frozenset()) | {kind}
 
 
 def is_unknown(kind: str) -> bool:
-    """Return whether a kind (product type) is not from the lexicon. This includes ride kinds."""
+    """Return whether a product type is not from the lexicon, which is also true of rides."""
     return kind.startswith(UNKNOWN)
 
 
@@ -122,9 +125,10 @@ def wholes_over(kind: str, category: str) -> list[str]:
 
 
 def is_same(offer: BookLot, request: BookLot) -> bool:
-    """Return whether an offer is the product that a request asks for, judging by their kinds.
+    """Return whether an offer is the product that a request asks for, by their product types.
 
-    If either name has not been classified yet, the offer must instead be in the request's category.
+    If either product type has not been determined yet, the offer must instead be in the request's
+    category.
     """
     if offer.kind is None or request.kind is None:
         return includes_category(request.category, offer.category)
@@ -132,7 +136,7 @@ def is_same(offer: BookLot, request: BookLot) -> bool:
 
 
 def is_of(kind: str, category: str, asked: str) -> bool:
-    """Return whether a listing of this `kind` and `category` matches the requested kind."""
+    """Return whether a listing's product type and category match the requested type `asked`."""
     if is_whole(asked):
         asked_category = asked.removesuffix(SEPARATOR)
         is_candidate = includes_category(asked_category, category) or includes_category(
@@ -152,13 +156,13 @@ class CategoryFilter(NamedTuple):
     """The product that the category is named after ("food/eggs"), or else the whole category."""
 
     def takes(self, category: str, kind: str | None) -> bool:
-        """Return whether a listing passes this filter, by its `category` or by its `kind`."""
+        """Return whether a listing passes this category filter, by category or product type."""
         return includes_category(self.category, category) or (
             kind is not None and is_of(kind, category, self.kind)
         )
 
     def names(self, thing: str | None) -> bool:
-        """Return whether the lexicon product `thing` is exactly this kind or is included in it.
+        """Return whether the lexicon product `thing` is or falls under this filter's product type.
 
         Unlike `takes`, this ignores substitutes and the category that the author chose.
         """
@@ -174,9 +178,9 @@ Similar names share at least half of their set bits.
 
 @lru_cache(maxsize=ALIKE_REMEMBERED)
 def letters_of(kind: str | None) -> Letters:
-    """Return the trigram signature of a kind that is not in the lexicon, or (0, 0) for others.
+    """Return a trigram signature for fuzzy matching of a product type not in the lexicon.
 
-    The lowest bit of a signature is always set.
+    Returns (0, 0) for other product types. The lowest bit of a signature is always set.
     """
     if kind is None or not is_unknown(kind):
         return 0, 0
@@ -189,7 +193,7 @@ def letters_of(kind: str | None) -> Letters:
 
 
 def name_of(kind: str) -> str:
-    """Return a kind's readable name: its last path segment, or the unrecognised name itself."""
+    """Return a product type's readable name: its last path segment, or the unrecognised name."""
     if is_unknown(kind):
         return kind.removeprefix(UNKNOWN)
     return kind.removesuffix(SEPARATOR).rpartition(SEPARATOR)[2].replace("-", " ")
@@ -208,7 +212,7 @@ def triples(name: str) -> set[str]:
 
 
 def alike(one: str, other: str) -> bool:
-    """Return whether two kinds outside the lexicon are spelt similarly enough to match."""
+    """Return whether two product names outside the lexicon are spelt similarly enough to match."""
     first, second = letters_of(one), letters_of(other)
     shared = sum((a & b).bit_count() for a, b in zip(first, second, strict=True))
     fewest = min(sum(map(int.bit_count, letters)) for letters in (first, second))
@@ -216,11 +220,11 @@ def alike(one: str, other: str) -> bool:
 
 
 def is_spelt_alike(one: str, other: str) -> bool:
-    """Return whether two kinds outside the lexicon are within the allowed edit distance.
+    """Return whether two product names outside the lexicon are within the allowed edit distance.
 
     This is the test that `Lexicon.same` applies to unrecognised names, without classifying them
-    again. Callers first check that the trigram signatures overlap by half. Ride kinds are compared
-    by route and time instead.
+    again. Callers first check that the trigram signatures overlap by half. Rides are compared by
+    route and time instead.
     """
     if is_way(one) or is_way(other):
         return is_way(one) and is_way(other) and is_taken_along(one, other)

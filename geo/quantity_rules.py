@@ -69,10 +69,10 @@ def _both_classified(offer: BookLot, request: BookLot) -> bool:
 
 
 def is_by_number(offer: BookLot, request: BookLot) -> bool:
-    """Return whether the two listings' quantities are compared directly rather than in portions.
+    """Return whether an offer's and a request's quantities can be compared as plain numbers.
 
-    Portions apply when both names are classified and the units have different dimensions, such as
-    pieces and grams.
+    They cannot if both product types are known and the units have different dimensions, such as
+    pieces and grams. One piece then counts as one portion of the measured goods.
     """
     return _DIMENSION[offer.unit] == _DIMENSION[request.unit] or not _both_classified(
         offer, request

@@ -50,9 +50,10 @@ def way_kind(said: Offer | Request) -> str | None:
 
 
 def without_destination(kind: str) -> str:
-    """Return the kind to use for a listing that has no destination.
+    """Return the product type (`kind`) to use for a listing that has no destination.
 
-    A ride becomes the bare `WAY` prefix, which matches nothing. Other kinds are returned unchanged.
+    A ride becomes the bare `WAY` prefix, which matches nothing. Other product types are returned
+    unchanged.
     """
     return WAY if kind in _RIDES else kind
 
@@ -63,10 +64,10 @@ def is_way(kind: str) -> bool:
 
 
 def is_taken_along(one: str, other: str) -> bool:
-    """Return whether two ride kinds, an offer and a request in either order, are compatible.
+    """Return whether a ride offer and a ride request, in either order, are compatible.
 
-    Both must be for seats or both for goods, the requested journey must lie along the offered one,
-    and their times must overlap if both have any.
+    Each argument encodes a journey as in `way_kind`. Both must be for seats or both for goods, the
+    requested journey must lie along the offered one, and their times must overlap if both have any.
     """
     fields_by_side = {
         kind[len(WAY)]: kind.split(" ")[1:] for kind in (one, other) if len(kind) > len(WAY)

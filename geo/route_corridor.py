@@ -277,10 +277,11 @@ def detours_m(
 
 
 def wishes(way: Route) -> list[Stretch]:
-    """Return the topic cells and times to publish for a request along a route.
+    """Return the gossip topic cells and times to publish for a request along a route.
 
-    There is one stretch per topic cell, in travel order, up to `WISH_CELLS_MAX`. Times are widened
-    to whole hours so that they do not reveal the exact schedule.
+    There is one cell and period for each topic cell that the route crosses, in travel order, up to
+    `WISH_CELLS_MAX`. Times are widened to whole hours so that they do not reveal the exact
+    schedule.
     """
     by_cell: dict[int, Stretch] = {}
     for stretch in stretches(way, TOPIC_RESOLUTION):

@@ -139,10 +139,10 @@ class Lexicon:
         return max(product_score, fallback_score, spelling_score)
 
     def with_lines(self, lines: Sequence[ThingLine]) -> Lexicon:
-        """Return this lexicon extended with `lines`, which take priority for names in both.
+        """Return this lexicon extended with the product definitions in `lines`.
 
-        A line with the same category and first name as an existing product adds names to that
-        product.
+        The new definitions take priority for names that occur in both. A definition with the same
+        category and first name as an existing product adds names to that product.
         """
         if not lines:
             return self
@@ -170,7 +170,10 @@ class Lexicon:
 
 
 def _shared_confidence(mine: dict[str, float], theirs: dict[str, float]) -> float:
-    """Return the confidence that one of the top products in `mine` is also among `theirs`."""
+    """Return the confidence that two names, given their candidate products, mean the same one.
+
+    Checks whether one of the top candidates in `mine` is also among `theirs`.
+    """
     top = max(mine.values(), default=0.0)
     return max(
         (

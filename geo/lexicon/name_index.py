@@ -301,7 +301,10 @@ class NameIndex:
         return confidences | dict.fromkeys(self._substitutes.get(thing, ()), ALIKE)
 
     def _general_products(self, thing: int) -> tuple[int, ...]:
-        """Return the more general products implied by the names of `thing`: bed for sofa bed."""
+        """Return the more general products implied by the names of the product `thing`.
+
+        For example, the name "sofa bed" implies that the product is also a bed.
+        """
         votes: dict[int, set[int]] = {}
         for language, stems in self.names_of(thing):
             for head in _name_ends(stems, language):

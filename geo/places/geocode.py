@@ -467,7 +467,10 @@ def _find_in_tables(
 
 
 def _name_matches(name: str, words: str) -> bool:
-    """Return whether `name` is the folded `words`, ignoring a suffix such as "an der Donau"."""
+    """Return whether the place name `name` equals the normalised search text `words`.
+
+    A geographic suffix of the name, such as "an der Donau" (on the Danube), is ignored.
+    """
     folded = fold(name)
     if folded == words or fold(name.partition("(")[0]) == words:
         return True
@@ -475,7 +478,7 @@ def _name_matches(name: str, words: str) -> bool:
 
 
 def _spellings(text: str) -> list[str]:
-    """Return the folded spellings to look up for a name, starting with the one as typed."""
+    """Return the normalised spellings to look up for a place name, the typed one first."""
     words = fold(text)
     if not words:
         return []

@@ -106,7 +106,10 @@ class PlaceTable:
                 yield number, name.decode()
 
     def lines_with(self, words: str) -> list[int]:
-        """Return the numbers of the lines that contain the folded `words` as whole words."""
+        """Return the line numbers of the places whose line contains `words` as whole words.
+
+        `words` must already be normalised with `fold`.
+        """
         needle, number, counted_to = words.encode(), -1, 0
         line_numbers: list[int] = []
         position = self.folded.find(needle)
