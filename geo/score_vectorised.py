@@ -61,7 +61,7 @@ def points(
 
     Args:
         book: the order book of the opposite side.
-        slots: the candidates that passed `book_index.suiting`.
+        slots: the row indexes of the candidates that passed `filter_by_unit_and_price`.
         lot: the listing to find matches for. It must be open at `now_ms`.
         products: the GTIN of `lot` and its substitutes, if it has a GTIN.
         now_ms: the current time.
@@ -91,7 +91,7 @@ def points(
 def _points(
     book: Book, slots: Slots, lot: BookLot, now_ms: int, units: NDArray[np.uint8] | None
 ) -> Points:
-    """Like `points`, but without the product check and without the points for trust."""
+    """Return each candidate's match score like `points`, ignoring product identity and trust."""
     rows, price = book.rows_at(slots, now_ms), lot.price
     amount = _amounts(rows, lot)
     too_little, served = amount < np.maximum(rows["minimum"], lot.minimum), amount
@@ -171,9 +171,10 @@ def _amounts(rows: Rows, lot: BookLot) -> Points:
 def _totals(
     amount: Points, price: tuple[Points | int, Points | int], rough_above: Points | float
 ) -> Points:
-    """Return ceil(amount * minor / per_amount), or NaN where that is too large to be exact.
+    """Return the total price of each quantity, or NaN where it is too large to be exact.
 
-    Totals above `rough_above` may be inexact and are never replaced with NaN.
+    The total is ceil(amount * minor / per_amount), in minor currency units. Totals above
+    `rough_above` may be inexact and are never replaced with NaN.
     """
     minor, per_amount = price
     product = amount * minor
@@ -229,7 +230,10 @@ def _expiry_points(rows: Rows, lot: BookLot, now_ms: int) -> Points | int:
 
 
 def _decaying_points(part: ScorePart, half_s: int, span_ms: Points) -> Points:
-    """Return the weight of `part` times half / (half + span), treating negative spans as 0."""
+    """Return the points for a score component that decays as the time `span_ms` grows.
+
+    The result is the weight of `part` times half / (half + span). Negative spans count as 0.
+    """
     span_s = np.floor(np.maximum(span_ms, 0) / 1000)
     return np.floor(WEIGHTS[part] * half_s / (half_s + span_s))
 

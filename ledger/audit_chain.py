@@ -352,7 +352,7 @@ class ChainAudit:
         self.skipped.add(seq + BLOCK - 1)
 
     def _is_lot_pruned(self, stock: tuple[int, ...]) -> bool:
-        """Return whether pruning prevents replaying the offer that a stock field belongs to.
+        """Return whether the offer whose stock an entry changes is too pruned to be replayed.
 
         If so, the offer is recorded in `gone`.
         """
@@ -623,7 +623,7 @@ class ChainAudit:
         self._compare_table("vouches", self._vouches, derived.vouches)
 
     def _without_unreplayable(self, rows: dict[int, F]) -> dict[int, F]:
-        """Return the rows without those of offers that have a stock breach or pruned entries."""
+        """Return the offer stock rows, except for offers that broke a stock rule or were pruned."""
         excluded_lots = self._broken_lots | self.gone
         if not excluded_lots:
             return rows
@@ -647,10 +647,10 @@ class ChainAudit:
 
 
 def opens(payload: bytes, entry: Entry) -> bool:
-    """Return whether the certificate in a genesis payload matches the entry's commitment.
+    """Return whether the device certificate in a chain's first entry matches its commitment.
 
-    The certificate must be valid and name the entry's author. Returns True if the payload cannot be
-    decoded or does not reveal a certificate.
+    The certificate, revealed in the genesis payload, must be valid and name the entry's author.
+    Returns True if the payload cannot be decoded or does not reveal a certificate.
     """
     try:
         genesis = decode_payload(payload, Genesis)
@@ -667,7 +667,7 @@ def opens(payload: bytes, entry: Entry) -> bool:
 
 
 def agrees(payload: bytes, entry: Entry) -> bool:
-    """Return whether the terms in a propose payload match the terms hash in its entry.
+    """Return whether a trade proposal's terms match the terms hash in its ledger entry.
 
     The hash covers unknown keys too. Returns True if the payload has no readable terms, as when it
     is encrypted for the trade's parties.

@@ -433,10 +433,10 @@ Claim = LeafClaim | RootClaim
 
 
 class VerifiedClaim(msgspec.Struct, frozen=True):
-    """The verified content of a claim: the hash at one position in an author's chain.
+    """The hash that a verified checkpoint commits its author to at one position in their chain.
 
     If `is_root` is true, `place` is a tree size and `hash` is its Merkle root. Otherwise `place` is
-    a seq and `hash` is an entry id.
+    a sequence number and `hash` is an entry id.
     """
 
     author: bytes
@@ -446,7 +446,7 @@ class VerifiedClaim(msgspec.Struct, frozen=True):
 
 
 def check_claim(claim: Claim) -> VerifiedClaim:
-    """Verify a claim and return the statement that it commits its author to.
+    """Verify checkpoint evidence, and return the chain position and hash that it attests.
 
     Raises:
         RemoteError: the checkpoint, its signature or the inclusion proof is invalid.
@@ -468,7 +468,7 @@ def check_claim(claim: Claim) -> VerifiedClaim:
 
 
 def encode_claim(claim: Claim) -> bytes:
-    """Serialise a claim to its wire format."""
+    """Serialise checkpoint evidence (a `LeafClaim` or `RootClaim`) to its wire format."""
     note = encode_uvarint(len(claim.note)) + claim.note
     match claim:
         case LeafClaim(_, seq, leaf, hashes):
@@ -481,7 +481,10 @@ def encode_claim(claim: Claim) -> bytes:
 
 
 def read_claim(data: bytes, offset: int) -> tuple[Claim, int]:
-    """Parse the claim at `offset` and return it with the next offset. `check_claim` verifies it."""
+    """Parse the checkpoint evidence at `offset`, and return it with the next offset.
+
+    The result is not verified. Use `check_claim` for that.
+    """
     kind, offset = read_bytes(data, offset, 1)
     length, offset = read_uvarint(data, offset, CLAIM_NOTE_MAX)
     note, offset = read_bytes(data, offset, length)

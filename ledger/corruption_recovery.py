@@ -283,7 +283,7 @@ def _first_stored_times(source: _DamagedDatabase) -> dict[bytes, int]:
 
 
 def _imported_rows(damaged_db: _DamagedDatabase) -> dict[RowKey, ListedRow]:
-    """Return the readable records of which imported file rows became which listings."""
+    """Return the still readable mapping from rows of imported files to their listings."""
     listed_rows: dict[RowKey, ListedRow] = {}
     if b"listed" not in damaged_db.column("sqlite_schema", "name"):
         return listed_rows  # written by an older version of passby

@@ -69,7 +69,7 @@ class Device(msgspec.Struct, frozen=True):
 
 
 def statement_in(record: Record) -> Statement | None:
-    """Return the root statement in a record's payload, or None if it has no valid one."""
+    """Return the valid revocation or fork resolution in a record's payload, or None."""
     if record.entry.body.type != EntryType.STATEMENT or record.payload is None:
         return None
     try:
@@ -126,10 +126,10 @@ def certificate_of(
 
 
 def has_say(statement: Statement, genesis: Record | None, person: bytes) -> bool:
-    """Return whether the statement's root key has authority over the device.
+    """Return whether the root key that signed `statement` has authority over the device.
 
     Args:
-        statement: the root statement, which may itself reveal the device's certificate.
+        statement: a revocation or fork resolution. It may itself reveal the device's certificate.
         genesis: the first record of the device's chain.
         person: the device's root key as known before this statement, or the device key if unknown.
     """
@@ -195,9 +195,9 @@ def finishes(entry: Entry, trade: Iterable[Entry]) -> bool:
 
 
 def finishes_among(entry: Entry, trade: Callable[[bytes], Iterable[Record]]) -> bool:
-    """Return whether a frozen author may append `entry` to finish an open trade.
+    """Return whether an author frozen for misbehaviour may append `entry` to finish a trade.
 
-    Like `finishes`, but `trade` is a function that looks up a trade's records by propose id.
+    Like `finishes`, but `trade` is a function that looks up a trade's records by proposal id.
     """
     if entry.body.type not in FINISHING_TYPES:
         return False
@@ -268,10 +268,10 @@ def stand_ins(
 
 
 class RootStatementIndex:
-    """An in-memory index of root statements that computes and caches each device's status.
+    """An in-memory index of revocations and fork resolutions that caches each device's status.
 
     Args:
-        statements: the statements already stored.
+        statements: the revocations and fork resolutions already stored.
         genesis: returns the first record of an author's chain.
         evidence: returns the misbehaviour proof against an author, or None.
         held_from: yields an author's stored entries from a given seq onwards.
@@ -293,7 +293,7 @@ class RootStatementIndex:
             self.add(statement)
 
     def add(self, statement: Statement) -> bool:
-        """Add a root statement. Return False if it was already present."""
+        """Add a revocation or fork resolution. Return False if it was already present."""
         by_raw = self._statements_by_device.setdefault(statement.device, {})
         if statement.raw in by_raw:
             return False
@@ -302,7 +302,7 @@ class RootStatementIndex:
         return True
 
     def remove(self, statements: Iterable[Statement]) -> None:
-        """Remove root statements and invalidate the cached status of their devices."""
+        """Remove revocations and fork resolutions, and invalidate their devices' cached status."""
         for statement in statements:
             by_raw = self._statements_by_device.get(statement.device, {})
             by_raw.pop(statement.raw, None)
@@ -311,11 +311,14 @@ class RootStatementIndex:
             self.invalidate(statement.device)
 
     def __len__(self) -> int:
-        """Return the total number of root statements."""
+        """Return the total number of revocations and fork resolutions."""
         return sum(map(len, self._statements_by_device.values()))
 
     def about(self, device: bytes | None) -> list[Statement]:
-        """Return the statements about a device (or all devices if None), sorted by raw bytes."""
+        """Return a device's revocations and fork resolutions, sorted by their raw bytes.
+
+        If `device` is None, returns those of all devices.
+        """
         groups = (
             self._statements_by_device.values()
             if device is None
@@ -327,11 +330,15 @@ class RootStatementIndex:
         )
 
     def concerns(self, author: bytes) -> bool:
-        """Return whether there is any root statement about this author."""
+        """Return whether there is any revocation or fork resolution for this author."""
         return author in self._statements_by_device
 
     def invalidate(self, author: bytes) -> None:
-        """Invalidate an author's cached status after its genesis, proof or statements change."""
+        """Invalidate an author's cached revocation and fork resolution status.
+
+        Call this after a change to the author's genesis entry, misbehaviour proof, revocations or
+        fork resolutions.
+        """
         self._standing.pop(author, None)
 
     def standing(self, author: bytes) -> ChainStanding:

@@ -149,7 +149,10 @@ def news_in(batch: Batch) -> list[Record]:
 
 
 def places_in(batch: Batch) -> AffectedRecords:
-    """Return the listings, trades, statements and authors affected by a batch's new records."""
+    """Return the listings, trades and authors affected by a batch's new records.
+
+    The result also covers revocations and fork resolutions.
+    """
     lots = dict.fromkeys(batch.lots)
     requests: list[tuple[bytes, int]] = []
     trades: dict[bytes, None] = {}

@@ -182,7 +182,7 @@ def _is_reserve_of(other: Entry, entry: Entry) -> bool:
 
 
 def _adds_up(previous: Entry, reserve: Entry | None, entry: Entry) -> bool:
-    """Return whether the entry's available and reserved totals follow from `previous`."""
+    """Return whether an entry's available and reserved stock totals follow from `previous`."""
     amount, remaining, reserved = entry.body.stock[3:]
     previous_remaining, previous_reserved = previous.body.stock[4:]
     if reserve is not None:
@@ -277,7 +277,7 @@ class Proof(msgspec.Struct, frozen=True):
 
     @property
     def accused(self) -> tuple[Entry, ...]:
-        """The accused entries, that is, the first entry of each element."""
+        """The entries that the proof accuses, without the successors that authenticate them."""
         return tuple(element[0] for element in self.elements)
 
 
@@ -406,7 +406,10 @@ def _check_element(element: Element) -> None:
 
 
 def check_context(proof: Proof) -> None:
-    """Raise RemoteError unless each context entry is reachable by refs from an accused entry."""
+    """Raise RemoteError unless the accused entries lead to all of a proof's supporting entries.
+
+    Each entry in `proof.context` must be reachable by following references from an accused entry.
+    """
     unreferenced = {entry.id: entry for entry in proof.context}
     to_visit = list(proof.accused)
     while to_visit:
@@ -537,7 +540,7 @@ def read_body(data: bytes, offset: int) -> tuple[bytes, int]:
 
 
 def pack_elements(evidence: Evidence) -> bytes:
-    """Serialise a proof's entries, and any checkpoint claims, for the `evidence` table."""
+    """Serialise a misbehaviour proof's entries and checkpoints for the `evidence` table."""
     elements = [[entry.raw for entry in element] for element in evidence.elements]
     if evidence.proof is EvidenceKind.CHECKPOINT:
         elements.append([encode_claim(claim) for claim in evidence.claims])
@@ -639,9 +642,9 @@ def proof_in(evidence: Evidence) -> Proof:
 
 
 def prove_claims(one: Claim, other: Claim) -> Proof:
-    """Build a fork proof from two conflicting checkpoint claims of the same type.
+    """Build a fork proof from two conflicting pieces of checkpoint evidence of the same type.
 
-    Whether the claims really conflict is left to `verify_proof`.
+    Whether they really conflict is left to `verify_proof`.
     """
     claims = sorted((one, other), key=lambda claim: check_claim(claim).hash)
     rule = ROOTS_RULE if isinstance(one, RootClaim) else FORK_RULE
@@ -649,9 +652,10 @@ def prove_claims(one: Claim, other: Claim) -> Proof:
 
 
 def evidence_of(proof: Proof) -> Evidence | None:
-    """Verify a proof and convert it to the evidence that the store keeps.
+    """Verify a misbehaviour proof and convert it to the form in which it is stored.
 
-    Returns None for a trade proof, because a trade breach does not freeze its author.
+    Returns None for a proof of a broken trade rule, because that does not freeze the author's
+    chain.
 
     Raises:
         RemoteError: the proof is not valid.

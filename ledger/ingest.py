@@ -205,9 +205,10 @@ def _duplicate_or_fork(view: View, entry: Entry) -> Duplicate | Fork:
 def _check_frozen(
     view: View, entry: Entry, head: Head | None, frozen_from: int | None, standing: ChainStanding
 ) -> Frozen | None:
-    """Return Frozen if a freeze, revocation or fork resolution bars the entry, otherwise None.
+    """Return the verdict Frozen if the author's chain does not accept this entry, else None.
 
-    Two exceptions protect trading partners: a frozen author may still finish open trades, and a
+    An entry can be barred by proven misbehaviour, a revocation or a fork resolution. Two exceptions
+    protect trading partners: an author whose chain is frozen may still finish open trades, and a
     revoked entry is accepted if another person relies on it.
     """
     author, seq = entry.author, entry.seq
@@ -312,10 +313,10 @@ def runs(records: Sequence[Record]) -> Iterable[Sequence[Record]]:
 
 
 def accuse(view: View, evidence: Evidence) -> Batch:
-    """Return a batch that stores verified evidence, or an empty batch if it is not needed.
+    """Return a batch that stores a verified misbehaviour proof, or an empty batch if needless.
 
-    The evidence is not needed if the author's chain is not stored, if the author is already frozen
-    from the same or an earlier seq, or if it shows only a fork that the author has resolved.
+    The proof is not needed if the author's chain is not stored, if that chain is already frozen
+    from the same or an earlier seq, or if the proof shows only a fork that the author has resolved.
     """
     author = evidence.author
     frozen_from = view.frozen_from(author)
@@ -328,7 +329,7 @@ def accuse(view: View, evidence: Evidence) -> Batch:
 
 
 def _survives_resolution(view: View, heal: ForkResolution, evidence: Evidence) -> bool:
-    """Return whether the evidence shows more than the fork that `heal` resolved."""
+    """Return whether the evidence proves misbehaviour beyond the fork that `heal` resolved."""
     if survives(proof_in(evidence), heal.seq, heal.id):
         return True
     for element in evidence.elements:
@@ -427,7 +428,7 @@ def _admit_run(
 
 
 class _UnauthenticatedPrefixError(Exception):
-    """A run was accepted only in part, and that part ends in an invalid signature."""
+    """Consecutive entries were only partly accepted, and that part ends in a bad signature."""
 
 
 def _admit_authenticated_prefix(overlay: Overlay, run: Sequence[Record], batch: Batch) -> None:

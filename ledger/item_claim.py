@@ -106,7 +106,7 @@ def claim_of(history: ThingHistory, checked: CheckedHistory) -> Claim:
 
 
 def are_rivals(one: Claim, other: Claim) -> bool:
-    """Return whether two claims refer to the same item.
+    """Return whether two ownership claims refer to the same physical item.
 
     The caller must ensure that the claims are by different people.
     """
@@ -134,7 +134,11 @@ def _have_same_serial(first: Product, second: Product) -> bool:
 
 
 def stands_against(one: Claim, rival: Claim) -> bool:
-    """Return whether a claim's provenance is strong enough that `rival` does not flag it."""
+    """Return whether an ownership claim has strong enough provenance to withstand `rival`.
+
+    `rival` is a competing claim to the same item. If the result is True, it casts no doubt on
+    `one`.
+    """
     if (one.root, one.first_owner) == (rival.root, rival.first_owner):
         return rival.left < one.left  # the later owner wins, whatever the earlier one wrote since
     if rival.copy_of == one.thing or one.copy_of == rival.thing:

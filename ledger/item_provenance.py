@@ -91,7 +91,11 @@ class SerialTree:
 
 
 def is_minted(product: Product, mint: Entry) -> bool:
-    """Return whether the product's inclusion proof shows that `mint` issued its serial number."""
+    """Return whether the product's Merkle proof shows that its serial number was issued.
+
+    `mint` is the ledger entry in which the maker published the Merkle root of a batch of serial
+    numbers.
+    """
     minted = product.minted
     if minted is None or product.serial is None or mint.body.type != EntryType.MINT:
         return False
@@ -286,7 +290,7 @@ def _previous_item_entry(
 
 
 def _was_received_by(handover: Entry, holder: bytes, evidence: EvidenceIndex) -> bool:
-    """Return whether the handover's secret shows that `holder` received the goods."""
+    """Return whether the code revealed in a handover proves that `holder` received the goods."""
     commitment_entry = evidence.by_id.get(handover.body.refs[2])
     secret = handover.body.facts[0]
     assert isinstance(secret, bytes)
@@ -424,7 +428,10 @@ def _duplicated_items(evidence: EvidenceIndex) -> Iterator[FalseOwnershipClaim]:
 
 
 def _cites_handover(thing: Entry, evidence: EvidenceIndex) -> bool:
-    """Return whether an item entry cites an origin that is not known to be a mint entry."""
+    """Return whether an item entry cites an origin that may be a handover.
+
+    That is any origin not known to be a mint entry, in which a maker issues serial numbers.
+    """
     return bool(thing.body.refs) and evidence.get(thing.body.refs[0], EntryType.MINT) is None
 
 
@@ -486,12 +493,12 @@ def read_history(data: bytes) -> ThingHistory:
 
 
 def join_openings(openings: Iterable[bytes]) -> bytes:
-    """Concatenate certificate openings, each prefixed with its length."""
+    """Concatenate openings (each a salt and a device certificate), with length prefixes."""
     return b"".join(encode_uvarint(len(opening)) + opening for opening in openings)
 
 
 def split_openings(shown: bytes) -> list[bytes]:
-    """Split the output of `join_openings` back into a list of openings."""
+    """Split the output of `join_openings` into its salt-and-certificate byte strings."""
     openings, offset = [], 0
     while offset < len(shown):
         length, offset = read_uvarint(shown, offset, _OPENING_MAX)
@@ -538,7 +545,7 @@ def check(history: ThingHistory) -> CheckedHistory:
 
 
 def _device_owners(history: ThingHistory) -> dict[bytes, bytes]:
-    """Map each device key to its root key, for the devices that have a valid opening."""
+    """Map each device key to its owner's root key, if the history has a valid certificate for it."""
     committed = {
         entry.body.facts[0]: entry.author
         for entry in history.entries

@@ -26,7 +26,7 @@ from passby.protocol.stock_accounting import LotStock, Reserve, StockBreach, app
 
 
 class OpenLot(msgspec.Struct, frozen=True, gc=False):
-    """An open offer that buyers can propose on. `remaining` is in units of `offer.unit`."""
+    """An open offer for which buyers can propose a trade. `remaining` is in `offer.unit`."""
 
     id: bytes
     author: bytes
@@ -151,7 +151,7 @@ def said_in(record: Record | None) -> Offer | Request | None:
 
 
 def cell_until(record: Record) -> tuple[int, int]:
-    """Return (topic cell, expiry in Unix milliseconds) of an offer's or request's record."""
+    """Return a listing record's gossip topic cell and its expiry in Unix milliseconds."""
     facts = record.entry.body.facts
     if len(facts) == 2 and isinstance(facts[0], int) and isinstance(facts[1], int):
         return facts[0], facts[1]
