@@ -181,7 +181,7 @@ class StockFiles:
             return results
 
     async def follow(self, listed: Mapping[bytes, bytes]) -> None:
-        """Point tracked rows at the listings that this device has published to replace theirs.
+        """Relink imported rows to the replacement listings that this device has published.
 
         Args:
             listed: maps the ID of each old listing to the ID of its replacement.
@@ -196,7 +196,10 @@ class StockFiles:
                 await self._node.chains.call(lambda store: store.note(NoteChanges(rows=rows)))
 
     async def begin(self, source: str, keys: Sequence[str]) -> FileComparison:
-        """Return the earlier files that a file replaces and its removed rows. Changes no listing.
+        """Compare a file with earlier imports, without changing any listing.
+
+        Returns the earlier files that it replaces, and the open listings whose rows have been
+        removed from it.
 
         Args:
             source: the name of the file.
@@ -222,7 +225,7 @@ class StockFiles:
             )
 
     async def known(self, keys: Collection[str]) -> tuple[bool, int]:
-        """Return whether most of these row keys are already tracked, and the free row capacity."""
+        """Return whether most of these rows were imported before, and how many more can be tracked."""
         async with self._node.chains.moving_stock:
             rows = await self.rows()
         tracked_keys = {key for _, key in rows}.intersection(keys)
@@ -242,7 +245,7 @@ class StockFiles:
             )
 
     async def rows(self) -> ListedRows:
-        """Return the tracking records of all rows whose listings have not expired.
+        """Return the records that link imported rows to their listings, except expired listings.
 
         Each record refers to the latest version of its listing. The caller must hold the lock
         `Chains.moving_stock`.
@@ -263,7 +266,7 @@ class StockFiles:
         return {row_key: row for row_key, row in tracked.items() if row.until_ms >= now_ms}
 
     def _moved(self, row: ListedRow, lot: bytes) -> ListedRow:
-        """Return a copy of a tracking record with the ID and expiry time of the listing `lot`."""
+        """Return a copy of an imported row's record with the ID and expiry of the listing `lot`."""
         record = self._node.chains.reader.record(lot)
         until_ms = row.until_ms if record is None else min(cell_until(record)[1], UNTIL_MAX)
         return msgspec.structs.replace(row, lot=lot, until_ms=until_ms)
@@ -335,7 +338,10 @@ class StockFiles:
     async def _write(
         self, plans: Sequence[tuple[RowKey, RowPlan, Json]], book: TrackedRows, run: str
     ) -> None:
-        """Write the planned entries and records, and add the IDs of new listings to the results."""
+        """Write the ledger entries and row-to-listing records planned for imported rows.
+
+        Adds the IDs of new listings to the rows' results.
+        """
         now_ms = self._node.clock()
 
         def note(records: Sequence[Record]) -> NoteChanges:
@@ -355,7 +361,10 @@ class StockFiles:
                 result |= {"id": row.lot.hex(), "seq": seqs[row.lot]}
 
     def _ended(self, place: RowKey, row: Json, book: TrackedRows) -> RowPlan:
-        """Plan to close the listing of a sold-out or removed row, unless another file shares it."""
+        """Plan to close the listing of a sold-out or removed row of an imported file.
+
+        The listing stays open if another imported file shares it.
+        """
         old = book.rows.get(place)
         if old is None and (record := self._exported_listing(row)) is not None:
             old = ListedRow(record.entry.id, "", 0, 0)
@@ -368,7 +377,7 @@ class StockFiles:
         return RowPlan("gone", None, drafts, old, left, None if drafts else left)
 
     def _plan_update(self, row_key: RowKey, row: Json, book: TrackedRows) -> RowPlan:
-        """Plan the changes that make the published listing match a row."""
+        """Plan the changes that make a published listing match its row in the imported file."""
         draft, new = self._draft(row)
         tracked = book.rows.get(row_key)
         old = tracked if tracked and self._is_active(tracked.lot) else None
@@ -417,7 +426,7 @@ class StockFiles:
         return RowPlan("same", updated, (), tracked, left, left)
 
     def _plan_replacement(self, old: ListedRow, row: Json, draft: Draft, new: ListedRow) -> RowPlan:
-        """Plan to replace the listing of a changed row, deducting any stock that is reserved."""
+        """Plan to replace the listing of an imported row that changed, deducting reserved stock."""
         left, promised = self.left(old.lot), self._reserved_total(old.lot)
         if promised and promised >= new.amount:
             # Keep the old digest, so that the listing is replaced once some stock is free.
@@ -430,7 +439,10 @@ class StockFiles:
         return RowPlan("replaced", new, drafts, old, left)
 
     def _draft(self, row: Json) -> tuple[Draft, ListedRow]:
-        """Return the entry draft that would publish a row, and the row's new tracking record."""
+        """Return the unsigned ledger entry that would publish an imported row as a listing.
+
+        Also returns the new record by which the row is tracked.
+        """
         listed = read_listed(row, self._node.market.meanings.category)
         draft = draft_of(
             listed, self._node.market.home, self._node.clock(), self._node.location_privacy.cell
@@ -447,7 +459,7 @@ class StockFiles:
     def _find_existing(
         self, row_key: RowKey, row: Json, draft: Draft, new: ListedRow, book: TrackedRows
     ) -> ListedRow | None:
-        """Return a record that links an untracked row to an existing listing, or None.
+        """Return a record that links a newly imported row to an existing listing, or None.
 
         The listing is the one that the row was exported from, or else one with the same content.
         """
@@ -463,7 +475,9 @@ class StockFiles:
     def _find_same_content(
         self, row_key: RowKey, row: Json, draft: Draft, new: ListedRow, book: TrackedRows
     ) -> ListedRow | None:
-        """Return a record for an unclaimed open listing with the same content as a row, or None.
+        """Return a record that links an imported row to an open listing with the same content.
+
+        Only listings that no other row is linked to are considered. Returns None if there is none.
 
         Raises:
             RefusedError: another of the user's devices still offers such a listing.
@@ -533,14 +547,14 @@ class StockFiles:
         return promised
 
     def _zero_stock_drafts(self, lot: bytes) -> list[Draft]:
-        """Return the drafts that set an offer's available quantity to 0 without closing it."""
+        """Return unsigned ledger entries that set an offer's stock to 0 without closing it."""
         stock = self._node.chains.reader.lot(lot)
         if stock is None or stock.closed or not stock.remaining:
             return []
         return [Draft(EntryType.ADJUST, (lot,), move=Change(stock.lot_seq, 0))]
 
     def closing(self, lot: bytes) -> list[Draft]:
-        """Return the entry drafts that close a listing. Existing reservations remain valid.
+        """Return the unsigned ledger entries that close a listing. Reservations remain valid.
 
         Returns an empty list if the listing has nothing left to close or belongs to another device.
         """
@@ -557,7 +571,7 @@ class StockFiles:
         return [] if is_over else taken_off(record.entry, stock, is_asked=False)
 
     def _as_replacement(self, draft: Draft, lot: bytes) -> Draft:
-        """Mark a draft as the replacement of the listing `lot`, unless that makes it too large."""
+        """Mark an unsigned listing entry as replacing `lot`, unless that makes it too large."""
         record = self._node.chains.reader.record(lot)
         if record is None:
             return draft
@@ -584,7 +598,7 @@ class StockFiles:
         return record is not None and self._is_open(record)
 
     def _is_unusable(self, row: ListedRow) -> bool:
-        """Return whether a row's listing is unknown, has expired or belongs to another device."""
+        """Return whether an imported row's listing is unknown, expired or from another device."""
         record = self._node.chains.reader.record(row.lot)
         if record is None or record.entry.author != self._node.chains.author:
             return True

@@ -47,7 +47,10 @@ class TrackedRows:
         self._sources = {source for source, _ in rows}
 
     def put(self, place: RowKey, row: ListedRow | None) -> None:
-        """Set the tracking record of the row `place`, or remove it if `row` is None."""
+        """Set the record that links an imported row to its listing, or remove it if `row` is None.
+
+        `place` is the row's `(source file, row key)`.
+        """
         if (old := self.rows.pop(place, None)) is not None:
             self._rows_per_lot[old.lot] -= 1
         if row is not None:
@@ -62,7 +65,7 @@ class TrackedRows:
         return {key for name, key in self.rows if name == source}
 
     def followed(self, source: str, keys: Collection[str], watched: Collection[str]) -> list[str]:
-        """Return the earlier files that `source` replaces, newest first.
+        """Return the previously imported files that the file `source` replaces, newest first.
 
         A file is replaced if the two files share more than half the row keys of the smaller one. At
         most `FILES_FOLLOWED_MAX` files are returned.
@@ -82,10 +85,11 @@ class TrackedRows:
         return replaced[:FILES_FOLLOWED_MAX]
 
     def move(self, formers: Iterable[str], source: str) -> ListedRows:
-        """Transfer the rows of the files `formers` to `source`, and return their old records.
+        """Reassign the imported rows of the earlier files `formers` to the file `source`.
 
-        If `source` already tracks a key, its own record is kept. The earlier file then also keeps
-        its record if that points to a different listing.
+        Returns the rows' old tracking records, which link them to their listings. If `source`
+        already tracks a row key, its own record is kept. The earlier file then also keeps its
+        record if that points to a different listing.
         """
         moved: ListedRows = {}
         for earlier in formers:
@@ -98,7 +102,10 @@ class TrackedRows:
         return moved
 
     def beside(self, place: RowKey) -> Iterator[ListedRow]:
-        """Yield the records of rows that have the same key as `place` in other files."""
+        """Yield the tracking records of rows in other imported files with the same row key.
+
+        `place` is the `(source file, row key)` of the row to compare with.
+        """
         for source in sorted(self._sources - {place[0]}):
             if (row := self.rows.get((source, place[1]))) is not None:
                 yield row
@@ -134,10 +141,10 @@ def tracking_changes(
     run: str,
     now_ms: int,
 ) -> NoteChanges:
-    """Return the tracking records and undo steps to store with the entries for `plans`.
+    """Return the row-to-listing records and undo steps to store for planned import changes.
 
-    `records` are the signed entries that were made from the plans' drafts, in order. Undo steps are
-    recorded only if `run` is set.
+    They are stored with `records`, the signed ledger entries that were made from the drafts in
+    `plans`, in order. Undo steps are recorded only if the import ID `run` is set.
     """
     lots = (record for record in records if record.entry.body.type in PLACED_TYPES)
     rows: dict[RowKey, ListedRow | None] = {}
@@ -158,7 +165,10 @@ def tracking_changes(
 def taken_over(
     moved: ListedRows, source: str, book: TrackedRows, run: str, now_ms: int
 ) -> NoteChanges:
-    """Return the database changes that transfer the `moved` rows of earlier files to `source`."""
+    """Return the database changes that reassign imported rows to the file `source`.
+
+    `moved` holds the rows that it takes over from earlier files.
+    """
     rows: dict[RowKey, ListedRow | None] = dict.fromkeys(moved)
     steps: list[ImportStep] = []
     for (earlier, key), row in moved.items():
@@ -170,10 +180,10 @@ def taken_over(
 
 
 def held_key(key: str, row: Json, held: Collection[str]) -> str | None:
-    """Return the key in `held` under which a sold-out row is tracked, or None if there is none.
+    """Return the key in `held` under which a sold-out row was imported earlier, or None.
 
-    Row keys include the unit, but an amount that went from "20 kg" to "0" has lost it. So the key
-    is also tried with every unit, keeping any "#2" suffix of a repeated name.
+    Row keys include the unit, but an amount that went from "20 kg" to "0" no longer has one. So the
+    key is also tried with every unit, keeping any "#2" suffix of a repeated name.
     """
     suffix = key.removeprefix(keys_of([row])[0])
     unit_keys = (keys_of([{**row, "unit": unit.value}])[0] + suffix for unit in Unit)
@@ -266,9 +276,10 @@ def is_open(chains: Chains, record: Record, now_ms: int) -> bool:
 
 
 def says_same(record: Record, draft: Draft, row: Json | None = None) -> bool:
-    """Return whether a published listing has the same content as an entry draft.
+    """Return whether a published listing has the same content as an unsigned listing entry.
 
-    Locations are compared only if `row` specifies one, and photos only if the draft has any.
+    Locations are compared only if the imported `row` specifies one, and photos only if `draft` has
+    any.
     """
     payload, wanted = said_in(record), _decode_draft(draft)
     if (

@@ -138,10 +138,10 @@ class Upload:
         self._photos.tell_missed()
 
     def _warn_if_too_long(self, head: Sequence[Row], count: int) -> None:
-        """Warn early if a table probably has more rows than the node can still track.
+        """Warn early if a table probably exceeds the node's limit on imported rows that it tracks.
 
-        `head` is the first batch and `count` is the estimated total. Only the full list of keys
-        gives a definite answer.
+        `head` is the first batch of rows and `count` is the estimated total. Only the full list of
+        row keys gives a definite answer.
         """
         request = {"source": self._source, "keys": [key for _, key, _ in head]}
         response = self._post("/v1/imports", request) or {}
@@ -362,7 +362,7 @@ class Upload:
         return Exit.DONE if self.taken or counts["gone"] or counts["kept"] else Exit.REFUSED
 
     def _print_notes(self) -> None:
-        """Print notes on replaced files, and on listings whose state may surprise the user."""
+        """Print notes on earlier files that this import replaces, and on surprising listing states."""
         note, counts = self._session.note, self._counts
         if self._comparison["follows"]:
             names = ", ".join(clean(Path(path).name) for path in self._comparison["follows"])

@@ -70,7 +70,10 @@ class InvitationsFeature(NodeFeature):
 
     @route("POST /v1/invitation/street")
     def name_street(self, address: Annotated[str, Meta(max_length=300)] = "") -> Json:
-        """Set the guest host that invitations refer people to. An empty address clears it."""
+        """Set the address of the guest-hosting node to which invitations refer newcomers.
+
+        An empty address clears it.
+        """
         normalised = address.strip().lower()
         parsed = _ORIGIN.fullmatch(normalised)
         if normalised and parsed is None:

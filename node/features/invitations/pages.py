@@ -113,10 +113,10 @@ def _download(node: Service, name: str) -> Response:
 
 
 async def _invite_slot(visit: RequestContext) -> dict[str, Any]:
-    """Create an invite for the invite page.
+    """Create an invite and supply the template values for the web UI's invite page.
 
     Adds `scanned` (the link to encode in the QR code) and `ways` (the HTML of the settings for
-    installers and the guest host).
+    installers and for the node that hosts guests).
     """
     invitations = visit.node.feature(InvitationsFeature)
     invitation = await invitations.new()
@@ -132,7 +132,7 @@ async def _invite_slot(visit: RequestContext) -> dict[str, Any]:
 
 
 async def package(visit: RequestContext) -> Response:
-    """Let the user download an offered installer, to attach it to a message."""
+    """Let the user download a passby installer offered to invitees, to attach it to a message."""
     name = visit.part("name")
     if all(
         offered.name != name
@@ -143,7 +143,10 @@ async def package(visit: RequestContext) -> Response:
 
 
 async def hand_out(visit: RequestContext) -> Response:
-    """Handle the form that offers an installer from this machine, or removes all installers."""
+    """Handle the form that offers invitees a passby installer, or removes all installers.
+
+    The installer is taken from this machine.
+    """
     packages, chosen = visit.node.feature(InvitationsFeature).packages, visit.form.get("package")
     if not chosen:
         packages.drop()

@@ -302,9 +302,9 @@ async def got_thing(visit: RequestContext, trade: dict[str, Any]) -> GotThing | 
 
 
 async def keep_got(visit: RequestContext, trade_id: str) -> str:
-    """Add goods that came without a history to the inventory and return the item's page path.
+    """Add goods from a trade to the inventory if they came without an item history.
 
-    If the item is already in the inventory, only its path is returned.
+    Returns the path of the item's page. If the item is already in the inventory, nothing is added.
 
     Raises:
         UsageError: the trade brought nothing to add, or the item's history is still being fetched.

@@ -180,7 +180,7 @@ class ItemsFeature(NodeFeature):
 
     @route("POST /v1/things/{id}/publish")
     async def publish(self, id: str) -> Json:
-        """Publish the head of an item's history in the ledger, which timestamps the history.
+        """Timestamp an item's history by publishing the hash of its latest event in the ledger.
 
         Returns the item's id and the id of the ledger entry, to which an offer can refer.
         """
@@ -211,7 +211,10 @@ class ItemsFeature(NodeFeature):
         )
 
     def recalls_of(self, life: ItemState) -> list[Json]:
-        """Return the recalls that apply to the item with the state `life`, most urgent first."""
+        """Return the product recalls that apply to an item, most urgent first.
+
+        `life` is the item's current state.
+        """
         return self._parts.known.recalls_of(filter(None, [life.product]), life.opened_ms)
 
     @route("GET /v1/things/account")

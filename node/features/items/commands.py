@@ -180,7 +180,7 @@ def _publish_offer(
 
 
 def _resolve_item_and_amount(session: Session, typed: Sequence[str]) -> tuple[NamedThing, int]:
-    """Resolve the item that the words name and return it with the amount to offer.
+    """Return the inventory item named in the command-line words, and the amount to offer.
 
     The amount is 0 unless the words contain "half" or an amount before the item's name.
     """

@@ -53,7 +53,7 @@ class ItemComponents:
 
 
 def owned(things: Inventory, *, gone: bool = False, lost: bool = False) -> list[Candidate]:
-    """Return the user's items as candidates for name resolution, oldest first.
+    """Return the user's items as candidates for matching a typed item name, oldest first.
 
     By default these are the items in the inventory. `gone` selects the items of which nothing is
     left instead, and `lost` selects only lost items.

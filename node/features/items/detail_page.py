@@ -234,7 +234,10 @@ async def _parse_amount(visit: RequestContext, item: dict[str, Any], typed: str)
 
 
 def _fill_levels(item: dict[str, Any]) -> Iterator[FillLevel]:
-    """Yield the fill levels below the current quantity, for items measured in ml or grams."""
+    """Yield the fill levels that the user can pick to say how much of an item is left.
+
+    Only levels below the current quantity are yielded, and only for items measured in ml or grams.
+    """
     unit, amount, whole = unit_of(item), item["amount"], item["whole"]
     if unit not in VESSELS:
         return
@@ -388,7 +391,10 @@ async def offer_thing(
 
 
 def _history_summary(visit: RequestContext, item: dict[str, Any]) -> str:
-    """Return offer text about an item's opening and repairs, for readers without its history."""
+    """Return a summary of when an item was opened and repaired, for the text of its offer.
+
+    It is meant for readers who do not have the item's history.
+    """
     parts = []
     if item["opened_ms"]:
         day = day_of(visit, item["opened_ms"])

@@ -267,12 +267,18 @@ def thing_label(
 
 
 def _give_back_if_missing(shown: list[str]) -> list[str]:
-    """Return `["give_back"]` unless it is in `shown`. A finder needs it to see the message."""
+    """Return `["give_back"]` if it is missing from the details that a label scan reveals.
+
+    Without it in `shown`, someone who finds the item cannot see the owner's return instructions.
+    """
     return [] if "give_back" in shown else ["give_back"]
 
 
 def _parse_show_option(typed: str | None) -> list[str] | None:
-    """Parse the `--show` option into API names, or return None if the option was not given."""
+    """Parse `--show`, the item details that a label scan reveals, into their API names.
+
+    Returns None if the option was not given.
+    """
     if typed is None:
         return None
     names = [part.strip().casefold().replace(" ", "-") for part in typed.split(",")]

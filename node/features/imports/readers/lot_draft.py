@@ -369,13 +369,19 @@ def place_of(text: str) -> tuple[LatLon | None, str | None]:
 
 
 def fits_of(texts: Iterable[str]) -> tuple[str, ...]:
-    """Return up to `FITS_MAX` distinct, non-empty names of products that a listing fits."""
+    """Return the names of products that a listing is compatible with, up to `FITS_MAX`.
+
+    Empty and repeated names are dropped.
+    """
     names = (clean(text, WORD_MAX) for text in texts)
     return tuple(dict.fromkeys(name for name in names if name))[:FITS_MAX]
 
 
 def swap_of(text: str, measure: Measure | None) -> tuple[Swapped, ...]:
-    """Parse the goods accepted in exchange: "6 pieces of food/eggs; 1 l of food/milk"."""
+    """Parse the goods that a seller accepts in a swap, given as amounts and categories.
+
+    For example: "6 pieces of food/eggs; 1 l of food/milk".
+    """
     swaps = []
     for part in filter(None, map(str.strip, text.split(";"))):
         amount_text, separator, category = part.partition(" of ")
@@ -414,7 +420,7 @@ _EXPORT_URN: Final = re.compile(r"urn:passby:([0-9a-f]{64})")
 
 
 def exported_id(cells: Iterable[str]) -> str | None:
-    """Return the hex ID from the first "urn:passby:..." value in `cells`, or None."""
+    """Return the listing ID in hex from the first "urn:passby:..." value in `cells`, or None."""
     matches = (_EXPORT_URN.fullmatch(cell.strip()) for cell in cells if "urn:" in cell)
     return next((match[1] for match in matches if match), None)
 

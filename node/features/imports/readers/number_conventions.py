@@ -169,7 +169,7 @@ def unit_code(text: str) -> str:
 
 
 def priced_unit(text: str, unit: Unit, prices: BarePrices) -> str:
-    """Return the unit that a bare price refers to, or "" if it is for the whole amount.
+    """Return the unit that a price written without one refers to, or "" for the whole amount.
 
     `text` is the row's amount as written, and `unit` is its base unit. If the table also has
     amounts such as 2 kg, the price of a 500 g row is per kilogram too. If all amounts are in grams,
@@ -302,8 +302,8 @@ def habits_in(cells: Mapping[str, Collection[str]], known: LocaleConventions) ->
 def _mark_of_thousandths(amounts: Collection[str]) -> Mark | None:
     """Return the decimal separator if all amounts have three decimals, like 4,000, else None.
 
-    Tills write quantities with three decimals, so the mark is not a thousands separator. Requires
-    at least two amounts, all with the same mark.
+    Cash registers write quantities with three decimals, so the comma or point is then not a
+    thousands separator. Requires at least two amounts, all with the same separator.
     """
     marks = {match[1] for match in map(_THREE_DECIMALS.fullmatch, amounts) if match}
     if len(amounts) < 2 or len(marks) != 1 or not all(map(_THREE_DECIMALS.fullmatch, amounts)):

@@ -95,7 +95,8 @@ def deal_of(terms: Mapping[str, Any], item: Mapping[str, Any]) -> OfferDeal:
     """Classify a schema.org Offer or Demand as a sale, a rental or a request to buy.
 
     Raises:
-        UsageError: it is a request to rent, or a job such as a repair whose item is not a Service.
+        UsageError: it is a request to rent, or it offers work such as a repair but its item is not
+            a schema.org Service.
     """
     types, function = kinds(terms), term(terms.get("businessFunction")) or "sell"
     is_demand = "demand" in types
@@ -228,10 +229,10 @@ def _rank(spec: Mapping[str, Any]) -> tuple[bool, int]:
 
 
 def _overrides_offer_price(spec: Mapping[str, Any], terms: Mapping[str, Any]) -> bool:
-    """Return whether a price specification overrides the offer's own `price` property.
+    """Return whether a schema.org price specification overrides the offer's `price` property.
 
-    A sale price does. An ordinary price does if the offer's own price is the list price. A bulk
-    price never does.
+    A discounted (sale) price does. An ordinary price does if the offer's own price is the list
+    price. A bulk price never does.
     """
     is_bulk, rank = _rank(spec)
     offer_price = _comparable_price(terms)

@@ -82,7 +82,10 @@ def as_lots(grid: TableSource, sample: Sequence[GridRow]) -> tuple[TableSource, 
 
 
 def _has_states(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> bool:
-    """Return whether a table has an export's open/closed column, even if others were removed."""
+    """Return whether a table has the open/closed status column that `passby export` writes.
+
+    The column is recognised even if the user has removed other columns.
+    """
     if "state" not in titles or not {"day", "thing", "left"}.intersection(titles):
         return False
     index = titles.index("state")

@@ -219,7 +219,7 @@ def _split_free_suffix(name: str) -> tuple[str, str]:
 
 
 def _to_cells(sentence: Sentence, reading: ReadOptions) -> dict[str, str]:
-    """Convert a parsed sentence to the text cells of a table row, keyed by field."""
+    """Convert a parsed line of a plain-text list to table cells, keyed by listing field."""
 
     def iso_time(at_ms: int) -> str:
         return from_ms(at_ms, reading.tz).isoformat(timespec="seconds")

@@ -188,7 +188,10 @@ class RowReader:
             )
 
     def _cells_by_field(self, row: GridRow) -> dict[str, str]:
-        """Return a row's normalised cells by field, without formula-escaping apostrophes."""
+        """Return a row's normalised cells, keyed by listing field.
+
+        Removes the apostrophes that stop spreadsheets from treating a cell as a formula.
+        """
         values = {}
         for field, column in self._layout.columns.items():
             text = unquoted(row.cell(column.place))
@@ -214,7 +217,7 @@ class RowReader:
         return None
 
     def _check_running_total(self, draft: LotDraft) -> LotDraft | BadRow:
-        """Add a draft to the running sums and return it, unless it turns out to be a totals row.
+        """Add a parsed listing to the table's running sums and return it, unless it is a total.
 
         A totals row has a name like "total", and an amount or price equal to the sum of the earlier
         rows. It is returned as an error row.
@@ -316,7 +319,7 @@ class RowReader:
             raise
 
     def _possible_listings(self, values: Mapping[str, str]) -> list[dict[str, Any]]:
-        """Return every listing that a faulty row may have produced in an earlier import."""
+        """Return the listings that an unparsable row may have produced in an earlier import."""
         name, brand = values.get("name", ""), self._cell(values, "brand")
         try:
             gtin = self._gtin(values)
@@ -448,7 +451,7 @@ class RowReader:
     def _price_suffix(
         self, values: Mapping[str, str], title: ColumnHeader, amount: TypedAmount
     ) -> str:
-        """Return the suffix that completes a bare price, such as " each" or " per kg", or "".
+        """Return the suffix for a price written without a unit: " each", " per kg" or "".
 
         The price column's header takes precedence over the unit of the amount.
         """

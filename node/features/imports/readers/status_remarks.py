@@ -73,9 +73,9 @@ def is_taken_remark(cell: str) -> bool:
 
 
 def without_remark(name: str) -> tuple[str, bool]:
-    """Strip a "sold" or "reserved" remark from a name, and return whether there was one.
+    """Strip a "sold" or "reserved" remark from a product name. Returns `(name, had_remark)`.
 
-    Returns `(name, had_remark)`. The plain name matches the earlier listing, so the import can
+    Without the remark, the name matches the listing from an earlier import, so that this import can
     close it.
     """
     match = _REMARK_IN_NAME.search(name)
@@ -114,7 +114,10 @@ def asks_for_whom(title: str) -> bool:
 
 @lru_cache(maxsize=4096)
 def left_in(cell: str) -> int | None:
-    """Return the count in a remark such as "only 2 left" or "nog 1", or None for other text."""
+    """Return the remaining stock stated in a remark such as "only 2 left", or None.
+
+    Other languages are recognised too, such as Dutch "nog 1" (1 left).
+    """
     match = _COUNT_LEFT.fullmatch(cell.strip(" .!()"))
     return int(match[1] or match[2]) if match else None
 

@@ -356,7 +356,7 @@ def _format_notes(
 def _price_notes(
     layout: Layout, cells: Mapping[str, set[str]], habits: TableConventions, reading: ReadOptions
 ) -> list[str]:
-    """Return phrases that tell the user what was assumed about incomplete prices."""
+    """Return notes for the user on what was assumed for prices without a unit or currency."""
     notes = []
     price, prices = layout.columns.get("price"), habits.prices
     lacks_unit = price and not (price.title.per or price.title.share)
@@ -461,9 +461,10 @@ _PLAIN_NUMBER: Final = re.compile(r"-?[0-9]{1,12}(?:[.,][0-9]{1,2})?")
 
 
 def with_articles(rows: Iterable[GridRow | BadRow], layout: Layout) -> Iterator[GridRow | BadRow]:
-    """Yield a table's rows with each variant expanded to a complete row, like "Shirt, M".
+    """Yield a table's rows with each product variant expanded to a complete row.
 
-    Rows that only hold the details shared by an article's variants are dropped.
+    For example, size M of the article "Shirt" becomes "Shirt, M". Rows that only hold the details
+    shared by an article's variants are dropped.
     """
     name, price = layout.columns.get("name"), layout.columns.get("price")
     if name is None or price is None:

@@ -42,7 +42,7 @@ NAME: Final = "InvenTree"
 
 
 def _of(other: str, *fields: str) -> tuple[str, ...]:
-    """Return the possible column names for fields of a related object, such as "part"."""
+    """Return the possible InvenTree column names for fields of a related record, like "part"."""
     prefixes = (f"{other}_detail.", f"{other}.", f"{other}_")
     return tuple(f"{prefix}{field}" for field in fields for prefix in prefixes)
 
