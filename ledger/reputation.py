@@ -166,7 +166,8 @@ class Reputation(msgspec.Struct, frozen=True):
 def dealings_in(trade: Trade) -> Iterator[Dealing]:
     """Yield each completed transfer of goods in a settled or returned trade.
 
-    A returned leg counts if it was received and paid for before it came back, as in a loan.
+    Goods that were returned count if they were received and paid for before they came back, as in a
+    loan.
     """
     if trade.state not in (TradeState.SETTLED, TradeState.RETURNED):
         return
@@ -192,7 +193,7 @@ class Dealings:
         return len(self._dealings_by_trade)
 
     def note(self, trade: bytes, found: Iterable[Dealing]) -> bool:
-        """Replace the dealings recorded for `trade` with `found`. Return whether they changed."""
+        """Replace the completed transfers recorded for `trade`. Return whether they changed."""
         new_dealings, old_dealings = tuple(found), self._dealings_by_trade.get(trade, ())
         if new_dealings == old_dealings:
             return False
@@ -212,7 +213,8 @@ class Dealings:
     def rate(self, trade: bytes, stars: Mapping[bytes, int]) -> bool:
         """Replace the ratings of `trade` with `stars`, by rater. Return whether they changed.
 
-        A rating applies to each author that the rater has a dealing with in that trade.
+        A rating applies to each author with whom the rater completed a transfer of goods in that
+        trade.
         """
         if self._ratings.get(trade, {}) == stars:
             return False
@@ -228,9 +230,9 @@ class Dealings:
         return {trade: stars for trade, stars in ratings if stars is not None}
 
     def regard(self, rater: bytes, rated: bytes) -> int:
-        """Return the share of trust, in thousandths, that `rater`'s ratings let pass to `rated`.
+        """Return the share of trust, in thousandths, that propagates from `rater` to `rated`.
 
-        The share is 1000 if there are no such ratings.
+        The share depends on the ratings that `rater` gave `rated`, and is 1000 if there are none.
         """
         stars = self.ratings_between(rater, rated).values()
         if not stars:

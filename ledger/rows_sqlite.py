@@ -76,9 +76,10 @@ HEADS: Final = Table(
 
 
 class DerivedRows:
-    """Collects the rows of the derived tables for trades, proposes, requests and vouches.
+    """Collects the rows of the lookup tables for trades, proposals, requests and vouches.
 
-    The expiry time of each offer is written into `last_days`, by place, for `put_stock`.
+    These tables are derived from the entries. The expiry time of each offer is written into
+    `last_days`, keyed by the entry's row key, for `put_stock`.
     """
 
     def __init__(self, last_days: dict[int, int]) -> None:
@@ -89,7 +90,7 @@ class DerivedRows:
         self._vouches: list[Any] = []
 
     def take(self, place: int, entry: Entry) -> None:
-        """Collect the derived rows for an entry that is stored at `place`."""
+        """Collect the lookup table rows for an entry that is stored under the row key `place`."""
         body = entry.body
         kind = body.type
         if kind in TRADE_TYPES:
@@ -176,9 +177,9 @@ def put_heads(
 
 
 def put_evidence(db: Connection, number: int, evidence: Evidence) -> None:
-    """Store a misbehaviour proof and freeze the author with this number.
+    """Store a misbehaviour proof and freeze the chain of the author with this database number.
 
-    An existing proof is kept if it freezes the author from the same or an earlier seq.
+    An existing proof is kept if it freezes the chain from the same or an earlier seq.
     """
     db.execute(
         "INSERT INTO evidence (author, seq, proof, rule, elements) VALUES (?, ?, ?, ?, ?)"
@@ -213,7 +214,10 @@ _encode: Final = msgspec.msgpack.Encoder().encode
 
 
 def put_notes(db: Connection, changes: NoteChanges) -> None:
-    """Apply changes to the private tables of imports and commands, in the open transaction."""
+    """Update this device's private records of file imports and commands already run.
+
+    The changes are made in the open transaction.
+    """
     deleted_keys = [place for place, row in changes.rows.items() if row is None]
     upserts = [
         (*place, *msgspec.structs.astuple(row))
@@ -272,7 +276,10 @@ def put_blocks(db: Connection, number: int, roots: Iterable[bytes]) -> None:
 
 
 def put_witnessed(db: Connection, origin: str, new: CosignedTree) -> None:
-    """Store the largest tree cosigned for a log, replacing the previous one."""
+    """Store the largest Merkle tree that this node has cosigned as a witness of a log.
+
+    It replaces the previous one.
+    """
     db.execute(
         "INSERT INTO witnessed (origin, size, root, note, at_s) VALUES (?, ?, ?, ?, ?)"
         " ON CONFLICT (origin) DO UPDATE SET size = excluded.size, root = excluded.root,"
@@ -405,7 +412,10 @@ def clear_folds(db: Connection, number: int | None = None, *, whole: bool = Fals
 
 
 def clear_spoken(db: Connection, number: int | None = None) -> None:
-    """Delete the topic cell activity of the author with this number, or of all if None."""
+    """Delete the record of the gossip topic cells in which an author has been active.
+
+    `number` is the author's database number, or None for all authors.
+    """
     condition, values = ("TRUE", ()) if number is None else ("author = ?", (number,))
     for table in ("spoken", "awaited"):
         db.execute(f"DELETE FROM {table} WHERE {condition}", values)  # noqa: S608 - constants
@@ -438,7 +448,8 @@ def cut_chain(db: Connection, number: int, after_seq: int, why: str) -> None:
 def forget_chain(db: Connection, number: int) -> None:
     """Delete an author's chain with its derived rows, checkpoints and misbehaviour proof.
 
-    The author's number, the ids of erased payloads, root statements and witness state remain.
+    The author's database number, the ids of erased payloads, revocations, fork resolutions and
+    witness state remain.
     """
     chain = (number << SEQ_BITS, number << SEQ_BITS | SEQ_MASK)
     for table in ("entries", "blocks", "quarantine"):

@@ -126,7 +126,7 @@ def m001_chains(db: Database) -> None:
 
 @migrations()
 def m002_folds(db: Database) -> None:
-    """Create the derived tables of offers, reserves, requests, proposes and trades."""
+    """Create the derived tables of offers, reservations, requests, proposals and trades."""
     db.table("lots").create(
         {
             "place": int,
@@ -193,7 +193,10 @@ def m003_loss(db: Database) -> None:
 
 @migrations()
 def m004_statements(db: Database) -> None:
-    """Create the table of root statements, and add the seq at which a device is revoked."""
+    """Create the table of revocations and fork resolutions.
+
+    Also adds a column for the seq at which a device is revoked.
+    """
     db.execute(
         "CREATE TABLE statements (device BLOB, raw BLOB, PRIMARY KEY (device, raw))"
         " STRICT, WITHOUT ROWID"
@@ -241,7 +244,10 @@ def m006_checkpoints(db: Database) -> None:
 
 @migrations()
 def m007_spoken(db: Database) -> None:
-    """Create the tables of authors' topic cells, and of refs whose cell is not yet known."""
+    """Create the tables that track the gossip topic cells in which each author is active.
+
+    One table has the cells. The other has referenced entries whose cell is not yet known.
+    """
     # AUTOINCREMENT never reuses a number, so a reader can resume after the last one it saw.
     db.execute(
         "CREATE TABLE spoken (number INTEGER PRIMARY KEY AUTOINCREMENT, author INTEGER NOT NULL,"

@@ -105,7 +105,7 @@ class Derived(msgspec.Struct, frozen=True):
 
 
 class Footprint(msgspec.Struct, frozen=True):
-    """The storage that a chain uses, and the topic cell that it belongs to."""
+    """The storage that a chain uses, and the gossip topic cell (map area) that it belongs to."""
 
     size: int
     """Total size of the chain's entries and payloads, in bytes."""
@@ -191,9 +191,10 @@ def prefix_bytes(prefix: str) -> tuple[bytes, bytes]:
 
 
 def bounded_run(found: Iterable[tuple[T, int, int, bool]], to_seq: int, max_bytes: int) -> list[T]:
-    """Select the records of one run from consecutive (record, seq, size, checked) tuples.
+    """Select consecutive records to send to a peer, from (record, seq, size, checked) tuples.
 
-    The run ends in a checked record and respects the limits described in `SqliteReader.run`.
+    The selection ends in a record whose signature has been verified, and respects the limits
+    described in `SqliteReader.run`.
     """
     run: list[T] = []
     verified_length = size = 0
@@ -228,7 +229,7 @@ def until_ms(entry: Entry) -> int:
 
 
 def vouch_in(entry: Entry) -> tuple[bytes, bool]:
-    """Return a vouch entry's subject, and True if it vouches or False if it retracts."""
+    """Return the key that a vouch entry is about, and True if it vouches or False if it retracts."""
     vouched, is_active = entry.body.facts
     assert isinstance(vouched, bytes), "a vouch that has not passed check_shape"
     return vouched, bool(is_active)
@@ -292,11 +293,11 @@ def authors_concerned(batch: Batch, roots: RootStatementIndex) -> list[bytes]:
 def statements_to_drop(
     carried: Iterable[Statement | None], roots: RootStatementIndex, is_held: Callable[[bytes], bool]
 ) -> list[Statement]:
-    """Select which root statements to delete along with the chains that carried them.
+    """Select the revocations and fork resolutions to delete with the chains that carried them.
 
     Only the excess over `STATEMENTS_MAX` is deleted, because the revocation of a stolen device is
-    worth keeping in case its chain arrives later. Statements about devices whose chains are stored
-    are always kept.
+    worth keeping in case its chain arrives later. Those about devices whose chains are stored are
+    always kept.
     """
     excess = len(roots) - STATEMENTS_MAX
     droppable = [

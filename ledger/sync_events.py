@@ -45,7 +45,7 @@ class CanFetch(msgspec.Struct, frozen=True):
 
 
 class HeadConflict(msgspec.Struct, frozen=True):
-    """Event: the peer announced a different head at the seq of ours. Respond with `bisect`."""
+    """Event: the peer's chain head has the same seq as ours but differs. Respond with `bisect`."""
 
     author: bytes
     seq: int
@@ -90,13 +90,16 @@ class Diverged(msgspec.Struct, frozen=True):
 
 
 class StatementsTold(msgspec.Struct, frozen=True):
-    """Event: the peer sent root statements, which are not yet verified."""
+    """Event: the peer sent revocations or fork resolutions, which are not yet verified."""
 
     raws: tuple[bytes, ...]
 
 
 class HopsTold(msgspec.Struct, frozen=True):
-    """Event: the peer sent its hop counts to some authors. See `SessionHops.theirs`."""
+    """Event: the peer reported how many network hops some authors' entries take to reach it.
+
+    See `SessionHops.theirs`.
+    """
 
 
 class Copied(msgspec.Struct, frozen=True):

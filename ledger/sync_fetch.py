@@ -76,7 +76,10 @@ class Bisection:
 
     @property
     def ask(self) -> int:
-        """The next seq to request. `differs` is checked first, since the peer may have lied."""
+        """The next seq to request in the binary search for a fork.
+
+        The claimed difference at `differs` is checked first, since the peer may have lied.
+        """
         return self.differs if self.record is None else (self.same + self.differs) // 2
 
     @property
@@ -96,7 +99,7 @@ class Bisection:
         return self.record is not None
 
     def pass_over(self) -> bool:
-        """Skip `ask`, which one side has pruned, and continue at higher seqs.
+        """Skip the next seq of the fork search, which one side has pruned, and continue above it.
 
         Returns False if no difference has been confirmed yet.
         """
@@ -214,12 +217,12 @@ class ProofExchange:
         return proof
 
     def heard(self, author: bytes, seq: int) -> None:
-        """Record that the peer has a proof against `author` from `seq` on."""
+        """Record that the peer has a proof of misbehaviour by `author` from `seq` on."""
         self._peer_knows_from[author] = min(seq, self._peer_knows_from.get(author, SEQ_MAX))
 
 
 class RequestTracker:
-    """Tracks the peer's heads, our open requests, and the credit used by its responses.
+    """Tracks the peer's chain heads, our open requests, and their flow control credit.
 
     Args:
         local: the head of each stored chain, by author.
@@ -275,7 +278,7 @@ class RequestTracker:
         return previous is not None and head.seq < previous[0]
 
     def take_changes(self, changes: Changes) -> None:
-        """Record the change number up to which the peer has announced all of its heads."""
+        """Record the position in the peer's change log up to which it has announced all heads."""
         self._their_number = changes.number
 
     def holds(self, place: RecordPlace, packed: bytes) -> None:
@@ -291,7 +294,10 @@ class RequestTracker:
             self._compare_head(author, *peer_head)
 
     def heard(self) -> ResumeState | None:
-        """Return the resumption state, as `SyncSession.heard` does after the peer's HELLO."""
+        """Return the state with which the next sync session with this peer can resume.
+
+        This is what `SyncSession.heard` returns after the peer's HELLO.
+        """
         if not self._their_number or len(self.their_heads) >= PEER_HEADS_MAX:
             return None
         peer_heads = self.their_heads
@@ -356,14 +362,15 @@ class RequestTracker:
 
     @property
     def can_ask(self) -> bool:
-        """Whether another range may be requested from the peer."""
+        """Whether another range of entries may be requested from the peer."""
         return len(self._requested_ranges) < WANTS_OPEN_MAX and not self._finishing
 
     @property
     def can_await(self) -> bool:
-        """Whether another AWAIT may be opened: fewer than half of the request slots are in use.
+        """Whether another request for future entries (AWAIT) may be opened.
 
-        An AWAIT stays open while its author is idle, so AWAITs must not take all the slots.
+        Fewer than half of the request slots may be in use. An AWAIT stays open while its author is
+        idle, so AWAITs must not take all the slots.
         """
         return len(self._requested_ranges) < WANTS_OPEN_MAX // 2
 
@@ -405,7 +412,10 @@ class RequestTracker:
         self._bisections[author] = search
 
     def compared(self, compare: Compare, own_id: bytes) -> bool:
-        """Advance a bisection with our entry's id. Return False if the peer's head was false."""
+        """Advance the binary search for a fork, given the id of our entry at the compared seq.
+
+        Returns False if the head that the peer announced was false.
+        """
         author = compare.author
         search = self._bisections.get(author)
         if search is None and not self.is_asking(author):
@@ -430,22 +440,25 @@ class RequestTracker:
         self._to_grant += size
 
     def take_wants(self) -> list[Want]:
-        """Remove and return the WANTs that are waiting to be sent."""
+        """Remove and return the unsent requests for ranges of entries (WANT messages)."""
         wants, self._unsent_wants = self._unsent_wants, []
         return wants
 
     def take_awaits(self) -> list[Want]:
-        """Remove and return the AWAITs that are waiting to be sent."""
+        """Remove and return the unsent requests for future entries (AWAIT messages)."""
         awaited, self._unsent_awaits = self._unsent_awaits, {}
         return list(awaited.values())
 
     @property
     def has_unsaid(self) -> bool:
-        """Whether a WANT, AWAIT or CREDIT is waiting to be sent."""
+        """Whether a request for entries or a grant of flow control credit is waiting to be sent."""
         return bool(self._unsent_wants or self._unsent_awaits) or self._to_grant >= CREDIT_GRANT_MIN
 
     def take_grant(self) -> int:
-        """Remove and return the bytes of credit to grant, or 0 if too few to justify a frame."""
+        """Remove and return the flow control credit to grant, in bytes.
+
+        Returns 0 if it is too little to justify a frame.
+        """
         if self._to_grant < CREDIT_GRANT_MIN:
             return 0
         size, self._to_grant = self._to_grant, 0

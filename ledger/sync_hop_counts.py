@@ -14,7 +14,9 @@ from passby.protocol.sync_messages import Hops
 
 
 class SessionHops:
-    """The hop counts sent and received in one session, limited to the authors in a scope.
+    """The hop counts exchanged in one sync session, for authors that both sides list.
+
+    A hop count is the number of nodes that an author's new entries pass to reach one side.
 
     Args:
         scopes: provides the authors that both sides list.
@@ -29,11 +31,14 @@ class SessionHops:
         self._is_dirty = False
 
     def tell(self, ours: Mapping[bytes, int]) -> None:
-        """Set all of our known hop counts. Changes are sent for authors that both scopes list."""
+        """Set our hop count for each author. Changes are sent for authors that both sides list."""
         self._ours, self._is_dirty = ours, True
 
     def rescoped(self) -> None:
-        """Handle a change of either scope by dropping authors that the two no longer share."""
+        """Drop the hop counts of authors that are no longer in both sides' sync scopes.
+
+        Call this when either side changes its scope, the set of chains that it wants announced.
+        """
         listed = self._scopes.listed_by_both
         self.theirs = {author: self.theirs[author] for author in self.theirs.keys() & listed}
         self._sent = {author: self._sent[author] for author in self._sent.keys() & listed}

@@ -56,7 +56,7 @@ After a disconnect, about this many heads are announced again.
 
 
 class SessionScopes:
-    """Tracks our scope and the peer's scope in one sync session.
+    """Tracks which chains each side of a sync session wants announced (its scope).
 
     Args:
         ours: the chains that this side wants announced. None means all, and no SCOPE is sent.
@@ -76,15 +76,18 @@ class SessionScopes:
     # --- our scope ---------------------------------------------------------------------
 
     def may_go_on(self, heard: ResumeState | None) -> bool:
-        """Return whether a session can resume from `heard`, which must cover our scope's cells."""
+        """Return whether the saved sync state `heard` can be resumed.
+
+        It must cover all the topic cells for which we now want chains announced.
+        """
         cells = self._ours.cells if self._ours is not None else None
         return heard is not None and covers(heard.cells, cells)
 
     def heard(self, heard: ResumeState | None) -> ResumeState | None:
-        """Return the resumption state with our scope's cells, or None if the scope was widened.
+        """Return the sync resumption state, with the topic cells that we asked the peer to cover.
 
-        There is no way to know whether the peer saw the wider scope before it sent its change
-        number.
+        Returns None if we widened that set (our scope) during the session. There is no way to know
+        whether the peer saw the wider scope before it sent its change number.
         """
         if heard is None or self._is_wider:
             return None
@@ -92,13 +95,16 @@ class SessionScopes:
         return msgspec.structs.replace(heard, cells=cells)
 
     def agree(self, *, scoped: bool) -> None:
-        """Record whether both sides support SCOPE frames."""
+        """Record whether both sides support SCOPE frames, which limit the chains announced."""
         self._is_negotiated = scoped
         if not scoped:
             self._unsent = None
 
     def rescope(self, scope: Scope) -> bool:
-        """Replace our scope. Return False if the change cannot be sent in this session."""
+        """Replace the set of chains that we want announced.
+
+        Returns False if the change cannot be sent in this session.
+        """
         previous, self._ours = self._ours, scope
         if previous is None:
             return False
@@ -113,7 +119,7 @@ class SessionScopes:
         return True
 
     def take_unsaid(self) -> Scope | None:
-        """Remove and return the scope that is waiting to be sent, or None."""
+        """Remove and return our unsent scope (the chains that we want announced), or None."""
         scope, self._unsent = self._unsent, None
         if scope is not None:
             self._sent_count += 1
@@ -123,12 +129,16 @@ class SessionScopes:
 
     @property
     def may_tell(self) -> bool:
-        """Whether heads may be announced: the peer has sent its scope, or scopes are not in use."""
+        """Whether we may announce chain heads to the peer yet.
+
+        That is the case once the peer has said which chains it wants (its scope), or if scopes are
+        not in use.
+        """
         return not self._is_negotiated or self.theirs is not None
 
     @property
     def listed_by_both(self) -> frozenset[bytes]:
-        """The authors that both our scope and the peer's scope list explicitly."""
+        """The authors whose chains both sides have explicitly asked to have announced."""
         ours, theirs = self._ours, self.theirs
         return ours.authors & theirs.authors if ours and theirs else frozenset()
 
@@ -145,7 +155,9 @@ class SessionScopes:
         )
 
     def take(self, scope: Scope, held: Mapping[bytes, Head]) -> list[bytes]:
-        """Store the peer's scope, and return the authors to announce even if unchanged.
+        """Store which chains the peer wants announced (its scope).
+
+        Returns the authors whose heads must be announced even if they are unchanged.
 
         Raises:
             RemoteError: the peer sent too many scopes, or changed the key of its own chain.
@@ -253,10 +265,10 @@ class Serving:
             self._ready[author] = None
 
     def end_outgrown(self, author: bytes) -> bool:
-        """End an idle AWAIT if new entries extend past its range. Return whether it was ended.
+        """End the peer's idle request for future entries (AWAIT) if new entries exceed its range.
 
-        Entries written together must arrive together. If an edit were split, the offer would
-        disappear until the rest was requested.
+        Returns whether it was ended. Entries written together must arrive together. If an edit of
+        an offer were split, the offer would disappear until the rest was requested.
         """
         request, head = self._open_requests.get(author), self._local.get(author)
         if (
@@ -468,7 +480,7 @@ class HeadAnnouncer:
         self._changed[author] = None
 
     def take_number(self) -> int | None:
-        """Return the change number to send in a CHANGES frame, or None if none is due."""
+        """Return our change log position to send in a CHANGES frame, or None if none is due."""
         changes = self._changes
         if (
             changes is None
@@ -483,7 +495,7 @@ class HeadAnnouncer:
         return self._last_sent_number
 
     def _should_announce(self, author: bytes) -> bool:
-        """Return whether our head is in the peer's scope and the peer may still lack it."""
+        """Return whether the peer wants this author's chain announced and may still lack our head."""
         local_head = self._local.get(author)
         if local_head is None or self._serving.follows(author) or not self._scopes.takes_in(author):
             return False

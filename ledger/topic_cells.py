@@ -27,7 +27,7 @@ CELL_MAX = 2**63 - 1
 
 
 class Spoken(msgspec.Struct):
-    """The topic cells in which one entry makes its author active, as far as they are known."""
+    """The known gossip topic cells (map areas) in which one entry makes its author active."""
 
     cells: set[int] = msgspec.field(default_factory=set)
     awaited: dict[bytes, bool] = msgspec.field(default_factory=dict)
@@ -42,9 +42,10 @@ class Spoken(msgspec.Struct):
             self.follow(ref, held, through=body.type == EntryType.RESERVE)
 
     def follow(self, named: bytes, held: Callable[[bytes], Entry | None], *, through: bool) -> None:
-        """Add the cell of the listing with id `named`, or mark that id as awaited if unknown.
+        """Add the gossip topic cell of the listing `named`, or mark that id as awaited if unknown.
 
-        If `through` is true and the entry is a propose, add the cells of its offers.
+        If `through` is true and the entry with that id is a trade proposal, add the cells of its
+        offers.
         """
         entry = held(named)
         if entry is None:
@@ -62,7 +63,7 @@ class Spoken(msgspec.Struct):
 
 
 def refs_spoken(entry: Entry) -> tuple[bytes, ...]:
-    """Return the refs from which an entry inherits its topic cells: offers, or a propose."""
+    """Return the ids of the offers or trade proposal whose gossip topic cells an entry inherits."""
     body = entry.body
     if body.type in (EntryType.PROPOSE, EntryType.FLAG):
         return body.refs
@@ -107,7 +108,7 @@ class CellActivityWriter:
         self._awaited: dict[tuple[int, int], int] = {}
 
     def take(self, place: int, entry: Entry) -> None:
-        """Collect the activity of an entry that is being stored at `place`."""
+        """Collect the topic cells in which an entry, stored at row key `place`, shows activity."""
         body = entry.body
         kind = body.type
         if kind not in SPEAKING:
@@ -156,7 +157,10 @@ class CellActivityWriter:
         _AWAITED.insert(db, rows)
 
     def _pop_awaited(self, db: Connection) -> list[tuple[bytes, int, int]]:
-        """Delete the `awaited` rows that this commit resolves, returning (id, author, time)."""
+        """Delete the pending references to entries that this commit stores.
+
+        Returns (id, author, time) for each row deleted from the `awaited` table.
+        """
         if not self._entry_cache or db.execute("SELECT 1 FROM awaited LIMIT 1").fetchone() is None:
             return []
         ids_by_prefix = {id8(entry): entry for entry in self._entry_cache}
@@ -169,7 +173,7 @@ class CellActivityWriter:
         return [(ids_by_prefix[prefix], author, at_ms) for prefix, author, at_ms in rows]
 
     def _reserves(self) -> list[tuple[int, Entry]]:
-        """Return (author number, entry) for the stored reserves of this commit's proposes."""
+        """Return (author number, entry) for stored reservations of this commit's trade proposals."""
         proposes = [id8(entry.id) for _, entry in self._referring if entry.body.type in NAMED]
         rows = self._select_in(
             "SELECT e.place, e.raw FROM trades t JOIN entries e ON e.place = t.place"

@@ -44,7 +44,7 @@ class Duplicate(msgspec.Struct, frozen=True, gc=False):
 
 
 class Fork(msgspec.Struct, frozen=True, gc=False):
-    """Verdict: the author signed two different entries at `seq`, and is frozen from there.
+    """Verdict: the author signed two different entries at `seq`, so the chain is frozen there.
 
     Both entries are kept as evidence.
     """
@@ -108,11 +108,11 @@ class ProofTopic(StrEnum):
 
 
 class Evidence(msgspec.Struct, frozen=True, gc=False):
-    """A misbehaviour proof in its stored form. It freezes `author` from `seq` on.
+    """A misbehaviour proof in its stored form. It freezes the chain of `author` from `seq` on.
 
     Each element is an accused entry, followed by its successors up to the first valid signature. An
-    entry whose own signature is valid needs no successors. `claims` are the conflicting statements
-    taken from checkpoints.
+    entry whose own signature is valid needs no successors. `claims` are the conflicting hashes that
+    the author signed in checkpoints.
     """
 
     author: bytes

@@ -116,10 +116,10 @@ def satisfied(
 
 
 def sifted(signed: SignedCheckpoint, witnesses: Iterable[VerifierKey]) -> SignedCheckpoint:
-    """Return a checkpoint with only its author's line and each witness's newest valid line.
+    """Return a checkpoint with only its author's and each witness's newest valid signature.
 
-    Unknown and invalid lines are removed. Anyone can add a line to a note, and one invalid line
-    would otherwise make the valid cosignatures unusable.
+    Unknown and invalid signature lines are removed. Anyone can add a line to a signed note, and one
+    invalid line would otherwise make the valid cosignatures unusable.
 
     Raises:
         RemoteError: the checkpoint is not valid for a chain, or its author did not sign it.

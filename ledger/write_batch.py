@@ -42,7 +42,7 @@ class ListedRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class ImportStep(msgspec.Struct, frozen=True, array_like=True):
-    """The effect of an import on one row, with the data needed to undo it."""
+    """The effect of a listing import on one row of the file, with the data needed to undo it."""
 
     source: str
     key: str
@@ -59,7 +59,7 @@ class ImportStep(msgspec.Struct, frozen=True, array_like=True):
 
     @property
     def is_seen(self) -> bool:
-        """Whether the step created, changed or closed a listing."""
+        """Whether importing this row created, changed or closed a listing."""
         return bool(self.opened) or (self.before is not None and self.after != self.left)
 
 
@@ -105,7 +105,7 @@ class View(Protocol):
         """Return the head of the author's chain, or None if no entry of it is stored."""
 
     def frozen_from(self, author: bytes) -> int | None:
-        """Return the seq from which the author is frozen for misbehaviour, or None."""
+        """Return the seq from which the author's chain is frozen for misbehaviour, or None."""
 
     def record_at(self, author: bytes, seq: int) -> Record | None:
         """Return the author's record at `seq`, or None if it is not stored."""
@@ -129,9 +129,9 @@ class View(Protocol):
         """
 
     def finishes(self, entry: Entry) -> bool:
-        """Return whether a frozen author may append `entry` to finish an open trade.
+        """Return whether an author frozen for misbehaviour may append `entry` to finish a trade.
 
-        See `device_status.finishes`.
+        The trade must be open. See `device_status.finishes`.
         """
 
 
@@ -148,11 +148,11 @@ class Appended(msgspec.Struct, frozen=True, gc=False):
 
 @dataclass(slots=True)
 class Batch:
-    """The changes that result from one call to `admit`, to be committed in one transaction.
+    """The ledger changes from validating records with `admit`, to commit in one transaction.
 
     `outcomes` has one item per input record, in order. `payloads` are records that supply the
-    missing payload of a stored entry. `statements` are the root statements that the records carry.
-    `notes` are private records to write along with this device's own entries.
+    missing payload of a stored entry. `statements` are the revocations and fork resolutions that
+    the records carry. `notes` are private records to write along with this device's own entries.
     """
 
     outcomes: list[Outcome] = field(default_factory=list)
@@ -219,7 +219,7 @@ class Overlay:
         return self._reserves.get((author, seq)) or self._base.reserve_at(author, seq)
 
     def standing(self, author: bytes) -> ChainStanding:
-        """Return the chain's revocation and fork resolution, ignoring uncommitted statements."""
+        """Return the chain's revocation and fork resolution, ignoring any not yet committed."""
         if author in self._free:
             return FREE
         standing = self._base.standing(author)
@@ -239,9 +239,10 @@ class Overlay:
         return self._base.stands(entry) or stands(entry, tail, self._base.person_of)
 
     def finishes(self, entry: Entry) -> bool:
-        """Return whether a frozen author may append `entry` to finish an open trade.
+        """Return whether an author frozen for misbehaviour may append `entry` to finish a trade.
 
-        Uncommitted entries are ignored, because a trade that they open was not open before.
+        The trade must be open. Uncommitted entries are ignored, because a trade that they open was
+        not open before.
         """
         return self._base.finishes(entry)
 
@@ -277,12 +278,12 @@ class Overlay:
                 self._reserves[author, reserve.seq] = reserve
 
     def freeze(self, evidence: Evidence) -> None:
-        """Freeze the author accused by `evidence`, from the evidence's seq on."""
+        """Freeze the accused author's chain from the seq of the misbehaviour proof `evidence` on."""
         self._frozen[evidence.author] = evidence.seq
         self._free.discard(evidence.author)
 
     def absorb(self, batch: Batch) -> None:
-        """Apply the entries, stock changes and freezes of `batch` to this overlay."""
+        """Apply the entries, stock changes and chain freezes of `batch` to this overlay."""
         self._heads.update(batch.heads)
         self._lots.update(batch.lots)
         self._reserves.update(batch.reserves)
