@@ -121,7 +121,7 @@ class FirstCome(Queue):
         return []
 
     def floors_of(self, amounts: Sequence[int]) -> dict[int, int]:
-        """Return a price to beat of 0 for each of `amounts` that fits into the unallocated stock."""
+        """Return a price to beat of 0 for each of `amounts` that fits into the free stock."""
         free = self.amount - sum(bid.needs[0] for bid in self.held)
         return {amount: 0 for amount in amounts if amount <= free}
 

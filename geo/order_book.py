@@ -155,7 +155,7 @@ class Book:
         return occupied_ids.tobytes()
 
     def unnamed(self, most: int) -> list[bytes]:
-        """Return the IDs of up to `most` listings whose product type has not been determined yet."""
+        """Return the IDs of up to `most` listings whose product type is not determined yet."""
         rest = self._rest[: self._high if self._unclassified_count else 0]
         slots = np.flatnonzero((rest["category"] != _FREE) & (rest["kind"] == 0))
         return self.ids_at(slots[:most].astype(np.uint32))

@@ -91,7 +91,7 @@ def _substitute_groups() -> dict[str, frozenset[str]]:
 
 
 def serving_as(kind: str) -> frozenset[str]:
-    """Return the product type `kind` and the types that it can substitute for.
+    """Return the product type `kind` and the types that can substitute for it.
 
     For example, a cordless drill serves as a drill.
     """

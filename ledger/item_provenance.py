@@ -545,7 +545,7 @@ def check(history: ThingHistory) -> CheckedHistory:
 
 
 def _device_owners(history: ThingHistory) -> dict[bytes, bytes]:
-    """Map each device key to its owner's root key, if the history has a valid certificate for it."""
+    """Map each device key with a valid certificate in the history to its owner's root key."""
     committed = {
         entry.body.facts[0]: entry.author
         for entry in history.entries
