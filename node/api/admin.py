@@ -231,7 +231,7 @@ class LostDeviceApi(ApiComponent):
 
     @route("POST /v1/unlock")
     async def unlock(self, certificate: str) -> Json:
-        """Allow this device to append entries again, although its data directory may be a copy.
+        """Allow this device to append ledger entries again, although its data may be a copy.
 
         Args:
             certificate: a newly signed certificate for this device, in hex. It proves that the user

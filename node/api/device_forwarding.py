@@ -72,21 +72,22 @@ def signed_by_lister(ability: _F) -> _F:
 async def forward_trade_step(
     node: Participant, id: str, step: str, body: object, code: str | None
 ) -> bool:
-    """Forward a trade step if the party to the trade is another of the user's devices.
+    """Forward a trade action if the party to the trade is another of the user's devices.
 
     Args:
         node: the local node.
         id: the trade's ID, or a prefix of it.
-        step: the name of the step. `say` is never forwarded.
-        body: the step's request body.
-        code: the handover code, for the `handover` step.
+        step: the name of the action, such as `accept`. A chat message (`say`) is never forwarded.
+        body: the action's request body.
+        code: the handover code, for the `handover` action.
 
     Returns:
-        True if the other device took the step, or False if the caller should handle it locally.
+        True if the other device performed the action, or False if the caller should handle it
+        locally.
 
     Raises:
-        LocalError: the step was rejected. With `Exit.DONE`, the other device did not respond in
-            time and will take the step once it is online.
+        LocalError: the action was rejected. With `Exit.DONE`, the other device did not respond in
+            time and will perform the action once it is online.
     """
     try:
         trade = node.desk.trade(find_entry(node.chains, id).entry.id)

@@ -34,7 +34,7 @@ class LedgerApi(RunningApiComponent):
 
     @route("GET /v1/ledger/heads")
     def heads(self) -> Json:
-        """Return the head of every stored chain."""
+        """Return the head (latest entry) of every author's chain that this node stores."""
         frozen = self._node.chains.reader.frozen()
         return {
             "heads": [
@@ -54,7 +54,8 @@ class LedgerApi(RunningApiComponent):
     def log(self, author: str | None = None, before: int | None = None, limit: int = 50) -> Json:
         """Return a chain's entries, newest first, and the point at which it is revoked, if any.
 
-        `author` defaults to this device. Pass a sequence number as `before` to get older entries.
+        Each device signs its own chain of ledger entries. `author` selects the device, and defaults
+        to this one. Pass a sequence number as `before` to get older entries.
         """
         key = self._node.chains.author if author is None else self._find_author(author)
         records = self._node.chains.reader.log(key, before, limit)
@@ -71,11 +72,12 @@ class LedgerApi(RunningApiComponent):
 
     @route("POST /v1/statements")
     async def state(self, statement: str) -> Json:
-        """Publish a hex-encoded statement signed by a root key by appending it to our chain.
+        """Publish a device revocation or fork resolution by appending it to our chain.
 
-        The statement may concern any device. A fork resolution is also sent directly to every peer,
-        because our own chain may be the forked one. A revocation of this device is only sent
-        directly, because any further entry in its chain would be ignored.
+        `statement` is hex-encoded, is signed by its owner's root key, and may concern any device. A
+        fork resolution is also sent directly to every peer, because our own chain may be the forked
+        one. A revocation of this device is only sent directly, because any further entry in its
+        chain would be ignored.
         """
         try:
             parsed = parse_statement(bytes.fromhex(statement))

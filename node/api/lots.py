@@ -72,9 +72,10 @@ ride at 6.
 class LotsBody(msgspec.Struct, forbid_unknown_fields=True):
     """Request body of `POST /v1/lots`: the listings to publish, each in the form of a `Listing`.
 
-    The listings are validated individually, so an invalid one does not block the others. With
-    `source` and one key per listing, they are kept in sync with the rows of that file. `run` names
-    the import to which they belong, so that it can be undone as a whole.
+    The listings are validated individually, so an invalid one does not block the others. `source`
+    identifies an imported file. With it and one key per listing, the listings are kept in sync with
+    the rows of that file. `run` names the import to which they belong, so that it can be undone as
+    a whole.
     """
 
     lots: list[dict[str, Any]]
@@ -131,7 +132,7 @@ class LotsApi(ApiComponent):
 
     @route("POST /v1/lots")
     async def add(self, body: LotsBody) -> Json:
-        """Publish listings. With a `source`, the imports feature syncs them with that file."""
+        """Publish listings, keeping them in sync with the imported file `body.source` if given."""
         if body.source is None or self.keep is None:
             return await self.open(body.lots, body.run, is_dry=body.dry_run)
         return await self.keep(body.source, body)
@@ -202,7 +203,7 @@ class LotsApi(ApiComponent):
             )
 
     def _draft(self, listing: Listing, now_ms: int) -> tuple[Draft, Json]:
-        """Return the draft entry for a new listing, and JSON fields that describe its location.
+        """Return the unsigned ledger entry for a new listing, and JSON fields about its location.
 
         The fields are empty unless the location was coarsened for privacy.
         """
@@ -390,7 +391,7 @@ class LotsApi(ApiComponent):
 
     @route("GET /v1/matches")
     async def matches(self, lot: str | None = None, limit: int = 20) -> Json:
-        """Return the best matches for one listing, or for all of the user's listings.
+        """Return the best offer/request matches for one listing, or for all of the user's.
 
         Each match has a `suggested` amount, chosen so that competing requests get as much as
         possible in total.
@@ -484,7 +485,7 @@ class LotsJson(ApiComponent):
         }
 
     def match(self, match: Match) -> Json:
-        """Return the JSON representation of a match, including the components of its score."""
+        """Return an offer/request match as JSON, including the components of its score."""
         return {
             "request": self.lot(match.request),
             "offer": self.lot(match.offer),

@@ -37,7 +37,7 @@ from passby.protocol.trade import Trade
 
 
 class QuoteBody(msgspec.Struct, forbid_unknown_fields=True):
-    """Request body of `POST /v1/quotes`: a price for our offer, with optional place and time."""
+    """Request body of `POST /v1/quotes`: our price as seller, with optional place and time."""
 
     about: str
     lot: str
@@ -54,7 +54,10 @@ class QuoteBody(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class BidBody(msgspec.Struct, forbid_unknown_fields=True):
-    """Request body of `POST /v1/bids`. Omitted values default to the terms of the offer."""
+    """Request body of `POST /v1/bids`: a buyer's price suggestion for an offer.
+
+    Omitted values default to the terms of the offer.
+    """
 
     lot: str
     total_minor: int | None = None
@@ -67,7 +70,7 @@ class BidBody(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class MessagesApi(ApiComponent):
-    """Routes for bids and quotes, and helpers for the messages and payment details of a trade."""
+    """Routes for buyers' bids and sellers' quotes, plus trade chat and payment helpers."""
 
     async def say(
         self,
@@ -138,7 +141,7 @@ class MessagesApi(ApiComponent):
 
     @route("GET /v1/quotes")
     def quotes(self) -> Json:
-        """Return the received quotes that are still valid, and the bids on this device's offers."""
+        """Return valid price quotes from sellers, and buyers' bids on this device's offers."""
         quote_service = self._node.quotes
         unanswered, refused = (
             {bid.id for bid in quote_service.unanswered()},
@@ -181,7 +184,7 @@ class MessagesApi(ApiComponent):
 
     @route("POST /v1/quotes")
     async def quote(self, body: QuoteBody) -> Json:
-        """Send a quote in response to a request or a bid.
+        """Send a seller's price quote in response to a wanted listing (request) or a bid.
 
         To respond to a bid, set both `about` and `lot` to the offer, and select the bidder with
         `to`.

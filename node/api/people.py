@@ -34,7 +34,7 @@ _JOIN_NOTES: dict[InviteAnswer | None, str] = {
 
 
 def _count_marks(marks: Sequence[Mark]) -> list[Json]:
-    """Count trade marks (such as late returns) by kind, including how many were resolved."""
+    """Count trade incidents (such as late returns) by type, including how many were resolved."""
     kinds = Counter(mark.kind for mark in marks)
     put_right = Counter(mark.kind for mark in marks if mark.is_put_right)
     return [
@@ -79,7 +79,7 @@ class PeopleApi(ApiComponent):
     def invite(self, *, is_open: bool = False) -> Json:
         """Create an invite link for one person, or with `is_open` a link that anyone can use.
 
-        Nobody is vouched for when they join through an open invite.
+        People who join through an open invite are not vouched for (added to the web of trust).
         """
         node = self._node
         create = node.joining.open_invite if is_open else node.joining.invite
@@ -96,7 +96,7 @@ class PeopleApi(ApiComponent):
         """Return the average `stars` and the number of `ratings` for an author's full hex key.
 
         This is the part of `reputation` that lists display. `stars` is None if the author is
-        unrated or frozen.
+        unrated or their chain is frozen for proven misbehaviour.
         """
         key = bytes.fromhex(author)
         reputation = self._node.reputations.of(key)
@@ -221,7 +221,7 @@ class PeopleApi(ApiComponent):
 
     @route("GET /v1/reputation")
     def reputation(self, author: str = "") -> Json:
-        """Return an author's trust score, with the trades, ratings and marks behind it."""
+        """Return an author's trust score, with the trades, ratings and incidents behind it."""
         node = self._node
         # Skip the lookup by name, which reads every author's name, for the web UI's full keys.
         key = bytes.fromhex(author) if _FULL_KEY.fullmatch(author) else b""

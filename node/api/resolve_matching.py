@@ -18,7 +18,10 @@ from passby.protocol.text_folding import folded
 
 
 class Purpose(NamedTuple):
-    """The error message and hint for a purpose of `GET /v1/which` that has no candidates."""
+    """The error message and hint to show when a name lookup finds nothing to act on.
+
+    Each intended action (the `for` parameter of `GET /v1/which`) has its own.
+    """
 
     nothing: str
     hint: str
@@ -78,9 +81,9 @@ class Candidate(NamedTuple):
 
     Attributes:
         id: the ID that other routes accept for this object.
-        kind: the type of object, such as `offer`, `request`, `trade`, `quote`, `wish`, `ride`,
-            `person` or `device`. `thing` is a product in the garage, and `owned` is an inventory
-            item.
+        kind: the type of object, such as `offer`, `request`, `trade`, `quote`, `wish` (saved
+            search), `ride`, `person` or `device`. `thing` is a product in the user's list of cars
+            and devices (the garage), and `owned` is an inventory item.
         name: the display name.
         who: the name of the other person involved, or "" if there is none.
         detail: text that distinguishes it from candidates with the same name and person.
@@ -129,7 +132,7 @@ def named_by(words: Sequence[str], among: Iterable[Candidate]) -> BestNamed:
 
 
 def placed(words: Sequence[str], among: Iterable[Candidate]) -> BestNamed:
-    """Select a candidate by an ordinal, as in "the first" or "bo's second", by proposal time.
+    """Select a trade by an ordinal, as in "the first" or "bo's second", in order of proposal.
 
     The result is empty if `words` do not have exactly one ordinal, or no trade is at that position.
     """
@@ -216,7 +219,7 @@ def _are_inflections(word: str, other: str) -> bool:
 
 
 def told_apart(found: Sequence[Candidate]) -> list[Candidate]:
-    """Return the candidates, extending each `detail` until namesakes can be distinguished."""
+    """Return the candidates, extending each `detail` until those with the same name differ."""
     return [
         candidate._replace(
             detail=_unique_detail(

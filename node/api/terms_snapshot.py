@@ -15,7 +15,9 @@ _LOT_FIELDS: Final = ("name", "text", "unit", "window", "lent_s", "cell", "carry
 
 
 def seen_in_lot(lot: Json, amount: int, at_ms: int) -> list[Json]:
-    """Return the `seen` snapshot for a quantity of an offer that was shown to the user.
+    """Return a snapshot of the terms that the user was shown for a quantity of an offer.
+
+    Clients send it as `seen`, so that the node can detect that the terms have changed since.
 
     Args:
         lot: the offer as the API returns it.
@@ -37,11 +39,13 @@ def seen_in_lot(lot: Json, amount: int, at_ms: int) -> list[Json]:
 
 
 def seen_in_trade(trade: Json, step: str = "accept") -> list[Json]:
-    """Return the `seen` snapshot of a trade for a user who is about to take a step in it.
+    """Return a snapshot of a trade's terms as shown to a user who is about to act on it.
+
+    Clients send it as `seen`, so that the node can detect that the terms have changed since.
 
     Args:
         trade: the trade as the API returns it.
-        step: the name of the step, as in the route's path.
+        step: the name of the action, such as `accept`, as in the route's path.
     """
     if step == "later":
         own_keys = {leg["lister"] for leg in trade["legs"] if leg["own"]} or {trade["taker"]}

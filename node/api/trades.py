@@ -99,9 +99,9 @@ class ProposeBody(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class StepBody(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
-    """Request body of a trade step. Each step uses only the fields that it needs.
+    """Request body of a trade action such as `accept`. Each uses only the fields that it needs.
 
-    Fields with default values are omitted when the step is forwarded to another device, which may
+    Fields with default values are omitted when the action is forwarded to another device, which may
     run an older version that does not know them.
     """
 
@@ -177,7 +177,7 @@ class TradesApi(ApiComponent):
 
     @route("POST /v1/trades")
     async def propose(self, body: ProposeBody) -> Json:
-        """Propose a trade for an offer, a quote, or the offers suggested for our request."""
+        """Propose a trade for an offer, a seller's price quote, or offers matching our request."""
         return shown_trade(self._node, await self._propose(body))
 
     async def begin(self, body: ProposeBody) -> Json:
@@ -239,7 +239,7 @@ class TradesApi(ApiComponent):
         return wanted
 
     async def _cancel_replaced_proposal(self, quote: str) -> None:
-        """Cancel the pending proposal that the accepted `quote` replaces, if there is one."""
+        """Cancel any pending trade proposal that the seller's accepted price `quote` replaces."""
         previous = self._node.quotes.asked_before(self._node.messenger.find(quote))
         if previous is not None and previous.state is TradeState.PROPOSED:
             with suppress(RefusedError):  # the seller has responded in the meantime
@@ -254,7 +254,7 @@ class TradesApi(ApiComponent):
         return request
 
     def _lots_from_quote(self, quote: str) -> _ProposedLots:
-        """Return the offer, amount and price of a received quote, and the request it answers."""
+        """Return the offer, amount and price in a seller's quote, and the request it responds to."""
         message = self._node.messenger.find(quote)
         body = message.body
         if not isinstance(body, Quote):
@@ -295,7 +295,7 @@ class TradesApi(ApiComponent):
         return match.amount
 
     def _resolve_parts(self, parts: Sequence[PartBody]) -> list[tuple[bytes, int | None]]:
-        """Resolve and validate `parts`, returning an `(offer ID, amount)` pair for each."""
+        """Resolve and validate a proposal's offers, returning `(offer ID, amount)` for each."""
         resolved = [(self._find_lot_id(part.lot), part) for part in parts]
         for lot, part in resolved:
             self._check_lot(lot, part.unit)
@@ -335,7 +335,7 @@ class TradesApi(ApiComponent):
 
     @route("POST /v1/trades/{id}/{step}")
     async def step(self, id: str, step: str, body: StepBody) -> Json:
-        """Take the named step of a trade, such as `accept` or `say`, and return the updated trade.
+        """Perform the trade action `step`, such as `accept` or `say`, and return the updated trade.
 
         Raises:
             ChangedError: the terms have changed since the user saw them.
@@ -355,7 +355,10 @@ class TradesApi(ApiComponent):
         )
 
     def _terms_check(self, step: str, body: StepBody) -> TradeCheck:
-        """Return a callback that checks a trade against the terms in `body.seen` for `step`."""
+        """Return a callback that checks that a trade's terms are still those the user saw.
+
+        `body.seen` holds those terms, and `step` names the action that the user is taking.
+        """
 
         def check(trade: Trade) -> None:
             # For a finished trade, the step itself reports why it is not possible.

@@ -83,7 +83,10 @@ class WitnessesApi(ApiComponent):
         }
 
     def _position_to_witness(self, entry: Entry) -> tuple[bytes, int]:
-        """Return the `(author, sequence number)` that witnesses must have seen for `entry`."""
+        """Return the `(author, sequence number)` that witnesses must have seen for `entry`.
+
+        Witnesses are peers that cosign checkpoints of other nodes' chains.
+        """
         if entry.body.type == EntryType.PROPOSE:
             leg = self._node.desk.trade(entry.id).legs[0]
             if (promise := newest_promise(leg)) is not None:
@@ -94,7 +97,7 @@ class WitnessesApi(ApiComponent):
 
     @route("POST /v1/witness")
     def turn(self, *, on: bool) -> Json:
-        """Enable or disable cosigning the checkpoints of peers."""
+        """Enable or disable this node's witness role: cosigning checkpoints of peers' chains."""
         self._node.own_witness.is_on = on
         return {"on": on, "vkey": str(self._node.own_witness.verifier)}
 

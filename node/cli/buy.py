@@ -197,7 +197,7 @@ _DAY_MS: Final = 86_400_000
 
 
 def _take_answer(session: Session, text: str | None, *, anyway: bool) -> None:
-    """Propose a trade at the price of the user's only open quote from a seller.
+    """Propose a trade at the price that a seller quoted, if the user has one open quote.
 
     Raises:
         UsageError: there is no open quote, or there are several.
@@ -323,7 +323,7 @@ def _asked(lot: dict[str, Any], quantity: int | None) -> int:
 
 
 def _answered(session: Session, lot: dict[str, Any], quantity: int | None) -> dict[str, Any] | None:
-    """Return the seller's open quote for this offer and amount, or None if there is none.
+    """Return the seller's open price quote for this offer and amount, or None if there is none.
 
     A quote takes precedence over the listed price. An amount of None matches a quote for any
     amount.

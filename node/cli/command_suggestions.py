@@ -40,10 +40,10 @@ TOLD_MIN: Final = 2
 
 
 def deed_instead(command: str | None, words: Sequence[str]) -> list[str] | None:
-    """Guess the intended command line from a sentence's keywords, or return None.
+    """Guess the intended command line from a typed sentence's keywords, or return None.
 
-    Guessing applies only if the sentence has no command, is a `book` search, or begins with a
-    command in `WORDLESS`.
+    Guessing applies only if the sentence has no command, is a search of listings (`passby book`),
+    or begins with a command in `WORDLESS`.
 
     Args:
         command: the command that the sentence would otherwise run, or None if there is none.

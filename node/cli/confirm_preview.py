@@ -176,7 +176,7 @@ def _describe_trade_step(trade: Json, step: str, body: Json) -> str:
 
 
 def much_of(one: Json, *, is_named: bool) -> str:
-    """Format the `amount` and `unit` of a listing or trade leg, such as "500 ml".
+    """Format the `amount` and `unit` of a listing or of one item in a trade, such as "500 ml".
 
     The name of the goods is appended if `is_named` is true. A single piece is shown by its name
     alone, if it has one.
