@@ -539,9 +539,10 @@ def is_talk(words: Sequence[str]) -> bool:
 
 
 def is_ad(session: Session, words: Sequence[str]) -> bool:
-    """Return whether `words` can be a classified ad, because the node recognises the product.
+    """Return whether `words` could be a classified ad, meaning that they name a known product.
 
-    Also returns True if the words have two interpretations. Returns False if the request fails.
+    Also returns True if the node finds two interpretations of the words. Returns False if the API
+    request fails.
     """
     try:
         response = session.post("/v1/understand", {"words": " ".join(words)})

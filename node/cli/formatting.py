@@ -100,7 +100,11 @@ def price(terms: dict[str, Any], unit: str, *, is_single: bool = False) -> str:
 
 
 def category(path: str | None) -> str:
-    """Format a category: its path, like "tools/ladder", in English, else its translated name."""
+    """Format a listing's category for display in the current language.
+
+    English shows the category's path, such as "tools/ladder". Other languages show its translated
+    name.
+    """
     if not path or current_language() == "en":
         return clean(path or "")
     from passby.geo.lexicon.classify import called
@@ -206,8 +210,8 @@ def place(cell: str) -> str:
 def way(told: dict[str, Any] | None) -> str:
     """Format a ride's route and departure time as a suffix for a listing's name.
 
-    An example is ": Haarlem to Utrecht, from 08:00". `told` is the `way` field of a listing or
-    trade leg. Returns "" if it is None.
+    An example is ": Haarlem to Utrecht, from 08:00". `told` is the route, from the `way` field of a
+    listing or of an offer in a trade. Returns "" if it is None.
     """
     if not told:
         return ""

@@ -134,7 +134,7 @@ The value is unset or None if no confirmation is pending. See `confirm_preview.s
 
 
 def agree(question: str, *, default: bool = False) -> None:
-    """Ask the user a yes/no question, and on yes skip any further request previews.
+    """Ask the user a yes/no question. On yes, this command's API requests need no more prompts.
 
     Raises:
         Abort: the user answers no.
@@ -517,14 +517,17 @@ def _silence_logging() -> None:
 
 
 def command_hooks(place: CommandHook) -> Iterator[Callable[..., Any]]:
-    """Yield the function that each feature has registered for this hook."""
+    """Yield the functions that features have registered for the CLI hook named `place`."""
     for manifest in manifests():
         if manifest.command_hooks and (hook := manifest.command_hooks().get(place)):
             yield hook
 
 
 def export_all(session: Session, target: Path | None) -> None:
-    """Export all of the user's data, if a feature can. None selects the default file name."""
+    """Export all of the user's data to `target`, if an enabled feature provides an export.
+
+    A `target` of None selects the default file name.
+    """
     for manifest in manifests():
         if manifest.export_all:
             manifest.export_all(session, target)

@@ -152,7 +152,7 @@ def show_words(session: Session, home: Home, words: str, then: str, *, yes: bool
 
 
 def _report_stored_phrase(session: Session, home: Home, next_step: str) -> None:
-    """Report a new data directory, and remind the user to write down the phrase stored in it."""
+    """Announce a new data directory, and remind the user to write down its recovery phrase."""
     session.out(
         _made(home),
         lambda: [

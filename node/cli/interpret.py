@@ -94,10 +94,10 @@ def heard(
 
 
 def choices_of(part: dict[str, Any]) -> list[tuple[str, list[str]]]:
-    """Return `(description, command line)` for each possible meaning of one step of a sentence.
+    """Return `(description, command line)` for each meaning of one action in a typed sentence.
 
-    `part` is an element of `steps` in the response of `POST /v1/read`. A meaning without a command
-    line gets the step's own words.
+    `part` is that action: an element of `steps` in the response of `POST /v1/read`. A meaning
+    without a command line gets the words typed for the action instead.
     """
     return [
         (choice["about"], choice["line"] or part["words"].split()) for choice in part["choices"]

@@ -462,7 +462,7 @@ def ask_if_borrowed(session: Session, name: str, words: Sequence[str]) -> None:
 
 
 def _borrowed_legs(session: Session) -> list[dict[str, Any]]:
-    """Return the legs of open trades whose goods the user has borrowed and not yet returned."""
+    """Return the items (legs) of open trades that the user has borrowed and not yet returned."""
     trades = session.get("/v1/trades", state="open")["trades"]
     legs = [leg for trade in trades if trade["role"] == "taker" for leg in trade["legs"]]
     return [leg for leg in legs if leg["lent_s"] and leg["handed_over"] and not leg["returned"]]

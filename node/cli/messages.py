@@ -79,11 +79,11 @@ def say_command(session: Session, *, words: tuple[str, ...]) -> None:
 
 
 def _try_send_as_bid(session: Session, words: tuple[str, ...]) -> bool:
-    """Send a message such as "bo 30 euro" as a bid if it qualifies, and return whether it did.
+    """Send a message such as "bo 30 euro" as a price bid if possible, and return whether it did.
 
-    The words after the recipient must be only a price, and must not exceed the asking price. The
-    bid is for the listing in the latest matching thread, which must be someone else's and have no
-    trade. Without a thread, it is for the offer that the first word names.
+    The words after the recipient (here Bo) must be only a price, and must not exceed the asking
+    price. The bid is for the listing in the latest matching chat thread, which must be someone
+    else's and have no trade. Without a thread, it is for the offer that the first word names.
     """
     recipient, *rest = " ".join(words).split()
     parsed = price_in(session, rest)

@@ -209,7 +209,7 @@ def reminder_for(trade: dict[str, Any]) -> tuple[str, str]:
 
 
 def is_owed(leg: dict[str, Any]) -> bool:
-    """Return whether the buyer owes the user money for a trade leg that was handed over."""
+    """Return whether the buyer owes the user money for a handed-over item (leg) of a trade."""
     return bool(leg["own"] and leg["handed_over"] and leg["total_minor"] and not leg["paid"])
 
 

@@ -106,11 +106,11 @@ def quote_command(
 
 
 def _current_demand_line(session: Session, about: str, to: str | None) -> str:
-    """Describe the bid or request being quoted for, in case it changed since the user read it.
+    """Describe the buyer's current bid or request before the user quotes a price for it.
 
-    For the user's own offer, this is the latest bid, from `to` if given. For another person's
-    request, it is the current quantity if the request was edited. Returns "" if there is no such
-    bid or edit.
+    It may have changed since the user read it. For the user's own offer, this is the latest bid,
+    from `to` if given. For another person's request, it is the current quantity if the request was
+    edited. Returns "" if there is no such bid or edit.
     """
     lot = session.get(f"/v1/lots/{about}")
     if not lot["own"]:
@@ -207,7 +207,7 @@ def offer_price(
 
 
 def take_bid(session: Session, words: Sequence[str]) -> bool:
-    """Accept the bid that `words` name by sending a quote at the same price.
+    """Accept the buyer's bid that `words` name by quoting the same price back to them.
 
     Returns False if there is no such bid.
     """
@@ -349,14 +349,14 @@ def quotes_command(session: Session) -> None:
 
 
 def command_to_take(session: Session, quote: dict[str, Any]) -> str:
-    """Return the `passby propose` command line that accepts a quote."""
+    """Return the `passby propose` command line that accepts a seller's price quote."""
     return session.line(
         f"propose {formatting.short(quote['lot'])} --quote {formatting.short(quote['id'])}"
     )
 
 
 def price_line(message: dict[str, Any]) -> str:
-    """Format a sent or received bid or quote, such as "Bo offers 3.00 EUR for jam, 2 pc"."""
+    """Format a buyer's bid or seller's quote, such as "Bo offers 3.00 EUR for jam, 2 pc"."""
     placeholders = {
         "who": formatting.who(message.get("other_name"), message["other"]),
         "price": formatting.money(message["total_minor"], message["currency"]),

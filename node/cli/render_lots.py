@@ -98,9 +98,9 @@ def price_of(lot: dict[str, Any]) -> str:
 def taking(
     session: Session, lot: dict[str, Any], options: str = "", amount: int | None = None
 ) -> str:
-    """Return the `passby propose` command line for an offer, capped at its current price.
+    """Return the `passby propose` command line to buy an offer for at most its current price.
 
-    `amount` is the quantity used to compute the `--most` cap, by default the remaining stock.
+    `amount` is the quantity used to compute the `--most` price cap, by default the remaining stock.
     `options` is inserted after the offer's id. A swap-only offer gets `--give` instead of `--most`.
     """
     price, line = lot["price"], f"propose {formatting.short(lot['id'])}{options}"

@@ -62,7 +62,7 @@ def _awaited(trade: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def _is_optional(step: dict[str, Any]) -> bool:
-    """Return whether a trade step is optional, meaning that no other party is waiting for it.
+    """Return whether an action in a trade is optional, meaning that no other party awaits it.
 
     Relisting returned goods (`adjust`) is not treated as optional, although only the user needs it.
     """
@@ -108,7 +108,7 @@ def trade_row(session: Session, trade: dict[str, Any]) -> list[str]:
 
 
 def _is_swap_leg(trade: dict[str, Any], leg: dict[str, Any]) -> bool:
-    """Return whether a trade leg is one that the buyer gives in exchange, as part of a swap."""
+    """Return whether a leg (one offer in a trade) is what the buyer gives in exchange in a swap."""
     return bool(leg["lister"] == trade["taker"])
 
 
@@ -172,7 +172,7 @@ def trade_lines(session: Session, trade: dict[str, Any]) -> list[str]:
 
 
 def kept_lines(trade: dict[str, Any]) -> list[str]:
-    """Return a note about the user's rating that awaits the end of the trade, or no lines."""
+    """Return a note that the user's rating is held until the trade ends, or no lines if none is."""
     if not (rating := trade.get("kept_rating")):
         return []
     note = _(
@@ -240,7 +240,7 @@ def _leg_line(leg: dict[str, Any], *, is_swap: bool) -> str:
 
 
 def _done(leg: dict[str, Any]) -> list[str]:
-    """Return labels for the completed steps of a trade leg, such as "handed over" and "paid".
+    """Return progress labels, such as "handed over" and "paid", for one offer (leg) in a trade.
 
     The quantity received or sum paid is included if it differs from the agreed one.
     """
@@ -303,7 +303,7 @@ def _request_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
 
 
 def _step_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]:
-    """Return labelled lines for the user's possible steps and the steps awaited from others."""
+    """Return labelled lines for what the user can do next in a trade, and what others must do."""
     facts = []
     for step in trade["your_turn"]:
         is_optional = _is_optional(step)
@@ -423,7 +423,7 @@ def _cost(leg: dict[str, Any]) -> str:
 
 
 def _total_cost(legs: list[dict[str, Any]]) -> str:
-    """Format the total price of trade legs, with one sum per currency."""
+    """Format the total price of a trade's legs (one per offer), with one sum per currency."""
     sums: dict[str, int] = {}
     for leg in legs:
         if leg["total_minor"] is None:

@@ -87,9 +87,10 @@ def thing_in(
 
 
 def is_named(session: Session, purpose: str, typed: Sequence[str]) -> bool:
-    """Return whether a sentence starts with the name of one or more candidates for `purpose`.
+    """Return whether a sentence starts with the name of an object, such as a listing or trade.
 
-    A single uncertain match, or any error from the node, counts as no match.
+    Only objects that suit the action `purpose`, such as "accept", count. A single uncertain match,
+    or any error from the node, counts as no match.
     """
     try:
         response = session.get(
@@ -134,9 +135,10 @@ def which_person(session: Session, typed: Sequence[str] | str) -> str:
 
 
 def chosen(session: Session, answer: dict[str, Any], words: Sequence[str]) -> dict[str, Any]:
-    """Ask the user to choose or confirm a candidate from a `GET /v1/which` response.
+    """Ask the user which listing, trade or other object they meant, and return that candidate.
 
-    `words` are the typed words that were ambiguous. Returns the chosen candidate.
+    `answer` is the `GET /v1/which` response with the candidates, and `words` are the typed words
+    that were ambiguous. A single candidate only needs confirming.
 
     Raises:
         UsageError: the session is not interactive. The hint has a command line for each candidate.
@@ -308,7 +310,10 @@ def spoken_of(session: Session, purpose: str, typed: Sequence[str]) -> SpokenOf:
 
 
 def _question_subject(session: Session, purpose: str, words: Sequence[str]) -> str:
-    """Resolve a question's subject word by word, which also finds "Leiter" for a ladder.
+    """Return the id of the listing or trade that a typed question is about.
+
+    Each word is looked up separately, last word first. This also matches by meaning, so the German
+    "Leiter" finds a listing named "ladder".
 
     Raises:
         UsageError: no word of the question matches a candidate.

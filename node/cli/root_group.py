@@ -68,9 +68,9 @@ class Commands(LocalisedCommand, click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Resolve the arguments to a command by its name, by an alias or as a sentence.
+        """Resolve the arguments to a command by its name, by an alias or as a free-form sentence.
 
-        If a sentence contains several steps, all but the last are run here.
+        If a sentence asks for several actions, all but the last are run here.
         """
         args, home = unquoted(args), _home_of(ctx, args)
         if is_sentence(args):

@@ -35,11 +35,11 @@ _PREVIEWED_COMMANDS: Final = frozenset(
 def last_line(
     session: Session, args: list[str], commands: Collection[str], line_to_run: _LineToRun
 ) -> list[str]:
-    """Run all steps of a sentence except the last, and return the last step's command line.
+    """Run all but the last action in a typed sentence, and return the last one's command line.
 
-    In an interactive session, a step's request is previewed for confirmation. The preview is
-    skipped with `--yes`, for most steps that the user picked from a list, and for an unambiguous
-    sentence that starts with the command's name or alias.
+    In an interactive session, each action's API request is previewed for confirmation. The preview
+    is skipped with `--yes`, for most actions that the user picked from a list, and for an
+    unambiguous sentence that starts with the command's name or alias.
 
     Args:
         session: the current CLI invocation.
@@ -50,7 +50,7 @@ def last_line(
 
     Raises:
         UsageError: a choice or confirmation is needed and the session is not interactive. The hint
-            has a command line for each step or meaning.
+            has a command line for each action or meaning.
         Abort: the user cancels.
     """
     end = words_end([word if word != "-" else "" for word in args])  # a lone dash is punctuation
@@ -102,7 +102,7 @@ _PUBLISHING: Final = frozenset({"offer", "give", "lend", "request", "ride", "edi
 
 
 def _print_ignored_words(session: Session, remarks: Iterable[str], line: list[str]) -> None:
-    """In an interactive session, print the side remarks that the command line `line` omits."""
+    """In an interactive session, print the typed phrases that the command line `line` ignores."""
     ignored = [remark for remark in remarks if session.can_ask and remark not in " ".join(line)]
     if ignored:
         click.echo(_("Nothing is done about these words: “{text}”", text=clean(", ".join(ignored))))

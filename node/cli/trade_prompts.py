@@ -19,7 +19,7 @@ from passby.protocol.i18n import gettext as _
 
 
 def open_leg(trade: dict[str, Any]) -> dict[str, Any]:
-    """Return the first leg of a trade on which the user can act now, or else its first leg."""
+    """Return the first leg (offer in the trade) that the user can act on now, or else the first."""
     numbers = {turn["number"] for turn in trade["your_turn"]}
     legs: list[dict[str, Any]] = trade["legs"]
     return next((leg for leg in legs if leg["number"] in numbers), legs[0])
@@ -147,8 +147,8 @@ def is_known(session: Session, body: dict[str, Any]) -> bool:
     """Return whether a proposal's terms cannot have changed since the user read the offers.
 
     This is false if an offer was edited, or if no amount is given and the remaining stock differs
-    from the listed quantity. It is also false with carriers or without an explicit offer, because
-    those terms are computed only when proposing.
+    from the listed quantity. It is also false if the proposal includes transport by a carrier or
+    names no offer, because those terms are computed only when proposing.
     """
     if body.get("carriers") or not body.get("lot"):
         return False
@@ -161,7 +161,10 @@ def is_known(session: Session, body: dict[str, Any]) -> bool:
 
 
 def at_most(session: Session, typed: str) -> list[dict[str, Any]]:
-    """Parse a `--most` price into a `seen` list that caps the total price of a proposal."""
+    """Parse a `--most` price into the `seen` field of a proposal, to cap its total price.
+
+    `seen` lists the terms that the user has agreed to.
+    """
     from passby.node.parsing.prices import parse_price
 
     price = parse_price(typed, session.home.config().currency)
@@ -169,7 +172,7 @@ def at_most(session: Session, typed: str) -> list[dict[str, Any]]:
 
 
 def yes_to_trade(session: Session, trade_id: str, *, is_named: bool) -> dict[str, Any]:
-    """Confirm a proposal with the seller where needed, and return the body for accepting it.
+    """Ask the user, as seller, to confirm a proposal if needed, and return the `accept` body.
 
     An interactive session asks if the offer now costs more than the buyer proposed. It also asks if
     the trade was chosen by name (`is_named`) and the buyer has cancelled an earlier proposal for
@@ -250,9 +253,10 @@ def yes_to_day(session: Session, trade: dict[str, Any]) -> dict[str, Any]:
 
 
 def _seen_field(trade: dict[str, Any], seen: list[dict[str, Any]]) -> dict[str, Any]:
-    """Return the `seen` field for a trade step, or `{}` if another device handles the trade.
+    """Return the `seen` field (the terms shown to the user) for a request to act on a trade.
 
-    That device may run an older version that does not support the field.
+    Returns `{}` if another device handles the trade, because it may run an older version that does
+    not support the field.
     """
     return {} if trade["other_device"] else {"seen": seen}
 

@@ -21,7 +21,7 @@ _NOT_AGREED: Final = frozenset({"PROPOSED", "RESERVED"})
 
 
 def seen(trade: dict[str, Any]) -> tuple[list[dict[str, Any]], tuple[str | None, str]]:
-    """Return the legs of a trade to display, and the other party as `(name, key)`.
+    """Return the legs (one per offer) of a trade to display, and the other party's `(name, key)`.
 
     A buyer gets the legs that they receive, and anyone else gets the legs that they provide. If
     there are none, all legs are returned. For an observer, the other party is the first leg's
@@ -94,7 +94,7 @@ def asked_day(trade: dict[str, Any]) -> dict[str, Any] | None:
 
 
 def has_said(trade: dict[str, Any], until_ms: int) -> bool:
-    """Return whether `until_ms` is the pending new date and the user proposed or accepted it."""
+    """Return whether the user has proposed or accepted the pending reschedule to `until_ms`."""
     request = trade["day_asked"]
     return bool(request and request["said"] and request["until_ms"] == until_ms)
 
@@ -113,7 +113,7 @@ def day(until_ms: int) -> str:
 
 
 def agreeing(trade: dict[str, Any], until_ms: int) -> str:
-    """Return the `later` command, without "passby", that agrees to exactly the date `until_ms`."""
+    """Return the `passby later` command, minus "passby", that agrees to reschedule to `until_ms`."""
     return f"later {formatting.short(trade['id'])} {day(until_ms)}"
 
 
@@ -166,7 +166,7 @@ _MARK_COUNT_LABELS: Final = {
 
 
 def mark_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]:
-    """Return labelled lines for a trade's incidents, with any command that deals with them."""
+    """Return labelled lines for a trade's incidents, like late returns, with any command to run."""
     facts = []
     next_commands = [turn["command"] for turn in trade["your_turn"]]
     for mark in trade.get("marks", []):
@@ -237,7 +237,7 @@ def counted_marks(answer: dict[str, Any]) -> list[str]:
 
 
 def step_line(session: Session, mark: dict[str, Any]) -> str:
-    """Return the `command` of a trade step or incident, adapted to the current data directory."""
+    """Return the CLI `command` of a trade action or incident, adapted to this data directory."""
     return session.line(clean(mark["command"]).removeprefix("passby "))
 
 

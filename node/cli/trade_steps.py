@@ -541,7 +541,10 @@ def _split_code(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...
 
 
 def _reject_misspelt_weekday(word: str) -> None:
-    """Raise `UsageError` for a misspelt weekday, or "tusday at 6" would be parsed as today at 6."""
+    """Raise `UsageError` for a misspelt weekday.
+
+    Otherwise "tusday at 6" would be parsed as today at 6.
+    """
     from passby.node.nlu.tokenizer import is_slip
     from passby.node.parsing.calendar_words import SHORT_WEEKDAYS, WEEKDAYS
 
@@ -553,9 +556,9 @@ def _reject_misspelt_weekday(word: str) -> None:
 
 
 def _with_moment(typed: tuple[str, ...]) -> tuple[list[str], str, str]:
-    """Split the arguments of `later` into the trade's name, a time, and the reason after it.
+    """Split the arguments of `passby later` into the trade's name, a new time, and a reason.
 
-    The time and the reason are "" if no time is found.
+    The reason is the text after the time. Both are "" if no time is found.
     """
     words = " ".join(typed).split()
     starts_with_id = bool(words) and is_id(words[0])
@@ -577,10 +580,10 @@ def _with_moment(typed: tuple[str, ...]) -> tuple[list[str], str, str]:
 def _take_step(
     session: Session, trade: str, step: str, body: dict[str, Any] | None = None
 ) -> dict[str, Any]:
-    """Perform a trade step through the API, then print and return the updated trade.
+    """Perform a trade action such as `accept` through the API, then print and return the trade.
 
-    If the node refuses the step without a hint, or refuses an `accept` that could be queued, the
-    error's hint is set to the trade's next step.
+    If the node refuses the action without a hint, or refuses an `accept` that could be queued, the
+    error's hint is set to the trade's next action.
     """
     try:
         updated: dict[str, Any] = session.post(f"/v1/trades/{trade}/{step}", body)
@@ -596,7 +599,10 @@ def _take_step(
 
 
 def _goods_amount(session: Session, trade: str, amount: str, measure: str | None) -> int:
-    """Parse a typed quantity into the unit of a trade's goods, even on a carrier's leg."""
+    """Parse a typed quantity into the unit of a trade's goods.
+
+    If the user is acting on the transport of goods, the unit is that of the goods carried.
+    """
     current = session.get(f"/v1/trades/{trade}")
     by_number = {leg["number"]: leg for leg in current["legs"]}
     leg = open_leg(current)

@@ -157,7 +157,10 @@ def api(visit: RequestContext) -> FormerLocalApi:
 
 
 def running(said: Any) -> Any:
-    """Return the participant's `Service`, or a stand-in built from the old arguments."""
+    """Return the node's API `Service`, given the arguments `said` of a deprecated call.
+
+    If the arguments lead to no `Service`, returns a stand-in that has them as attributes.
+    """
     node = getattr(said, "participant", None) or (getattr(said, "lots", None) and said.lots._node)
     arguments = vars(said)
     home = getattr(arguments.get("home"), "path", arguments.get("home"))

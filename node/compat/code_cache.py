@@ -20,7 +20,10 @@ KEPT: Final = ("passby",)
 
 
 class KeptCode:
-    """The installation as it was when this object was created. Nothing is written to `below`."""
+    """Deprecated stand-in for the code cache, which only detects changes to the installed code.
+
+    The constructor's cache directory, `below`, is ignored.
+    """
 
     def __init__(self, below: Path) -> None:
         del below
@@ -32,10 +35,10 @@ class KeptCode:
         return installation.PACKAGE_DIRECTORY.parent
 
     def keep(self) -> None:
-        """Do nothing."""
+        """Do nothing. Exists for compatibility, as nodes no longer cache their code."""
 
     def read_there(self) -> None:
-        """Do nothing."""
+        """Do nothing. Exists for compatibility, as nodes no longer load code from a cache."""
 
     def is_outdated(self) -> bool:
         """Return whether the installation has changed since this object was created."""
@@ -43,18 +46,18 @@ class KeptCode:
 
 
 def keep(below: Path) -> None:
-    """Call `installation.track`. Nothing is written to `below`."""
+    """Start tracking changes to the installed code. The cache directory `below` is ignored."""
     del below
     installation.track()
 
 
 def is_outdated() -> bool:
-    """Return `installation.is_replaced()`."""
+    """Return whether the installed code has been replaced since tracking started."""
     return installation.is_replaced()
 
 
 def can_begin_anew() -> bool:
-    """Return whether the installation was replaced and the new `passby version` runs."""
+    """Return whether the installed code was replaced and `passby version` succeeds with it."""
     if not is_outdated():
         return False
     command = [sys.executable, "-P", "-m", "passby.node.cli", "version"]
@@ -67,5 +70,5 @@ def environment() -> dict[str, str]:
 
 
 def sources() -> dict[str, Path]:
-    """Return the directory of each package in `KEPT`."""
+    """Map "passby" to the directory in which that package is installed."""
     return {"passby": installation.PACKAGE_DIRECTORY}

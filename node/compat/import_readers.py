@@ -76,7 +76,7 @@ class Rows(NamedTuple):
 
 
 class Shelf(msgspec.Struct, frozen=True, array_like=True):
-    """An imported row's listing ID in hex, digest and quantity. Replaced by `ListedRow`."""
+    """The listing ID (hex), digest and quantity of a stock file's row. Replaced by `ListedRow`."""
 
     lot: str
     digest: str
