@@ -147,7 +147,11 @@ class HeldChain:
 
 
 class MemoryNotes:
-    """In-memory storage for private notes: imported rows, import steps and call keys."""
+    """In-memory storage for node-local records that are never published.
+
+    These are the rows of imported files, the undo log of imports, and the idempotency keys of API
+    calls.
+    """
 
     def __init__(self) -> None:
         self.rows: dict[RowKey, ListedRow] = {}
@@ -176,7 +180,7 @@ class MemoryNotes:
 
 
 class SpokenCells:
-    """An in-memory index of the topic cells in which each author is active.
+    """An in-memory index of the H3 cells (gossip topics) in which each author is active.
 
     Args:
         held: looks up a stored entry by ID. Each entry is stored before it is passed to `take`.

@@ -132,7 +132,7 @@ def recalls_of(node: Participant, life: ItemState) -> list[Json]:
 
 
 def tell_mailbox(book: NoticeStore, node: Participant, gone: str, now_at: str | None) -> None:
-    """Notify the user that peer `gone` has stopped acting as this device's mailbox.
+    """Notify the user that peer `gone` no longer stores messages for this device as its mailbox.
 
     `now_at` is the peer that replaces it, or None if there is no replacement.
     """

@@ -48,14 +48,14 @@ class FormerLocalApi(LocalApi):
 
 
 async def notices_about(visit: RequestContext, thing: str) -> list[dict[str, Any]]:
-    """Return the maker notices about an inventory item, as API JSON."""
+    """Return the manufacturer's notices, such as recalls, about an inventory item, as API JSON."""
     return await _notices(visit, thing)
 
 
 def words_about(
     visit: RequestContext, notices: Sequence[dict[str, Any]], thing: str
 ) -> list[MakerNoticeView]:
-    """Return display rows for the maker notices about an inventory item, most urgent first."""
+    """Return display rows for the manufacturer's notices about an item, most urgent first."""
     return [
         _word(visit, notice, item)
         for notice in notices
@@ -65,7 +65,7 @@ def words_about(
 
 
 async def recalled(visit: RequestContext) -> list[tuple[dict[str, Any], MakerNoticeView]]:
-    """Return an (item, notice) pair for each recall that the user has not responded to."""
+    """Return an (item, notice) pair for each product recall that the user has not responded to."""
     notices = await _notices(visit)
     pairs = [(item, _word(visit, notice, item)) for notice in notices for item in notice["things"]]
     items_feature = visit.node.feature(ItemsFeature)
@@ -73,7 +73,7 @@ async def recalled(visit: RequestContext) -> list[tuple[dict[str, Any], MakerNot
 
 
 def recalls_in(notices: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Return the recalls among `notices`, excluding those from makers that the user muted."""
+    """Return the product recalls among `notices`, except those from muted manufacturers."""
     return [notice for notice in notices if notice["kind"] == "recall" and not notice["muted"]]
 
 

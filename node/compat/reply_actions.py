@@ -217,7 +217,7 @@ _NAMED_PRICES: Final = frozenset({MatterStage.BID, MatterStage.REFUSED, MatterSt
 
 
 class Matter(NamedTuple):
-    """An open trade, bid or quote that the user may want to reply to.
+    """An open trade, buyer's bid or seller's price quote that the user may want to reply to.
 
     Attributes:
         stage: how far the trade or negotiation has progressed.
@@ -253,7 +253,7 @@ class Matter(NamedTuple):
 
     @property
     def at_ms(self) -> int:
-        """When the matter was created or last discussed, in Unix milliseconds."""
+        """When the trade, bid or quote was created or last discussed, in Unix milliseconds."""
         return max(int(self.said["at_ms"]), self.spoken_ms)
 
     @property
@@ -292,10 +292,10 @@ def open_matters(session: Session) -> list[Matter]:
 
 
 def spoken_of(text: str, among: Sequence[Matter]) -> list[Matter]:
-    """Return the matters whose listing or other party is mentioned in `text`.
+    """Return the trades, bids and quotes whose listing or other party is mentioned in `text`.
 
-    Matters that match on both are preferred, then those that match on the person. The result is
-    empty if `text` mentions neither.
+    Those that match on both are preferred, then those that match on the person. The result is empty
+    if `text` mentions neither.
     """
     from passby.node.api.resolve_matching import Candidate, mentioned
 
@@ -337,7 +337,7 @@ def is_day(answer: HeardAnswer, moment_ms: int, *, to_hour: bool = False) -> boo
 
 
 def said_in(session: Session, one: Matter, text: str) -> list[str]:
-    """Return the command line that sends `text` to the other party of the matter `one`."""
+    """Return the command line that sends `text` to the other party of a trade, bid or quote."""
     if one.stage not in _NAMED_PRICES:
         threads = session.get("/v1/threads", text=one.id)["threads"]
         return ["say", threads[0]["id"] if threads else one.id, text]
@@ -348,7 +348,7 @@ def said_in(session: Session, one: Matter, text: str) -> list[str]:
 
 
 def _lines(session: Session, words: Sequence[str], *commands: str) -> list[list[str]]:
-    """Return the command lines that a sentence could mean, given the open matters.
+    """Return the command lines that a sentence could mean, given the open trades, bids and quotes.
 
     If `commands` are given, only lines that run one of those commands are returned.
     """
@@ -358,9 +358,10 @@ def _lines(session: Session, words: Sequence[str], *commands: str) -> list[list[
 
 
 def reply(session: Session, words: Sequence[str], meant: str | None = None) -> list[str] | None:
-    """Translate a reply into a command line, or return None if it replies to nothing.
+    """Translate a typed reply to an open trade, bid or quote into a command line.
 
-    If the reply is ambiguous, the user is asked to choose.
+    Returns None if the words reply to none of them. If the reply is ambiguous, the user is asked to
+    choose.
     """
     del meant  # the node infers the intent itself
     for step in read_words(session, words, steps=True).get("steps", ())[:1]:
@@ -440,7 +441,10 @@ INSTEAD: Final[dict[str, tuple[Reading, ...]]] = dict.fromkeys(
 
 
 def _said(commands: str) -> Mapping[str, tuple[str, ...]]:
-    """Map each command line that runs one of the space-separated `commands` to its phrases."""
+    """Map command lines to the natural-language phrases that stand for them.
+
+    Only lines that run one of the space-separated `commands` are included.
+    """
     phrases_by_line: dict[str, tuple[str, ...]] = {}
     for line, phrase in _phrases():
         if line.split()[0] in commands.split():

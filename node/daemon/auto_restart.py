@@ -47,7 +47,7 @@ _log = logging.getLogger(__name__)
 
 
 class UpgradeWatcher:
-    """Watches the installation for the node in the data directory `home`."""
+    """Watches for upgrades of the installed code, to restart the node in data directory `home`."""
 
     def __init__(self, home: Path) -> None:
         self._home = home
@@ -55,7 +55,7 @@ class UpgradeWatcher:
         self._rejected: Snapshot | None = None
 
     def is_ready(self) -> bool:
-        """Return whether the code that is installed right now has passed its trial."""
+        """Return whether the currently installed code has passed a trial start."""
         return self._approved is not None and self._approved == installation.snapshot()
 
     def retry(self) -> None:
@@ -63,7 +63,7 @@ class UpgradeWatcher:
         self._rejected = None
 
     async def run(self, restart: Callable[[], None]) -> None:
-        """Poll the installation, and call `restart` and return once an update has passed its trial.
+        """Poll for an upgrade, then call `restart` and return once it has passed a trial start.
 
         Returns immediately if no snapshot of the installation was taken at startup.
         """
@@ -138,7 +138,7 @@ def _unfinished_install(original: Snapshot, current: Snapshot) -> str | None:
 
 
 async def remove_code_cache() -> None:
-    """Delete the copies of their code that earlier versions kept, once no node uses them."""
+    """Delete the code cache that earlier passby versions created, once no node uses it."""
     from platformdirs import user_cache_path
 
     cache = user_cache_path("passby") / "code"

@@ -54,7 +54,7 @@ def _check(home: Path, scratch: Path) -> None:
 
 
 def _load_deferred_code() -> None:
-    """Load the modules and templates that a node needs only later."""
+    """Load the modules and templates that a node normally loads only after startup."""
     packages = {
         "passby.node.cli",
         "passby.node.web",

@@ -69,7 +69,7 @@ def make_participant(
     clock: Clock = machine_clock,
     chance: Callable[[int], bytes] = os.urandom,
 ) -> Participant:
-    """Build the `Participant` for a data directory, without starting it.
+    """Build the node's core, the `Participant`, for a data directory without starting it.
 
     `chance` is the source of randomness: it returns the requested number of random bytes.
     """
@@ -188,7 +188,7 @@ def make_service(
 
 
 def keep_backups(home: Home, node: Participant) -> BackupKeeper:
-    """Start storing backups for this node's mailbox clients and for the user's other devices."""
+    """Start storing backups for the user's other devices and peers whose mailbox this node hosts."""
     root_key = None if home.is_trip else Certificate.parse(home.certificate).root
     store = BackupStore(home.backups_path, node.clock)
     return BackupKeeper(node.network, node.chains, store, node.holds_for, root_key)

@@ -317,9 +317,9 @@ def _report_lines(report: Report) -> list[str]:
 
 
 def find_scope(session: Session, reader: SqliteReader, kind: str, text: str) -> AuditScope:
-    """Resolve an id or name from the command line to the scope of an audit.
+    """Resolve a typed id or name to the author, listing, trade or item that an audit covers.
 
-    `kind` is "author", "lot", "trade" or "item".
+    `kind` is "author", "lot" (a listing), "trade" or "item".
 
     Raises:
         LocalError: `text` is unknown, ambiguous or of the wrong kind (exit code 64).

@@ -52,7 +52,10 @@ _LOWEST_PRIORITY: Final = 3
 
 
 class DrawnMarkKind(StrEnum):
-    """Kind of symbol in the audit diagram. A stray is an entry known only from a proof."""
+    """Type of symbol in the audit diagram.
+
+    A stray is an entry known only from a misbehaviour proof.
+    """
 
     ENTRY = "entry"
     RUN = "run"
@@ -61,11 +64,12 @@ class DrawnMarkKind(StrEnum):
 
 
 class DrawnMark(msgspec.Struct, frozen=True):
-    """One symbol in the audit diagram: an entry, a run of entries, a gap or a stray entry.
+    """One symbol in the audit diagram: an entry, consecutive entries, a gap or a stray entry.
 
-    `refs` are the ids that its entries reference. `strip` and `column` (within the strip) are set
-    once all marks are placed. `findings` are the 1-based numbers of the related findings. `above`
-    is true if it comes after the point at which the device was revoked.
+    A stray entry is known only from a misbehaviour proof. `refs` are the ids that the symbol's
+    entries reference. `strip` (the row of the wrapped diagram) and `column` (within the strip) are
+    set once all symbols are placed. `findings` are the 1-based numbers of the related audit
+    findings. `above` is true if it comes after the point at which the device was revoked.
     """
 
     lane: int
@@ -88,7 +92,7 @@ class DrawnMark(msgspec.Struct, frozen=True):
 
 
 class MarkLink(msgspec.Struct, frozen=True):
-    """A line in the diagram from the mark `source` to the mark `target` that it references.
+    """A line in the audit diagram from the symbol `source` to the symbol `target` it references.
 
     Both are indexes into `DiagramLayout.marks`. `grave` is true if the source is part of proven
     misbehaviour.
@@ -100,14 +104,14 @@ class MarkLink(msgspec.Struct, frozen=True):
 
 
 class Tick(msgspec.Struct, frozen=True):
-    """Time label for a column of the diagram: the timestamp of its earliest mark."""
+    """Time label for a column of the audit diagram: the timestamp of its earliest symbol."""
 
     column: int
     at_ms: int
 
 
 class Strip(msgspec.Struct, frozen=True):
-    """One horizontal section of the wrapped diagram, with its non-empty lanes and time labels."""
+    """One row of the wrapped audit diagram, with its time labels and non-empty lanes (chains)."""
 
     number: int
     lanes: tuple[int, ...]
@@ -117,7 +121,10 @@ class Strip(msgspec.Struct, frozen=True):
 
 
 class DiagramLayout(msgspec.Struct, frozen=True):
-    """The complete layout of the audit diagram. `collapsed` counts the entries inside runs."""
+    """The complete layout of the audit diagram.
+
+    `collapsed` counts the entries that are merged into symbols for several consecutive entries.
+    """
 
     traces: tuple[ChainTrace, ...]
     marks: tuple[DrawnMark, ...]
@@ -221,7 +228,7 @@ def _individual_seqs(trace: ChainTrace, flagged_seqs: set[int], max_marks: int) 
 
 
 def _truncate_lane(drafts: list[DrawnMark], max_marks: int) -> list[DrawnMark]:
-    """Replace the oldest marks of a lane with a single gap if it exceeds its limit."""
+    """Replace the oldest symbols in one chain's lane with a single gap if there are too many."""
     chain = [draft for draft in drafts if draft.kind is not DrawnMarkKind.STRAY]
     if len(chain) <= max_marks:
         return drafts
@@ -234,7 +241,10 @@ def _truncate_lane(drafts: list[DrawnMark], max_marks: int) -> list[DrawnMark]:
 
 
 def _chain_marks(lane: int, trace: ChainTrace, individual_seqs: set[int]) -> Iterator[DrawnMark]:
-    """Yield the unplaced marks of a chain in order, followed by its stray entries."""
+    """Yield a chain's diagram symbols in order, without positions yet.
+
+    Symbols for entries that are known only from misbehaviour proofs come last.
+    """
     strays = sorted(trace.strays, key=lambda stray: (stray.seq, stray.id))
     pieces: list[DrawnEntry | Gap] = sorted(
         [*trace.points, *trace.gaps],
@@ -261,7 +271,7 @@ def _chain_marks(lane: int, trace: ChainTrace, individual_seqs: set[int]) -> Ite
 
 
 def _unplaced(lane: int, *fields: Any, **keywords: Any) -> DrawnMark:
-    """Return a mark whose strip and column are not assigned yet."""
+    """Return a diagram symbol whose position (strip and column) is not assigned yet."""
     return DrawnMark(lane, 0, 0, *fields, **keywords)
 
 
@@ -286,7 +296,7 @@ def _run_marks(lane: int, run: Sequence[DrawnEntry], at_ms: int) -> Iterator[Dra
 
 
 def _index_marks(traces: Sequence[ChainTrace], drafts: Sequence[DrawnMark]) -> dict[bytes, int]:
-    """Return a mapping from entry id to the index of the mark that represents the entry."""
+    """Return a mapping from entry id to the index of the diagram symbol that represents it."""
     mark_of_entry: dict[bytes, int] = {}
     runs: dict[tuple[int, int], int] = {}
     for index, draft in enumerate(drafts):
@@ -302,9 +312,9 @@ def _index_marks(traces: Sequence[ChainTrace], drafts: Sequence[DrawnMark]) -> d
 
 
 def _predecessors(drafts: Sequence[DrawnMark], mark_of_entry: dict[bytes, int]) -> list[set[int]]:
-    """Return, for each mark, the indexes of the marks that must be to its left.
+    """Return, for each diagram symbol, the indexes of the symbols that must be to its left.
 
-    These are the marks that it references and the previous mark of its own chain.
+    These are the symbols that it references and the previous symbol of its own chain.
     """
     predecessors: list[set[int]] = []
     last_in_lane: dict[int, int] = {}
@@ -326,11 +336,11 @@ def _predecessors(drafts: Sequence[DrawnMark], mark_of_entry: dict[bytes, int]) 
 
 
 def _assign_columns(drafts: Sequence[DrawnMark], mark_of_entry: dict[bytes, int]) -> list[int]:
-    """Assign a column to each mark by a topological sort that is otherwise in time order.
+    """Assign each diagram symbol a column by a topological sort that is otherwise in time order.
 
     Clocks differ, so an entry may be dated before one that it references. The reference then takes
-    precedence. Runs can reference each other in a cycle, which is broken by placing the earliest
-    first.
+    precedence. Symbols that stand for several entries can reference each other in a cycle, which is
+    broken by placing the earliest first.
     """
     predecessors = _predecessors(drafts, mark_of_entry)
     successors: dict[int, list[int]] = {}
@@ -381,7 +391,7 @@ def _links(
     marks: Sequence[DrawnMark],
     findings: Sequence[Finding],
 ) -> tuple[tuple[MarkLink, ...], int]:
-    """Return the distinct links between lanes, and the number left out because of the limit."""
+    """Return the distinct reference lines between chains, and the number omitted as over the limit."""
     pairs: dict[tuple[int, int], None] = {}
     for index, draft in enumerate(drafts):
         for ref in draft.refs:

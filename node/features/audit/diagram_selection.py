@@ -206,7 +206,10 @@ def _severity_ranks(
     mentioned_seqs: Mapping[bytes, set[int]],
     root_status: Mapping[bytes, DeviceStatusSummary],
 ) -> Iterator[tuple[bytes, int]]:
-    """Yield (author, rank) pairs such that each author's last pair is its most severe (lowest)."""
+    """Yield (author, severity rank) pairs for audit findings. A lower rank is more severe.
+
+    Each author's last pair is their most severe one.
+    """
     for author in (*mentioned_seqs, *root_status):
         yield author, len(ORDER)
     for finding in reversed(findings):

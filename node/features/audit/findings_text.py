@@ -71,7 +71,7 @@ def _plain_finding(finding: Finding) -> dict[str, Any]:
 
 
 def scope_of(scope: AuditScope | None) -> tuple[str, bytes | None]:
-    """Return an audit scope's kind, such as "trade", and its id or key (None for "all")."""
+    """Return what an audit covers: a type such as "trade", and its id or key (None for "all")."""
     match scope:
         case None | AllScope():
             return "all", None

@@ -123,7 +123,7 @@ def _chain_remarks(trace: ChainTrace, status_notes: list[str]) -> str:
 
 
 def _legend(picture: DiagramLayout) -> Iterator[tuple[str, str, str]]:
-    """Yield (symbol, CSS class, description) for each kind of mark that the diagram uses."""
+    """Yield (symbol, CSS class, description) for each type of symbol in the audit diagram."""
     types = {mark.point.type for mark in picture.marks if mark.point is not None}
     kinds, gaps = (
         {getattr(mark, attribute) for mark in picture.marks} for attribute in ("kind", "gap")
@@ -180,7 +180,7 @@ def compact(number: int) -> str:
 
 
 def words_of(picture: DiagramLayout, mark: DrawnMark) -> str:
-    """Return a one-line text description of a mark in the diagram."""
+    """Return a one-line text description of a symbol in the audit diagram."""
     author_label = called(picture.traces[mark.lane])
     seq_range = f"#{mark.from_seq}" if mark.count == 1 else f"#{mark.from_seq} to #{mark.to_seq}"
     if mark.point is not None:
@@ -200,7 +200,7 @@ def words_of(picture: DiagramLayout, mark: DrawnMark) -> str:
 
 
 class Drawing:
-    """Renders the strips of an audit diagram as SVG."""
+    """Renders each row (strip) of the wrapped audit diagram as SVG."""
 
     def __init__(self, picture: DiagramLayout, findings: tuple[Finding, ...]) -> None:
         self._picture = picture
@@ -304,7 +304,11 @@ class Drawing:
             yield f"M {from_x} {from_y} C {from_x + bend} {from_y} {x - bend} {y} {x} {y}", kind
 
     def _branch(self, mark: DrawnMark, lane_ys: dict[int, int]) -> tuple[str, str]:
-        """Return the SVG path and CSS class of the line from a chain to a stray entry."""
+        """Return the SVG path and CSS class of the line from a chain to an entry outside it.
+
+        Such a stray entry is known only from a misbehaviour proof, such as the other branch of a
+        fork.
+        """
         (x, y), lane_y = self._position(mark, lane_ys), lane_ys[mark.lane]
         parent_xs = (
             self._x(other.column)

@@ -72,7 +72,10 @@ _RUN_BYTES_MIN: Final = SIGNATURE_BYTES + 2
 
 
 class BundleSubject(IntEnum):
-    """Kind of a proof bundle's subject, which is an author's key for AUTHOR and otherwise an id."""
+    """The type of object that a proof bundle is about.
+
+    The object is identified by an author's key for AUTHOR, and otherwise by an id.
+    """
 
     ENTRY = 1
     LOT = 2
@@ -81,9 +84,10 @@ class BundleSubject(IntEnum):
 
 
 class Bundle(msgspec.Struct, frozen=True):
-    """The contents of a proof bundle file.
+    """The contents of a proof bundle: a file of signed ledger entries that can be verified offline.
 
-    `runs` are sorted by author and seq, and do not overlap. `proofs` are misbehaviour proofs.
+    `runs` are sequences of consecutive entries. They are sorted by author and seq, and do not
+    overlap. `proofs` are misbehaviour proofs.
     """
 
     about: BundleSubject
@@ -387,13 +391,13 @@ def _check_trades(
 
 
 def gather(reader: SqliteReader, about: BundleSubject, subject: bytes) -> Bundle:
-    """Build a proof bundle about `subject` from the local ledger.
+    """Build a proof bundle from the local ledger about the object whose id or key is `subject`.
 
-    Includes the genesis entry of each chain involved, if it is stored, and the misbehaviour proofs
-    of any chain that is frozen (at most `BUNDLE_PROOFS_MAX` proofs in total).
+    Includes the genesis entry of each chain involved, if it is stored, and the proofs against any
+    chain that is frozen for misbehaviour (at most `BUNDLE_PROOFS_MAX` proofs in total).
 
     Raises:
-        LocalError: the subject is not stored or is of the wrong kind, entries of the offer were
+        LocalError: the object is not stored or is of the wrong type, entries of the offer were
             pruned, nothing is proven against the author, or the database is corrupt.
     """
     wanted: dict[bytes, set[int]] = {}
@@ -487,7 +491,7 @@ def _trade_entries(reader: SqliteReader, propose_id: bytes) -> Iterator[Entry]:
 
 
 def _breach_proofs(reader: SqliteReader, author: bytes) -> list[Proof]:
-    """Return proofs of the author's trade breaches, starting with the newest trade."""
+    """Return proofs that the author broke the trade rules, starting with the newest trade."""
     proofs: list[Proof] = []
 
     def element(entry: Entry) -> Element:
@@ -532,7 +536,7 @@ def _signed_runs(
 
 
 def _strip_inner_signatures(run: Sequence[Record]) -> tuple[Record, ...]:
-    """Blank out all signatures of a run except the last, as in the bundle file format."""
+    """Blank out all but the last signature of consecutive entries, as the bundle format does."""
     inner = (
         Record(
             Entry(

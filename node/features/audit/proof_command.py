@@ -148,7 +148,11 @@ def read_bundle(path: Path) -> VerifiedBundle:
 
 
 def plain(checked: VerifiedBundle) -> dict[str, Any]:
-    """Return a verified bundle's subject, trade state, stock and proven misbehaviour as JSON."""
+    """Return the results of verifying a proof bundle as JSON.
+
+    They include what the bundle is about, the trade's state, the offers' stock and any proven
+    misbehaviour.
+    """
     return {
         "about": checked.bundle.about.name.lower(),
         "subject": checked.bundle.subject.hex(),
@@ -175,7 +179,7 @@ def plain(checked: VerifiedBundle) -> dict[str, Any]:
 
 
 def lines(checked: VerifiedBundle) -> list[str]:
-    """Return text lines that describe a verified bundle's subject and the stock of its offers."""
+    """Return text lines that say what a verified proof bundle is about, and its offers' stock."""
     about = checked.bundle.about.name.lower()
     state = f", {clean(str(checked.state))}" if checked.state else ""
     return [

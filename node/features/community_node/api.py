@@ -38,7 +38,7 @@ _ShortText = Annotated[str, Meta(max_length=500)]
 
 
 class CommunityNodeFeature(NodeFeature):
-    """Switches the relay, mailbox and witness services together, and serves metrics."""
+    """Turns the relay, mailbox and witness services for peers on or off, and serves metrics."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.home.atomic_files import PrivateFile

@@ -215,9 +215,9 @@ class TakenDown:
                 market.refresh_blocked([record.entry.author])
 
     async def follow_host(self) -> None:
-        """On a guest's node, poll the host's takedown list for ever and apply its changes.
+        """On a node hosted by another, poll the host's list of taken-down offers and apply it.
 
-        On any other node, return immediately.
+        Runs until cancelled. On any other node, returns immediately.
         """
         if self._host_path is None:
             return

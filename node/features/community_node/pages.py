@@ -81,7 +81,7 @@ async def _report_form_slot(visit: RequestContext, thing: ListingCard) -> Markup
 
 
 async def _settings_row_slot(visit: RequestContext) -> Markup:
-    """Render the link to the community node page, except for guests, who cannot run one."""
+    """Render the link to the community node page, except for hosted users, who cannot run one."""
     if visit.is_hosted:
         return Markup()
     return visit.piece("street_row", serves_street=visit.node.feature(CommunityNodeFeature).is_on)

@@ -268,9 +268,10 @@ def _revoke_from_link(session: Session, link: str) -> None:
 
 
 def _trip_genesis(session: Session, reader: SqliteReader, device: str) -> Entry | None:
-    """Return the genesis entry of the chain with this key prefix, if it is a trip device.
+    """Return the first entry of the chain with this key prefix, if it is a trip device's.
 
-    A trip device is one whose genesis does not reveal its owner. Returns None in all other cases.
+    A trip device is a pseudonymous device for travel, whose first (genesis) entry does not reveal
+    its owner. Returns None in all other cases.
     """
     from passby.ledger.device_status import certificate_in
 

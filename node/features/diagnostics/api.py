@@ -41,7 +41,10 @@ class DiagnosticsFeature(NodeFeature):
     @route("POST /v1/repairs")
     # a field of the API request
     async def decide(self, file: str, leave: bool = False) -> HomeFaults:  # noqa: FBT001, FBT002
-        """Restore a quarantined file at the next start or, with `leave`, stop reporting it."""
+        """Restore a file that was moved aside as corrupt, at the next start.
+
+        With `leave`, only stop reporting the file.
+        """
         from passby.node.home.atomic_files import unwritable
         from passby.node.home.corrupt_files import decide
 

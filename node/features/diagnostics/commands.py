@@ -100,7 +100,11 @@ def upgrade_command(session: Session, *, undo: bool) -> None:
 
 
 def _read_only_warning(new_entry_count: int) -> str:
-    """Return the warning that the old version is read-only until it re-syncs newer entries."""
+    """Return the warning that a node is read-only at first after rolling back an upgrade.
+
+    That lasts until it re-syncs from peers the `new_entry_count` entries that it signed since the
+    upgrade.
+    """
     return _(
         "An old version may only read at first: you see all that it knows, and cannot offer, ask or"
         " answer. That ends once a neighbour's node has given back what yours has signed since the"
