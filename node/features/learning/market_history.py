@@ -220,7 +220,7 @@ class History:
         return True
 
     def _link_proposals(self) -> None:
-        """Fill in each proposal's product type, cell and price from the offer that it refers to."""
+        """Fill in each trade proposal's product type, H3 cell and price from its offer."""
         offers = np.flatnonzero(self.rows["deed"] == MarketEventType.OFFERED)
         if not len(offers):
             return
@@ -335,9 +335,10 @@ class _RowBuilder:
 
 
 def coin_of(currency: str, unit: str, *, is_lent: bool = False) -> str:
-    """Return the key, such as "EUR/H87", that groups prices with the same currency and unit.
+    """Return the key that groups prices with the same currency and unit.
 
-    Loans get a separate key, because a loan fee does not reflect the value of the goods.
+    For example, "EUR/H87" means euros and pieces. Loans get a separate key, because a loan fee does
+    not reflect the value of the goods.
     """
     return f"{currency}/{unit}/lent" if is_lent else f"{currency}/{unit}"
 

@@ -295,10 +295,10 @@ def _accumulate_distribution(
 
 
 def band(mean: Counts, factor: Counts) -> tuple[Counts, Counts]:
-    """Return the lower and upper ends of the prediction interval for a count.
+    """Return the lower and upper ends of the prediction interval for a demand count.
 
-    Whole numbers rarely give a coverage of exactly `BAND`, so the upper end is chosen to come
-    closest.
+    Whole numbers rarely give exactly the target coverage (`BAND`, 90%), so the upper end is chosen
+    to come closest.
     """
     low = quantile((1 - BAND) / 2, mean, factor)
     lower_tail = np.where(low > 0, chance_up_to(np.maximum(low - 1, 0), mean, factor), 0)
@@ -437,7 +437,10 @@ def judged(
 
 
 def better_by(gains: NDArray[np.float64]) -> float:
-    """Return the mean of `gains` divided by its standard error, or 0 if that is undefined."""
+    """Return by how many standard errors a model beats its baseline, or 0 if undefined.
+
+    This is the mean of `gains`, the improvements in each test case, divided by its standard error.
+    """
     error = float(gains.std(ddof=1)) / math.sqrt(len(gains)) if len(gains) > 1 else 0.0
     return float(gains.mean()) / error if error > 0 else 0.0
 

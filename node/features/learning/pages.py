@@ -112,7 +112,7 @@ def _ratio(part: float, whole: float) -> float:
 
 
 async def _near_slot(visit: RequestContext) -> Markup:
-    """Render the slot with offers where the user may be in an hour, and recommended offers."""
+    """Render a UI slot with offers where the user may be in an hour, and recommendations."""
     places = (await visit.node.feature(LearningFeature).next_hour())["places"]
     places_with_offers = [place for place in places if place["offers"]]
     return visit.piece(

@@ -54,7 +54,8 @@ class PastSales:
     """Counts of days on offer and of sales, from which sale probabilities are estimated.
 
     Attributes:
-        offered: the number of days that offers were open, by stage and price level.
+        offered: the number of days that offers were open, by stage (a range of days until expiry)
+            and price level.
         gone: the number of those days on which the offer sold.
     """
 
@@ -80,10 +81,11 @@ class PastSales:
         np.add.at(self.gone, indexes, gone)
 
     def chances(self) -> Chances:
-        """Return the probability of selling within a day, of shape (stages, price levels).
+        """Return the probability that an offer sells within a day, by time left and price.
 
-        The probability never rises with the price, since anyone who would pay two euros would also
-        pay one.
+        The array has one row per stage (a range of days until expiry) and one column per price
+        level. The probability never rises with the price, since anyone who would pay two euros
+        would also pay one.
         """
         all_offered, all_gone = self.offered.sum(axis=0), self.gone.sum(axis=0)
         pooled = _falling(
@@ -100,10 +102,10 @@ class PastSales:
 
 
 def places(days_left: NDArray[Any], shares: NDArray[Any]) -> tuple[NDArray[Any], NDArray[Any]]:
-    """Return the (stage, nearest price level) indexes into a table of sale probabilities.
+    """Return the (row, column) indexes of offers in a table of sale probabilities.
 
-    The stage follows from `days_left` (see `STAGES`). `shares` are prices as fractions of the usual
-    price.
+    The row is the range in `STAGES` that contains `days_left`, the days until expiry. The column is
+    the price level nearest to `shares`, which are prices as fractions of the usual price.
     """
     midpoints = (SHARES[1:] + SHARES[:-1]) / 2
     return np.searchsorted(STAGES, days_left), np.searchsorted(midpoints, shares)

@@ -59,12 +59,12 @@ _FULL_SCORE_PROBABILITY: Final = 0.07
 
 @dataclass(frozen=True, slots=True)
 class Suits:
-    """The score of a product type for one household, with the reasons for it.
+    """The recommendation score of a product type for one household, with the reasons.
 
     Attributes:
         chance: the rough probability that the household wants the product within a week.
-        because: the indexes of the product types behind the score. If the score comes from a habit,
-            this is just the scored type itself.
+        because: the indexes of the product types behind the score. If the score comes from the
+            household having acquired this type before, this is just the scored type itself.
     """
 
     chance: float
@@ -126,10 +126,10 @@ def _decay(days: float) -> float:
 
 
 class Hints:
-    """Decides which offers trigger a notification, allowing only the best `HINTS_A_WEEK`.
+    """Limits notifications about recommended offers to the best `HINTS_A_WEEK` per week.
 
     Args:
-        told: the times of earlier hints in days, oldest first.
+        told: the times of earlier notifications in days, oldest first.
     """
 
     def __init__(self, told: Iterable[float] = ()) -> None:
@@ -138,14 +138,15 @@ class Hints:
         self._hinted_kinds: deque[tuple[float, str]] = deque(maxlen=HINTS_A_WEEK)
 
     def is_worth(self, chance: float, day: float, kind: str = "") -> bool:
-        """Return whether to notify the user of an offer, and record the decision.
+        """Return whether to notify the user of a recommended offer, and record the decision.
 
         Call this once per offer, because each call adds to the scores that set the threshold.
 
         Args:
-            chance: the offer's score, as in `Suits.chance`.
+            chance: the offer's score, which is the rough probability that the user wants it.
             day: the current time in days.
-            kind: the product type. Each type gets at most one hint a week, but "" is exempt.
+            kind: the product type. Each type gets at most one notification a week, but "" is
+                exempt.
         """
         if any(
             hinted_kind == kind != "" and day - hinted_day < WEEK_DAYS

@@ -75,7 +75,7 @@ class AboutKind(TypedDict):
 
 
 class Reasons(TypedDict):
-    """The reasons for a recommendation.
+    """The reasons why an offer is recommended to the user.
 
     `because` names the user's own product types that led to it. `is_habit` is true if the only
     reason is that the user has acquired this product type before.

@@ -60,7 +60,7 @@ _CATEGORY_LENGTH_MAX: Final = 64
 
 @dataclass(frozen=True, slots=True)
 class SearchReport:
-    """One node's search report: its noised search counts per category for one season."""
+    """One node's search counts per category for twelve weeks, with noise added for privacy."""
 
     author: bytes
     season: int
@@ -73,14 +73,14 @@ def season_at(at_ms: int) -> int:
 
 
 def encode_searches(key: SigningKey, season: int, counts: Mapping[str, int]) -> bytes:
-    """Encode and sign a search report. The counts must already be noised."""
+    """Encode and sign a report of search counts, which must already include privacy noise."""
     pairs: list[Value] = [[category, counts[category]] for category in sorted(counts)]
     packed = PREFIX + encode([key.public, season, pairs])
     return key.sign(packed) + packed
 
 
 def parse_searches(data: bytes) -> SearchReport:
-    """Parse a peer's search report and verify its signature.
+    """Parse a peer's report of its search counts, and verify the signature.
 
     Raises:
         RemoteError: the report is malformed or its signature is invalid.
@@ -189,7 +189,7 @@ def pooled(reports: Reports) -> NDArray[np.float64]:
 
 
 class _StoredSearches(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Stored state: the current season, its exact counts, and last season's signed report."""
+    """The stored exact search counts of this twelve-week season, and the previous report."""
 
     season: int = 0
     counts: dict[str, int] = {}
@@ -238,22 +238,22 @@ class OwnSearches:
 
     @property
     def counts(self) -> dict[str, int]:
-        """The user's exact search counts per category in the current season."""
+        """The user's exact search counts per category in the current twelve-week season."""
         return self._current_state().counts
 
     def told(self) -> bytes:
-        """Return the signed, noised report on the previous season, or b"" if there is none.
+        """Return the signed, noised search counts of the previous twelve-week season, or b"".
 
-        Once the report has been saved, every call in a season returns the same one. A peer that
+        Once this report has been saved, every call in a season returns the same one. A peer that
         could get fresh noise by asking again could average the noise away.
         """
         return self._current_state().told
 
     def _current_state(self) -> _StoredSearches:
-        """Return the stored state, first starting a new season if the stored one has ended.
+        """Return the stored search counts, first starting a new twelve-week season if due.
 
-        If the stored counts are of the previous season, they become a noised report. Older counts
-        produce none. The exact counts are discarded in either case.
+        If the stored counts are of the previous season, they become a report with privacy noise.
+        Older counts produce none. The exact counts are discarded in either case.
         """
         state, season = self._file.read(), season_at(self._clock())
         if state.season == season:
@@ -317,7 +317,7 @@ class SearchPool:
         await stream.send_all(encode_uvarint(len(report)) + report)
 
     async def run(self) -> None:
-        """Poll peers for their reports every `POOL_ASKED_EVERY_S` seconds, until cancelled."""
+        """Poll peers for their search counts every `POOL_ASKED_EVERY_S` s, until cancelled."""
         while True:
             await trio.sleep(POOL_ASKED_EVERY_S)
             await self.ask()
@@ -354,9 +354,9 @@ class SearchPool:
         return stored.homes if stored.season == season else {}
 
     def wanted(self) -> dict[str, float]:
-        """Return a typical household's number of searches per category in the previous season.
+        """Return a typical household's searches per category in the last twelve-week season.
 
-        The result is empty while there are fewer than `POOL_HOMES_MIN` reports.
+        The result is empty while there are fewer than `POOL_HOMES_MIN` reports of search counts.
         """
         node_counts = list(self._of(season_at(self._clock()) - 1).values())
         if len(node_counts) < POOL_HOMES_MIN:

@@ -140,7 +140,7 @@ class ModelEvaluation(msgspec.Struct, frozen=True):
 
 
 class OwnDeed(msgspec.Struct, frozen=True, array_like=True):
-    """One of the user's own requests or proposals: its product type and time in days since 1970."""
+    """A request or trade proposal by the user: its product type and time in days since 1970."""
 
     kind: str
     day: float
@@ -219,9 +219,10 @@ def learn(
 
 
 def _deduplicate_requests(rows: NDArray[Any], now_ms: int) -> NDArray[Any]:
-    """Return the requests and proposals in `rows`, deduplicated by person, day and product type.
+    """Return the requests and trade proposals in `rows`, one per person, day and product.
 
-    At most `ASKED_A_DAY_MAX` events are kept per person and day.
+    Products are compared by product type. At most `ASKED_A_DAY_MAX` events are kept per person and
+    day.
     """
     requests: NDArray[Any] = rows[(rows["kind"] >= 0) & (rows["deed"] != MarketEventType.OFFERED)]
     requests = requests[[name for name, _ in _REQUEST_COLUMNS]].astype(_REQUEST_COLUMNS)
@@ -390,9 +391,10 @@ def _recalls(early: NDArray[Any], late: NDArray[Any]) -> list[tuple[float, float
 def _prices(
     known: History, rows: NDArray[Any], mine: NDArray[Any]
 ) -> tuple[list[KindPrice], dict[tuple[int, int], float]]:
-    """Return the typical prices in other people's offers, and the medians by (kind, coin) index.
+    """Return the typical prices in other people's offers, and a mapping of their medians.
 
-    Free offers are ignored. So is any (kind, coin) pair with fewer than `PRICES_MIN` offers.
+    The medians are keyed by a pair of indexes: the product type, and the currency with its unit.
+    Free offers are ignored. So is any pair with fewer than `PRICES_MIN` offers.
     """
     priced = rows[
         (rows["deed"] == MarketEventType.OFFERED)
@@ -431,9 +433,9 @@ def _quartiles(prices: NDArray[Any], weights: NDArray[np.float64]) -> list[float
 def _train_sale_model(
     history: History, medians: dict[tuple[int, int], float], now_ms: int
 ) -> tuple[NDArray[np.float64], ModelEvaluation]:
-    """Estimate and evaluate the daily sale probability by price and days left.
+    """Estimate and evaluate the daily sale probability by price and days until expiry.
 
-    An offer counts as sold on the day of its first proposal.
+    An offer counts as sold on the day on which someone first proposes a trade for it.
     """
     offers = history.of(MarketEventType.OFFERED)
     offers = offers[_newest_per_owner(offers["person"], OFFERS_EACH_MAX)][-PRICE_LOTS_MAX:]
@@ -475,7 +477,7 @@ def _train_sale_model(
 
 
 def _first_proposal_times(lots: NDArray[np.uint64], proposals: NDArray[Any]) -> NDArray[np.int64]:
-    """Return the time of the first proposal for each offer in Unix milliseconds, or 0 if none."""
+    """Return the time of each offer's first trade proposal in Unix ms, or 0 if it has none."""
     proposed_lots, first = np.unique(proposals["lot"], return_index=True)
     if not len(proposed_lots):
         return np.zeros(len(lots), np.int64)

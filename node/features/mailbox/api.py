@@ -54,7 +54,8 @@ class MailboxFeature(NodeFeature):
     async def use(self, at: str = "") -> Mailboxes:
         """Use another node as this device's mailbox, or stop using one if `at` is empty.
 
-        `at` is an invite, a multiaddr, or the name or peer id of a connected peer.
+        A mailbox stores messages while this device is offline. `at` is an invite, a multiaddr, or
+        the name or peer id of a connected peer.
 
         Raises:
             RefusedError: that node is unreachable or does not run a mailbox for this device.
@@ -69,10 +70,11 @@ class MailboxFeature(NodeFeature):
     async def serve(
         self, whom: Literal["nobody", "vouched"] = "vouched", author: str | None = None
     ) -> Mailboxes:
-        """Run a mailbox for nobody, for the whole web of trust, or only for named devices.
+        """Choose for which devices this node stores messages while they are offline.
 
-        If `author` is given, `whom` is ignored. That device is added to the named devices, and the
-        rest of the web of trust is no longer served.
+        The mailbox can serve nobody, the whole web of trust, or only an allowlist of devices. If
+        `author` is given, `whom` is ignored. That device is added to the allowlist, and the rest of
+        the web of trust is no longer served.
 
         Raises:
             RefusedError: `author` is unknown or ambiguous, or too many devices are served.

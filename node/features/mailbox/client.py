@@ -129,12 +129,15 @@ class MailboxClient(NamedMailboxes):
         return mailbox if all(_leads_to(address, mailbox.peer) for address in mailbox.at) else None
 
     def _last(self, author: bytes) -> Record | None:
-        """Return an author's current MAILBOX entry, or else its genesis, or None if unknown."""
+        """Return the ledger entry that announces an author's current mailbox.
+
+        Falls back to the author's genesis (first) entry, or to None if the author is unknown.
+        """
         records = list(self._mailbox_entries(author))
         return records[-1] if records else None
 
     def _mailbox_entries(self, author: bytes) -> Iterator[Record]:
-        """Yield an author's genesis and then each successive MAILBOX entry."""
+        """Yield an author's first ledger entry, then each entry that announces their mailbox."""
         return updates_of(self._chains.reader, EntryType.MAILBOX, author, MAIL_MOVES_MAX)
 
     async def use(self, text: str) -> Posted:
@@ -316,8 +319,9 @@ class MailboxClient(NamedMailboxes):
                 was lost), or to withdraw it.
 
         Returns:
-            TAKEN or REFUSED if the recipient has responded, HELD, TAKEN_BACK, or a status that says
-            why the message is not stored.
+            TAKEN or REFUSED if the recipient has accepted or rejected the message, HELD if the
+            mailbox stores it, TAKEN_BACK if it was withdrawn, or a status that says why it is not
+            stored.
         """
         mailbox = self.named_by(message.to)
         box_key = self._sealing.key_of(message.to)

@@ -125,7 +125,10 @@ class MailboxServer:
         self.turn_away()
 
     def serve_also(self, author: bytes) -> bool:
-        """Add `author` to the named devices and serve only those. Return False if too many."""
+        """Add the device `author` to the mailbox's allowlist, and serve only that list.
+
+        Returns False if the list would have too many devices.
+        """
         previous = self._served.authors if self._served.whom == "named" else ()
         authors = tuple(dict.fromkeys((*previous, author.hex())))
         if len(authors) > MAIL_OWNERS_MAX:

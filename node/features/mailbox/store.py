@@ -149,9 +149,10 @@ class MailboxStore:
         return data if mail_id(mail.owner, data) == mail.id else None
 
     def answer(self, owner: bytes, message: bytes) -> tuple[MailStatus, bytes]:
-        """Return the (status, receipt) of the message with the id `message`.
+        """Return the delivery (status, receipt) of the message with the id `message`.
 
-        The status is HELD, UNKNOWN or the recipient's response. Only a response has a receipt.
+        The status is HELD (stored and waiting), UNKNOWN, or the recipient's response. Only a
+        response has a receipt.
         """
         mail = self._mail.get(message)
         if mail is not None and mail.owner == owner and mail.at_ms >= self._oldest_ms():
@@ -166,11 +167,11 @@ class MailboxStore:
     async def put(
         self, owner: bytes, sealed: bytes, peer: PeerId, author: bytes | None
     ) -> tuple[MailStatus, bytes]:
-        """Store a message and return (status, receipt). With HELD, the message is on disk.
+        """Store a message for a device, and return its delivery (status, receipt).
 
-        The status is CROWDED if the quota shared by anonymous and unvouched senders is used up, and
-        NOT_NOW if another limit is reached. A message that was already delivered is not stored
-        again, and the recipient's response is returned.
+        The status is HELD once the message is on disk, CROWDED if the quota shared by anonymous and
+        unvouched senders is used up, and NOT_NOW if another limit is reached. A message that was
+        already delivered is not stored again, and the recipient's response is returned.
 
         Args:
             owner: the recipient's device key.

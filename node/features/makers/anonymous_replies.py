@@ -72,10 +72,10 @@ MAIL_RETRY_S: Final = 30
 
 
 class _QueuedMail(msgspec.Struct, frozen=True):
-    """An encoded answer or reply that is queued for forwarding.
+    """An owner's answer to a maker notice, or the maker's reply, queued for forwarding.
 
-    `to` is the preferred next hop, `since_ms` is the time of queueing, and `not_to` lists the peers
-    that have responded that they have no route.
+    The message is already encoded. `to` is the preferred next hop, `since_ms` is the time of
+    queueing, and `not_to` lists the peers that have responded that they have no route.
     """
 
     mail: bytes
@@ -85,9 +85,11 @@ class _QueuedMail(msgspec.Struct, frozen=True):
 
 
 class AnswerRouter:
-    """Store-and-forward router for answers to maker notices and for makers' replies.
+    """Store-and-forward router for messages between a product's owners and its maker.
 
-    It handles both this node's own messages and those that it relays for other nodes.
+    An owner sends an "answer" to a maker notice, such as a recall, and the maker can send a "reply"
+    to that answer. The router handles both this node's own messages and those that it relays for
+    other nodes.
     """
 
     def __init__(self, notices: NoticeSet, kept: PersistentMaps, clock: Clock) -> None:
@@ -105,13 +107,17 @@ class AnswerRouter:
         return self._ways.get(answer) == OWN
 
     def leads_to(self, answer: bytes) -> bool:
-        """Return whether the route back to the sender of the answer with this ID is known."""
+        """Return whether we know the route back to the owner who answered a maker notice.
+
+        `answer` is the ID of that owner's message.
+        """
         return answer in self._ways
 
     async def answer(self, mail: AnswerMail, came_from: PeerId) -> NoticeStatus:
-        """Queue an answer for forwarding towards the maker. Durable on return.
+        """Queue an owner's answer to a maker notice for forwarding towards the maker.
 
-        Returns `NO_WAY` if the notice is unknown or another peer has already delivered this answer.
+        Durable on return. Returns `NO_WAY` (no route) if the notice is unknown or another peer has
+        already delivered this answer.
         """
         previous_sender = self._ways.get(mail.id)
         if previous_sender is not None:
@@ -125,13 +131,16 @@ class AnswerRouter:
         return NoticeStatus.TAKEN
 
     def note(self, answer: bytes, came_from: PeerId) -> None:
-        """Record which peer delivered an answer addressed to this node, to route replies later."""
+        """Record which peer delivered an owner's answer to one of this node's maker notices.
+
+        Our replies to that owner are later routed through this peer.
+        """
         self._ways.put(answer, came_from)
 
     async def reply(self, mail: ReplyMail) -> NoticeStatus:
-        """Queue a maker's reply for forwarding to the owner who answered. Durable on return.
+        """Queue a maker's reply for forwarding to the owner who answered the maker's notice.
 
-        Returns `NO_WAY` if the route of the answer is unknown.
+        Durable on return. Returns `NO_WAY` if the route back to that owner is unknown.
         """
         next_hop = self._ways.get(mail.answer)
         if next_hop is None:
@@ -146,7 +155,7 @@ class AnswerRouter:
         self._wakeup.set()
 
     async def run(self, spreading: NoticeReplicator) -> None:
-        """Forward the queued answers and replies until cancelled."""
+        """Forward the queued messages between product owners and makers until cancelled."""
         while True:
             self._wakeup = trio.Event()
             busy_peers: set[PeerId] = set()
@@ -194,9 +203,10 @@ class AnswerRouter:
     ) -> list[PeerId]:
         """Return the connected peers to which a queued message should be offered now.
 
-        This is normally the preferred next hop. An answer, but not a reply, may go to other peers
-        if that hop has no route or is still offline after `MAIL_OTHER_WAY_S`. It is then not
-        offered to the peer that delivered it, or to peers that have no route.
+        This is normally the preferred next hop. A message from an owner to a maker (but not a
+        maker's reply) may go to other peers if that hop has no route or is still offline after
+        `MAIL_OTHER_WAY_S`. It is then not offered to the peer that delivered it, or to peers that
+        have no route.
         """
         if queued.to in connected and queued.to not in queued.not_to:
             return [queued.to]
@@ -208,10 +218,11 @@ class AnswerRouter:
 
 
 class MakerNotices:
-    """The node component that replicates maker notices and routes the responses to them.
+    """Replicates maker notices, such as recalls, and routes the responses to them.
 
-    Every node runs it, whichever items it owns. `owner_contact` installs the handlers for answers
-    and replies that are addressed to this node.
+    Every node runs this component, whichever items it owns. `owner_contact` installs the handlers
+    for messages addressed to this node: owners' answers to its notices, and makers' replies to the
+    user's answers.
     """
 
     def __init__(
@@ -244,10 +255,11 @@ class MakerNotices:
         return await self.carry(passed, peer)
 
     async def carry(self, passed: Passed, came_from: PeerId) -> NoticeStatus:
-        """Deliver an answer, reply or count report locally, or queue it for forwarding.
+        """Deliver a message about a maker notice locally, or queue it for forwarding.
 
-        An accepted answer or reply is durable on return. So is a count for one of this node's own
-        notices.
+        The message is an owner's answer to the notice, the maker's reply to an answer, or a count
+        of affected owners. An accepted answer or reply is durable on return. So is a count for one
+        of this node's own notices.
         """
         match passed:
             case AnswerMail() if self.way_back.is_for_own(passed.notice):

@@ -30,7 +30,7 @@ _CODES_PAGE_SIZE = 50
 
 
 class MakersFeature(NodeFeature):
-    """API routes for reading maker notices as an owner and for publishing them as a maker."""
+    """API routes for owners to read, and makers to publish, product notices such as recalls."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.items.api import ItemsFeature
@@ -139,7 +139,10 @@ class MakersFeature(NodeFeature):
 
     @route("GET /v1/own-notices")
     async def own_notices(self) -> Json:
-        """List this device's stored notices, newest first, with owner counts and answers."""
+        """List the stored maker notices that this device published, newest first.
+
+        Each comes with the count of affected owners and with the owners' answers.
+        """
         return {"notices": [self._own_notice_json(notice) for notice in self._makers.own()]}
 
     @route("POST /v1/own-notices")
@@ -214,7 +217,10 @@ class MakersFeature(NodeFeature):
 
     @route("POST /v1/thing-answers/{id}/reply")
     async def reply(self, id: str, text: str) -> Json:
-        """Send the maker's reply to the anonymous owner's answer whose ID starts with `id`."""
+        """As a maker, reply to an anonymous owner who answered one of our notices.
+
+        `id` is a prefix of the ID of that owner's answer.
+        """
         answer_ids = [
             key
             for notice in self._makers.own()
@@ -274,7 +280,10 @@ class MakersFeature(NodeFeature):
 
     @route("GET /v1/mints/{id}/codes")
     async def codes(self, id: str, skip: int = 0, limit: int = _CODES_PAGE_SIZE) -> Json:
-        """Return one page of the item codes of a mint: serial number, link and signed code."""
+        """Return one page of the item codes of a registered batch of serial numbers (a mint).
+
+        Each item has its serial number, link and signed code.
+        """
         from passby.node.features.items.standards.scanned_code import minted_codes
 
         mint, end = self._makers.minting.find(id), skip + limit
@@ -284,7 +293,7 @@ class MakersFeature(NodeFeature):
 
     @route("POST /v1/mints/{id}/make")
     async def make(self, id: str, serials: tuple[str, ...], amount: int | None = None) -> Json:
-        """Add the items with the given serial numbers from a mint to the user's inventory.
+        """Add items from a registered batch (a mint) to the inventory, by serial number.
 
         `amount` is the content of each item in the product's unit. It defaults to the content
         stated in the mint.

@@ -411,10 +411,11 @@ def maker_notice(
 def _extract_batch(
     session: Session, text: Sequence[str]
 ) -> tuple[str | None, str | None, tuple[str, ...]]:
-    """Find a registered batch that is named at the start of a notice's text.
+    """Find a registered production batch that is named at the start of a maker notice.
 
-    The text may start with a batch name ("batch L7 boils too soon") or a product name. Returns
-    (GTIN, batch, remaining words), or (None, None, all words) if there is no unambiguous match.
+    The text may start with a batch name (L7 in "batch L7 boils too soon") or a product name.
+    Returns (GTIN, batch, remaining words), or (None, None, all words) if there is no unambiguous
+    match.
     """
     words = " ".join(text).split()
     while words[1:] and words[0].casefold() in _BATCH_FILLER_WORDS:

@@ -90,10 +90,10 @@ class NoticeMatcher:
         notices.on_new(self._queue_notices)
 
     def is_heard(self, notice: SignedNotice) -> bool:
-        """Return whether a notice is credible for items that do not name their maker.
+        """Return whether a maker notice is credible for items that do not name their maker.
 
-        It is if the user trusts its author, or if it comes from the maker of another of the user's
-        items.
+        A notice is credible if the user trusts its author, or if it comes from the maker of another
+        of the user's items.
         """
         return self._is_trusted(notice.author) or not self._makers.isdisjoint(notice.makers)
 
@@ -140,11 +140,12 @@ class NoticeMatcher:
                     callback(concern)
 
     async def every(self) -> list[NoticeMatch]:
-        """Return the credible notices that apply to the user's items, most urgent first.
+        """Return the credible maker notices that apply to the user's items, most urgent first.
 
         A notice is credible if it comes from an affected item's own maker, or if `is_heard` accepts
-        it. Notices from muted makers are included. Among notices of one kind, those from an item's
-        own maker come first, and then the newest.
+        its author as trusted or as the maker of another item. Notices from muted makers are
+        included. Among notices of one type, such as recalls, those from an item's own maker come
+        first, and then the newest.
         """
         return await self.find(self._notices, self._inventory.every())
 

@@ -247,8 +247,8 @@ def _short(notice: bytes) -> bytes:
 class NoticeReplicator:
     """Client and server of the notices protocol, which exchanges maker notices with peers.
 
-    It also transports answers, replies and count reports, and passes incoming ones to the `take`
-    handler.
+    It also transports owners' answers to notices, makers' replies to those answers, and counts of
+    affected owners. Incoming ones are passed to the `take` handler.
     """
 
     def __init__(

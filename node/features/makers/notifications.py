@@ -91,7 +91,7 @@ def tell_concern(book: NoticeStore, concern: NoticeMatch, now_ms: int) -> None:
 
 
 def tell_reply(book: NoticeStore, makers: MakerContact, notice: bytes, answer: GivenAnswer) -> None:
-    """Add a user notification for the maker's latest reply to one of the user's answers."""
+    """Notify the user of a maker's latest reply to the user's answer to a maker notice."""
     stored_notice, reply = makers.notices.get(notice), answer.replies[-1]
     maker_name = "?" if stored_notice is None else stored_notice.said.maker
     text = shortened(_("{who} replies: {text}", who=maker_name, text=reply.text))
@@ -103,7 +103,7 @@ def tell_reply(book: NoticeStore, makers: MakerContact, notice: bytes, answer: G
 
 
 def which_ones(said: MakerNotice) -> str:
-    """Describe for the user which batch, serial numbers, dates and age a notice selects."""
+    """Describe which items a maker notice affects: batch, serial numbers, dates and age."""
     parts = []
     if said.batch is not None:
         parts.append(_("of batch {batch}", batch=said.batch))

@@ -55,7 +55,7 @@ _MAKER: Final = b""
 
 
 class MakerReply(msgspec.Struct, frozen=True):
-    """A maker's reply to one of the user's answers, with the time at which it arrived."""
+    """A maker's reply after the user answered its notice, with the time of arrival."""
 
     id: bytes
     at_ms: int
@@ -63,7 +63,7 @@ class MakerReply(msgspec.Struct, frozen=True):
 
 
 class GivenAnswer(msgspec.Struct, frozen=True):
-    """An answer that the user sent to a maker notice about one item, with the replies."""
+    """The user's answer to a maker notice about one item, with the maker's replies."""
 
     mail: bytes
     thing: bytes
@@ -73,10 +73,10 @@ class GivenAnswer(msgspec.Struct, frozen=True):
 
 
 class ReceivedAnswer(msgspec.Struct, frozen=True):
-    """An answer that this node received as a maker, with the replies sent to it.
+    """An owner's answer to one of this node's maker notices, with our replies to it.
 
-    The sender is known only by `name`, the pseudonym for their item. `box` is the key for
-    encrypting replies.
+    The owner is known only by `name`, the pseudonym for their item. `box` is the key for encrypting
+    replies.
     """
 
     notice: bytes
@@ -88,7 +88,11 @@ class ReceivedAnswer(msgspec.Struct, frozen=True):
 
 
 class Answers:
-    """Sends, receives and stores owners' encrypted answers to notices and makers' replies."""
+    """Sends, receives and stores encrypted messages between product owners and makers.
+
+    An owner sends an "answer" to a maker notice, such as a recall, and the maker can send a "reply"
+    to that answer.
+    """
 
     def __init__(self, chains: Chains, carried: MakerNotices, secret: bytes) -> None:
         self._chains = chains
@@ -121,7 +125,10 @@ class Answers:
     # --- as an owner -------------------------------------------------------------------------
 
     def given(self, notice: bytes, thing: bytes) -> GivenAnswer | None:
-        """Return the answer that the user sent to a notice about an item, or None."""
+        """Return the message that the user sent in answer to a maker notice, or None.
+
+        `thing` is the item that the message is about.
+        """
         return self._sent.get(notice + thing)
 
     async def give(self, notice: SignedNotice, thing: bytes, text: str) -> GivenAnswer:
@@ -155,13 +162,14 @@ class Answers:
     # --- as a maker --------------------------------------------------------------------------
 
     def got(self, notice: bytes) -> dict[bytes, ReceivedAnswer]:
-        """Return the answers received for one of this node's notices, by ID, oldest first."""
+        """Return the owners' answers to one of this node's maker notices, by ID, oldest first."""
         return {key: answer for key, answer in self._received.items() if answer.notice == notice}
 
     async def reply(self, answer: bytes, text: str) -> ReceivedAnswer:
-        """Encrypt and queue the maker's reply to an owner's answer, and return the updated answer.
+        """Encrypt and queue our reply to an owner who answered one of our maker notices.
 
-        The reply is durable on return and is forwarded in the background.
+        Returns the owner's answer with the reply added. The reply is durable on return and is
+        forwarded in the background.
 
         Raises:
             RefusedError: the answer or the route to its sender is unknown, or the answer already
@@ -244,10 +252,10 @@ class Answers:
         return NoticeStatus.TAKEN
 
     def _decrypt(self, sealed: bytes, thing: bytes) -> OwnerMessage | None:
-        """Decrypt an answer or reply with the key for `thing`, or return None if that fails.
+        """Decrypt a message between owner and maker, or return None if that fails.
 
-        Callers still acknowledge an unreadable message. The peer that delivered it cannot see its
-        content, and would resend it for ever if it were refused.
+        Uses the key for the item `thing`. Callers still acknowledge an unreadable message. The peer
+        that delivered it cannot see its content, and would resend it for ever if it were refused.
         """
         try:
             return unseal_words(sealed, [self._box_key(thing)])
@@ -257,7 +265,7 @@ class Answers:
 
 
 def _clean_text(text: str) -> str:
-    """Normalise the text of an answer or reply, raising `UsageError` if it is empty."""
+    """Normalise a message between owner and maker, raising `UsageError` if it is empty."""
     clean_text = plain_text(text)
     if not clean_text:
         raise UsageError("An answer needs words.")

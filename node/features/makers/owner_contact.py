@@ -62,9 +62,10 @@ log = logging.getLogger(__name__)
 
 
 class MakerContact:
-    """Entry point for the maker features: notices, muting, serial numbers and answers.
+    """Entry point for maker notices such as recalls, owners' answers and serial numbers.
 
-    It serves the user both as a maker and as an owner of makers' products.
+    It serves the user both as a maker and as an owner of makers' products, who can also mute a
+    maker.
     """
 
     def __init__(self, home: Participant, things: Inventory) -> None:
@@ -166,10 +167,10 @@ class MakerContact:
     def _contribute_counts(
         self, new_notices: Sequence[SignedNotice], concerns: Sequence[NoticeMatch]
     ) -> None:
-        """Contribute to the owner counts of newly received notices (see `owner_counts`).
+        """Contribute to the count of affected owners for each newly received maker notice.
 
         Notices older than `COUNT_NEWS_S` are skipped. The contribution is 1 only if the maker is
-        not muted and an item that was not counted recently definitely matches.
+        not muted and an item that was not counted recently definitely matches. See `owner_counts`.
         """
         now_ms = self._clock()
         items_by_notice = {concern.notice.id: concern.things for concern in concerns}
@@ -217,9 +218,10 @@ def _has_minted(reader: SqliteReader, device: bytes) -> bool:
 
 
 def _begun(reader: SqliteReader, device: bytes) -> MakersDevice | None:
-    """Return the proof of who owns a device, taken from the device's genesis entry.
+    """Return the proof of who owns a device, taken from the first entry of its chain.
 
-    Returns None if that entry is unavailable or hides the owner, as it does for a trip device.
+    Returns None if that entry is unavailable or hides the owner, as it does for a trip device (one
+    whose chain must not reveal its owner).
     """
     genesis_record = reader.record_at(device, 1)
     if genesis_record is None or genesis_record.payload is None:

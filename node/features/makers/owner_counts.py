@@ -97,7 +97,7 @@ def noise(draw: Callable[[int], bytes], epsilon: float = COUNT_EPSILON) -> int:
 
 
 class OwnerCounter:
-    """Sums the noisy owner counts for each maker notice and forwards them towards the maker."""
+    """Sums noisy counts of the owners affected by a notice, and forwards them to its maker."""
 
     def __init__(
         self, notices: NoticeSet, kept: PersistentMaps, draw: Callable[[int], bytes]
@@ -117,17 +117,17 @@ class OwnerCounter:
         self._wakeup = trio.Event()
 
     def total(self, notice: bytes) -> HomesCounted:
-        """Return the owner count received so far for a notice that this node published."""
+        """Return the noisy count of affected owners so far, for one of our own maker notices."""
         return self._totals.get(notice) or HomesCounted(0, 0)
 
     def add_own(self, notice: bytes, *, has_one: bool) -> None:
-        """Add this node's contribution, `has_one` plus noise, to the owner count for a notice."""
+        """Add `has_one` plus privacy noise to the count of owners that a maker notice affects."""
         self._add(notice, HomesCounted(has_one + noise(self._random_bytes), 1))
 
     def take(self, report: CountReport) -> NoticeStatus:
-        """Add a peer's count report to the sum for its notice, ignoring duplicates.
+        """Add a peer's count of affected owners to the sum for its maker notice.
 
-        Returns `NO_WAY` if the notice is unknown.
+        Duplicates are ignored. Returns `NO_WAY` (no route) if the notice is unknown.
         """
         if self._notices.brought_by(report.notice) is None:
             return NoticeStatus.NO_WAY
@@ -148,7 +148,7 @@ class OwnerCounter:
         self._wakeup.set()
 
     async def run(self, spreading: NoticeReplicator) -> None:
-        """Periodically forward the collected sums to the upstream peers, until cancelled."""
+        """Periodically forward the summed owner counts towards the makers, until cancelled."""
         while True:
             if not self._gathered and not self._sent:
                 await self._wakeup.wait()
@@ -170,7 +170,7 @@ class OwnerCounter:
                 await self._send_report(spreading, report)
 
     async def _send_report(self, spreading: NoticeReplicator, report: CountReport) -> None:
-        """Send a count report to the notice's upstream peer, if that peer is connected.
+        """Send a count of affected owners to the peer that delivered the notice, if connected.
 
         An unacknowledged report is later resent with the same ID, so the receiver counts it once.
         """

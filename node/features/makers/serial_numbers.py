@@ -52,9 +52,9 @@ class Mint(NamedTuple):
 
 
 class _SerialList(msgspec.Struct, frozen=True):
-    """The zlib-compressed serial numbers of a mint.
+    """The zlib-compressed serial numbers of a registered production batch (a mint).
 
-    `mint` is the ID of the mint's entry, or empty until that entry has been appended.
+    `mint` is the ID of the batch's ledger entry, or empty until that entry has been appended.
     """
 
     serials: bytes
@@ -130,10 +130,10 @@ class Minting:
         return Mint(record, minted_product(record), serials)
 
     def find(self, text: str) -> Mint:
-        """Return this node's mint whose entry ID starts with the hex prefix `text`.
+        """Return this node's batch of serial numbers whose entry ID has the hex prefix `text`.
 
         Raises:
-            RefusedError: no mint matches, or several do.
+            RefusedError: no batch matches, or several do.
         """
         matches = [
             mint_id for mint_id in self.every() if text and mint_id.hex().startswith(text.lower())
@@ -141,12 +141,15 @@ class Minting:
         return self.get(matches[0] if len(matches) == 1 else bytes(HASH_BYTES))
 
     def entries(self) -> list[Record]:
-        """Return the ledger records of this node's mints, newest first, without serial numbers."""
+        """Return the ledger records of the batches that this node registered, newest first.
+
+        The records do not include the batches' serial numbers.
+        """
         records = (self._chains.reader.record(mint_id) for mint_id in self.every())
         return [record for record in records if record is not None]
 
     def every(self) -> list[bytes]:
-        """Return the entry IDs of this node's mints, newest first."""
+        """Return the entry IDs of this node's batches of serial numbers (mints), newest first."""
         return [
             serial_list.mint for _, serial_list in self._serial_lists.items() if serial_list.mint
         ][::-1]
@@ -154,16 +157,16 @@ class Minting:
     async def make(
         self, mint: Mint, serials: Sequence[str], amount: int | None = None
     ) -> list[OwnThing]:
-        """Add items from a mint to the user's inventory, each with its Merkle proof.
+        """Add items from a registered batch to the inventory, each with its Merkle proof.
 
         Args:
-            mint: the mint that registered the items.
+            mint: the registered batch of serial numbers.
             serials: the serial numbers of the items to add.
             amount: the content of each item in the product's unit, or None for the content stated
-                in the mint (1 if it states none).
+                for the batch (1 if it states none).
 
         Raises:
-            UsageError: a serial number is not part of the mint.
+            UsageError: a serial number is not part of the batch.
         """
         leaf_indexes = {serial: index for index, serial in enumerate(mint.serials)}
         if missing := [serial for serial in serials if serial not in leaf_indexes]:

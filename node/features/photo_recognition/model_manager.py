@@ -31,7 +31,7 @@ FILE: Final = "cache/siglip-base.npz"
 
 
 class PhotoModel:
-    """A node's photo recognition model. A guest's node uses its host's copy."""
+    """A node's photo recognition model. A hosted guest node uses the host node's copy."""
 
     def __init__(self, home: Path) -> None:
         host = home.parent.parent

@@ -43,9 +43,10 @@ class ThingVectors:
             self._priors = archive["priors"]
 
     def of(self, vector: Floats) -> tuple[list[str], bool]:
-        """Return the best product types for an embedding, and whether the first is confident.
+        """Return the product types that match a photo's embedding, and a confidence flag.
 
-        The list has up to `SHOWN` elements, most likely first. It is empty if no product fits.
+        The flag says whether the model is confident of the first type. The list has up to `SHOWN`
+        elements, most likely first. It is empty if no product fits.
         """
         cosines = self.vectors @ vector
         logits = _LOGIT_SCALE * cosines + self._priors
