@@ -186,7 +186,7 @@ async def sheet(visit: RequestContext) -> Response:
 
 
 def _line(visit: RequestContext, lot: dict[str, Any]) -> dict[str, Any]:
-    """Return the template values for one offer on the sheet, including its price label."""
+    """Return the template values, including the price label, for an offer on the printout."""
     view = thing_view(lot, visit.now_ms, visit.zone)
     loan_label = _("to borrow") if lot["lent_s"] else ""
     price = "" if loan_label and view.is_free else view.tag

@@ -64,9 +64,10 @@ class RidesFeature(NodeFeature):
 
     @route("POST /v1/rides")
     async def add(self, plan: RidePlan, *, likely: int | None = None) -> Json:
-        """Save a route, publish its listings if any, and return it with the offers along it.
+        """Save a planned route, and return it with the offers along it.
 
-        If publishing fails, the route is removed again.
+        Any listings in `plan`, such as offers of seats, are published. If publishing fails, the
+        route is removed again.
         """
         from passby.node.api.limits import API_LIST_MAX
         from passby.node.market.listing import read_listed

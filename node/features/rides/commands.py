@@ -172,7 +172,7 @@ def _dropped_line(dropped: dict[str, Any]) -> str:
 def _ask_exact_location(session: Session, options: dict[str, Any]) -> None:
     """Ask the seller of a listing for its exact location, in a private bid at full price.
 
-    The seller can respond with a quote that includes the location.
+    The seller can respond with a price quote that includes the location.
     """
     question = _("I pass by: where exactly is it, and when can I have it?")
     body: dict[str, Any] = {"lot": which(session, "take", options["ask"]), "text": question}
@@ -307,7 +307,7 @@ def ride_lines(session: Session, ride: dict[str, Any]) -> list[str]:
 
 
 def _published_lines(ride: dict[str, Any]) -> list[str]:
-    """Format the lines that say what is public about a route, and which key signed it."""
+    """Format the terminal lines that show a route's public listings and their signing key."""
     requests = [lot for lot in ride["published"] if lot["side"] == "request"]
     offers = [lot for lot in ride["published"] if lot["side"] == "offer"]
     key = _("this trip device's key") if ride["as_trip"] else _("your device's key")

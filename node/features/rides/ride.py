@@ -143,9 +143,10 @@ class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
         return max(0, self.until_ms - int(way.at_ms[-1])) if self.until_ms else 0
 
     def room_for(self, lot: BookLot) -> int:
-        """Return the largest quantity of a listing that the user can take on this route.
+        """Return the largest quantity of a listed product that the user can carry on this route.
 
-        The result respects the listing's minimum and step. It is 0 if the minimum does not fit.
+        The result is the listing's minimum quantity plus a multiple of its quantity increment
+        (`step`). It is 0 if the minimum does not fit.
         """
         max_amount = min(lot.remaining, self.capacity.get(lot.unit, lot.remaining))
         if max_amount < lot.minimum:
@@ -157,7 +158,8 @@ class RidePlan(Ride, frozen=True, kw_only=True):
     """The API request for adding a route, including the listings to publish for it.
 
     Attributes:
-        wish: a request to publish in every topic cell along the route.
+        wish: a request for goods, to publish in every H3 cell along the route that is a pub/sub
+            topic.
         rooms: offers of seats or cargo space on the route.
     """
 

@@ -138,8 +138,8 @@ def _space_offers(session: Session, options: dict[str, Any]) -> list[dict[str, A
 def _seat_title(session: Session, vehicle: str, destination: str | None) -> str:
     """Return the title for a seat offer, naming the destination only if it is not on the map.
 
-    Other users can derive towns and districts from the offer's cells, and the user's private place
-    names must not be published.
+    Other users can derive towns and districts from the offer's H3 cells, and the names that the
+    user has given to private places must not be published.
     """
     from passby.node.home.named_places import OwnPlaces, UnnamedPlaceError
 

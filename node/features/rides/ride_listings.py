@@ -57,10 +57,10 @@ class RideListings:
         self._published_cell = told
 
     def drafts(self, ride: Ride, wish: Listing | None, rooms: Sequence[Listing]) -> list[Draft]:
-        """Build the entry drafts for the request `wish` along a route and the offers `rooms`.
+        """Build the ledger entries for a route's listings, without appending them.
 
-        There is one request per topic cell on the route, up to `WISH_CELLS_MAX`. `rooms` are offers
-        of seats or cargo space.
+        `wish` is a request for goods. It is repeated for each H3 cell on the route that is a
+        pub/sub topic, up to `WISH_CELLS_MAX`. `rooms` are offers of seats or cargo space.
 
         Raises:
             UsageError: `wish` is not a request, one of `rooms` is not an offer, or space is offered
@@ -99,7 +99,7 @@ class RideListings:
     # A crash after this call and before the route records the IDs leaves orphaned listings, which
     # expire with their time window.
     async def publish(self, drafts: Sequence[Draft]) -> list[str]:
-        """Append and announce the drafted listings, and return their hex IDs.
+        """Append a route's listings to our chain, announce them, and return their hex IDs.
 
         Raises:
             LocalError: the chain cannot be appended to now. Nothing was appended.

@@ -330,7 +330,7 @@ class Rides:
         return stops[:limit]
 
     def listened(self, ride: Ride) -> list[int]:
-        """Return the topic cells to which the node subscribes for a route, outside its home area.
+        """Return the H3 cells outside the home area whose pub/sub topics we join for a route.
 
         These subscriptions are all that peers can learn about the route.
         """
@@ -430,7 +430,10 @@ class Rides:
         return farthest_m(ride.limit_s, ride.speed())
 
     def _update_topics(self) -> None:
-        """Refresh the cached upcoming routes, and call `on_topics` if their topic cells changed."""
+        """Refresh the cached upcoming routes, and call `on_topics` if their topics changed.
+
+        The topics are the H3 cells along the routes to which the node subscribes.
+        """
         rides = self.planned()
         self._upcoming, self._ways = rides, {ride.id: self._way(ride) for ride in rides}
         topics = frozenset(

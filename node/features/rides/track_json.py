@@ -211,7 +211,10 @@ def _flat_times(times: Any, coordinates: list[Any]) -> list[Any]:
 
 
 def _timeline_fixes(entry: Mapping[str, Any]) -> Iterator[TrackPoint]:
-    """Yield the points of a phone's Timeline segment: a path, a trip's ends, or a visit."""
+    """Yield the GPS points of a segment in a phone's Google Timeline export.
+
+    A segment is a path, the two ends of a trip, or a visit to a place.
+    """
     with suppress(*_PARSE_ERRORS):
         start_ms, end_ms = ms_of(entry["startTime"]), ms_of(entry["endTime"])
         for point in entry.get("timelinePath") or ():

@@ -20,7 +20,11 @@ if TYPE_CHECKING:
 
 
 class SavedSearchesFeature(NodeFeature):
-    """Manages saved searches and the garage, and notifies the user of matching offers."""
+    """Manages saved searches and notifies the user of matching offers.
+
+    Also manages the garage, a private list of the user's vehicles and devices for finding
+    compatible products.
+    """
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.saved_searches.components import WishParts
@@ -59,7 +63,7 @@ class SavedSearchesFeature(NodeFeature):
 
     @route("GET /v1/garage")
     async def garage(self) -> Json:
-        """Return the vehicles and devices in the user's garage."""
+        """Return the garage: the user's vehicles and devices, listed to find compatible offers."""
         return {"things": list(self._parts.things())}
 
     @route("POST /v1/garage")
@@ -70,5 +74,5 @@ class SavedSearchesFeature(NodeFeature):
 
     @route("POST /v1/garage/{id}/drop")
     async def remove(self, id: str) -> Json:
-        """Remove a vehicle or device from the garage."""
+        """Remove a vehicle or device from the list used to find compatible offers (the garage)."""
         return {"id": self._parts.garage.drop(id).id}

@@ -67,9 +67,9 @@ class _Auction(NamedTuple):
 class Auctions:
     """Runs the auctions for this device's offers.
 
-    `talk` receives bids and sends the responses, and `quoting` sends quotes to the winners. `rules`
-    determines which offers are auctioned and who may bid. `chains` provides the offers and their
-    stock.
+    `talk` receives bids and sends the responses, and `quoting` sends price quotes to the winners.
+    `rules` determines which offers are auctioned and who may bid. `chains` provides the offers and
+    their stock.
     """
 
     def __init__(

@@ -213,7 +213,7 @@ class AutoBuy:
                 self._record_floors(buying, message, message.body)
 
     def _record_floors(self, buying: _BuyingWish, message: Message, response: QueueTotals) -> None:
-        """Record an auction's response: whether our bid has a place, and the totals to win."""
+        """Record whether our bid is in an auction's queue, and the total prices needed to win."""
         lot = message.about
         match = buying.matches.get(lot)
         if match is None or match.offer.author != message.author:
@@ -265,7 +265,7 @@ class AutoBuy:
     # --- proposing -------------------------------------------------------------------
 
     async def _propose_for_won(self, buying: _BuyingWish) -> None:
-        """Propose trades for the offers that this search has won or that have no auction."""
+        """Propose trades for a saved search's offers whose auction we won, or that have none."""
         quotes = {quote.about: quote.body for quote in self._quotes.unexpired()}
         for lot, (seek, _) in [*buying.bids.items()]:
             match, quote = buying.matches.get(lot), quotes.get(lot)
@@ -321,7 +321,7 @@ class AutoBuy:
         self._on_proposed(wish, trade)
 
     def _may_spend(self, buying: _BuyingWish, total_minor: int) -> bool:
-        """Return whether another purchase of `total_minor` fits the rule's 24-hour limits."""
+        """Return whether an automatic purchase of `total_minor` fits the 24-hour buying limits."""
         rule = buying.rule
         if self._rule_for(buying.wish) != rule:
             return False  # rules.toml has changed in the meantime
@@ -350,7 +350,7 @@ def _max_bid_minor(wish: Wish, offer: BookLot, amount: int, now_ms: int) -> int:
 
 
 def _gains(wish: Wish, offer: BookLot, wanted: int, now_ms: int) -> dict[int, int]:
-    """Return, for each affordable amount, how far above the asking price the search would bid.
+    """Return how far above the asking price a saved search would bid, per affordable quantity.
 
     A small margin is added, so that the search also bids if the price equals its limit.
     """

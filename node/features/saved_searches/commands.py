@@ -29,9 +29,10 @@ wish_command.examples = ('passby wish save "Ladder" --category tools/ladder --pr
 
 
 class _GarageGroup(CommandGroup):
-    """Command group for `garage`, which runs `list` if no subcommand is given.
+    """Command group for `garage`, the list of the user's vehicles and devices.
 
-    For an unknown subcommand it suggests `thing add`, as the user probably means a real garage.
+    Runs `list` if no subcommand is given. For an unknown subcommand it suggests `thing add`, as the
+    user probably wants to record an item that is kept in a real garage.
     """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:

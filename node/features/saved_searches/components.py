@@ -24,7 +24,10 @@ from passby.protocol.i18n import use_catalogue
 
 
 class WishParts:
-    """Owns the saved searches, the garage and automatic buying, and registers their hooks."""
+    """Owns the components for saved searches and automatic buying, and registers their hooks.
+
+    These include the garage, the list of the user's vehicles and devices.
+    """
 
     def __init__(self, service: Service) -> None:
         self._lots, self._notices = service.shown, service.notices

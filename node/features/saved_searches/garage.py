@@ -35,23 +35,24 @@ _LAST_YEAR: Final = 2099
 
 
 class GarageItem(msgspec.Struct, frozen=True):
-    """A vehicle or device in the user's garage, such as "VW Golf 2009"."""
+    """A vehicle or device, such as "VW Golf 2009", listed to find compatible products."""
 
     id: Annotated[str, Meta(max_length=12)]
     name: Annotated[str, Meta(max_length=_NAME_MAX)]
 
 
 def words_of(text: str) -> list[str]:
-    """Split a name into folded words for comparison: "Saab 9-3" gives saab and 9-3."""
+    """Split a name into normalised words for comparison: "Saab 9-3" gives saab and 9-3."""
     normalised = folded(text).replace("\u2013", "-")
     return [word for word in re.split(r"[\s,;/()]+", normalised) if word]
 
 
 def fits(said: str, name: str) -> bool:
-    """Return whether a product's compatibility text `said` covers the garage item `name`.
+    """Return whether a product fits the user's vehicle or device called `name`.
 
-    If `said` has years or a generation, as in "Golf 5", an item whose name has none still matches.
-    Text that has only years matches nothing.
+    `said` is the product's compatibility text, such as "VW Golf 2003-2009". If it has years or a
+    model generation, as in "Golf 5", a name that has none still matches. Text that has only years
+    matches nothing.
     """
     name_words = words_of(name)
     generations = {_generation(word) for word in name_words} - {None}
@@ -98,11 +99,11 @@ class Garage:
         )
 
     def held(self) -> tuple[GarageItem, ...]:
-        """Return all items in the garage, oldest first."""
+        """Return all of the user's listed vehicles and devices, oldest first."""
         return self._file.read()
 
     def add(self, name: str) -> GarageItem:
-        """Add an item to the garage and return it, or return the existing item of that name."""
+        """Add a vehicle or device and return it, or return the existing one of that name."""
         normalised = " ".join(unicodedata.normalize("NFC", name).split())
         if not any(not _YEAR.fullmatch(word) for word in words_of(normalised)):
             raise UsageError("A thing needs a name.", 'passby garage add "VW Golf 2009"')
@@ -117,11 +118,14 @@ class Garage:
         return self._vehicle_list.keep(GarageItem(secrets.token_hex(4), normalised))
 
     def drop(self, thing_id: str) -> GarageItem:
-        """Remove and return the garage item with this id or id prefix."""
+        """Remove and return the listed vehicle or device with this id or id prefix."""
         return self._vehicle_list.drop(thing_id)
 
     def fitted(self, said: Iterable[str]) -> list[str]:
-        """Return the names of the garage items covered by any compatibility text in `said`."""
+        """Return the names of the user's vehicles and devices that a product fits.
+
+        `said` holds the product's compatibility texts, of which any one may match.
+        """
         texts = list(said)
         if not texts:
             return []

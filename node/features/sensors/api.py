@@ -33,7 +33,10 @@ This is more than anyone would read through.
 
 
 class SensorsFeature(NodeFeature):
-    """API routes for sensors, their sources, inventory rules and drafts. All stay private."""
+    """API routes for sensors, their data sources, and inventory rules.
+
+    They also cover the listings and reminders that the rules draft. All of this data stays private.
+    """
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.items.api import ItemsFeature
@@ -45,7 +48,10 @@ class SensorsFeature(NodeFeature):
 
     @route("GET /v1/sensors")
     async def every(self) -> Json:
-        """List the registered sensors and their values, discovered sensors, and sources."""
+        """List the registered sensors with their values, and the discovered sensors.
+
+        Also lists the sources of readings, such as MQTT brokers.
+        """
         import msgspec
 
         return {
@@ -152,12 +158,15 @@ class SensorsFeature(NodeFeature):
 
     @route("GET /v1/drafts")
     async def proposed(self) -> Json:
-        """List the drafts of the user's inventory rules, most recently changed first."""
+        """List the listings and reminders that inventory rules drafted, latest change first."""
         return {"drafts": [draft_json(draft) for draft in self.drafts.proposed()]}
 
     @route("POST /v1/drafts/{id}/{step}")
     async def answer(self, id: str, step: str) -> Json:
-        """Approve, reject or undo a rule's draft. `step` is "agree", "refuse" or "undo"."""
+        """Approve, reject or undo a listing or reminder that an inventory rule has drafted.
+
+        `step` is "agree", "refuse" or "undo".
+        """
         match step:
             case "agree":
                 return draft_json(await self.drafts.agree(id))
@@ -200,7 +209,7 @@ class SensorsFeature(NodeFeature):
 
     @route("POST /v1/rules/{id}/remove")
     async def remove_rule(self, id: str) -> Json:
-        """Remove an inventory rule and discard its drafts that are awaiting approval."""
+        """Remove an inventory rule, and discard its unapproved draft listings and reminders."""
         from passby.node.features.sensors.rule_parser import remove_when
 
         rule = remove_when(self._rules_path, id)
@@ -247,7 +256,7 @@ def _source(now: SourceNow) -> Json:
 
 
 def draft_json(draft: RuleDraft) -> Json:
-    """Serialise a rule's draft for an API response."""
+    """Serialise a listing or reminder drafted by an inventory rule, for an API response."""
     return {
         "id": draft.id,
         "thing": draft.thing,

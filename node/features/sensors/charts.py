@@ -146,7 +146,7 @@ def value_words(quantity: str, value: float) -> str:
 
 
 def measured_in(unit: str) -> Iterator[tuple[str, str]]:
-    """Yield (key, translated label) for each selectable quantity that fits `unit`."""
+    """Yield (key, translated label) for each selectable sensor quantity that fits `unit`."""
     names = {
         "level": _("how full it is"),
         "amount": _("how many millilitres are left"),

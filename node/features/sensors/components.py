@@ -84,10 +84,11 @@ def _is_answered(node: Participant, request: bytes) -> bool:
 
 
 def tell_draft(book: NoticeStore, draft: RuleDraft, now_ms: int) -> None:
-    """Add a user notification for a rule's draft, once per draft and state.
+    """Notify the user of a listing or reminder that an inventory rule has drafted.
 
-    For a listing, the notification asks for approval or, if the rule acted on its own, explains how
-    to undo that. A reminder gives only the reason and any link.
+    There is one notification per draft and state. For a listing, it asks for approval or, if the
+    rule acted on its own, explains how to undo that. For a reminder, it gives only the reason and
+    any link.
     """
     text = f"{draft.name}: {draft.reason} {_action_text(draft)}".rstrip()
     notification_id = notice_id("rule", draft.id, draft.state)

@@ -125,9 +125,10 @@ def rule_list(session: Session) -> None:
 
 
 def _act_on_draft(session: Session, words: tuple[str, ...], step: str) -> dict[str, Any]:
-    """Approve, reject or undo the draft that `words` name, and return the updated draft.
+    """Approve, reject or undo a listing or reminder that an inventory rule has drafted.
 
-    Without words, this acts on the only open draft or, for undo, on the newest completed one.
+    `words` name the draft, which is returned in its updated state. Without words, this acts on the
+    only draft awaiting approval or, for undo, on the newest completed one.
     """
     state, query = "done" if step == "undo" else "open", " ".join(words)
     drafts = [

@@ -23,7 +23,11 @@ _MINIMUM_STOCK_RULE: Final = "least"
 
 
 async def rules(visit: RequestContext) -> Response:
-    """Render the rules page: toggles for built-in rules, the user's own rules, and drafts."""
+    """Render the inventory rules page.
+
+    It has toggles for built-in rules, the user's own rules, and the listings and reminders that the
+    rules have drafted.
+    """
     response = await visit.node.feature(SensorsFeature).rules()
     return await visit.page(
         "rules",
@@ -63,7 +67,7 @@ async def remove(visit: RequestContext) -> Response:
 
 
 async def answer(visit: RequestContext) -> Response:
-    """Handle the form that approves, rejects or undoes a rule's draft."""
+    """Handle the form that approves, rejects or undoes an inventory rule's proposed action."""
     step = visit.part("step")
     draft = await visit.do(visit.node.feature(SensorsFeature).answer, visit.part("id"), step)
     if step == "agree" and draft["entry"]:
@@ -96,7 +100,7 @@ async def least(visit: RequestContext) -> Response:
 
 
 async def proposed(visit: RequestContext) -> list[HomeRow]:
-    """Return home page rows for open rule drafts and for recent automatic actions."""
+    """Return home page rows for inventory rules' proposed actions and recent automatic ones."""
     return [_home_row(proposal) for proposal in await proposals(visit)]
 
 
@@ -150,16 +154,16 @@ Two days ensure that a user who checks once a day sees it.
 
 
 class Proposal(NamedTuple):
-    """View model of a rule's draft, either awaiting approval or already carried out.
+    """View model of an inventory rule's action, awaiting approval or already carried out.
 
     Attributes:
-        is_open: whether the draft is waiting for the user's decision.
+        is_open: whether the action is waiting for the user's decision.
         heading: the proposed action as a question, the action that was taken, or a reminder.
         reason: why the rule fired.
         path: the URL path of the item's page, or "" if the item has been deleted.
         steps: the action buttons, with the most likely choice first.
         maker: the URL of the maker's website or the path of the maker's offer, or "" unless the
-            draft suggests one.
+            rule suggests one.
     """
 
     is_open: bool
@@ -172,7 +176,10 @@ class Proposal(NamedTuple):
 
 
 async def proposals(visit: RequestContext, most: int = SHOWN_SOON) -> list[Proposal]:
-    """Return up to `most` drafts: open ones first, then recent automatic ones to undo."""
+    """Return up to `most` actions of inventory rules, for display.
+
+    Those awaiting approval come first, then recent automatic ones that the user can undo.
+    """
     drafts = (await visit.node.feature(SensorsFeature).proposed())["drafts"]
     open_drafts = [draft for draft in drafts if draft["state"] == "open"]
     recently_done = [

@@ -70,11 +70,11 @@ Measured: TypeAlias = SensorReading | PositionFix
 
 
 class DiscoveredSensor(msgspec.Struct, frozen=True, kw_only=True):
-    """A sensor that a source has discovered, but that the user has not registered yet.
+    """A sensor seen in a data source such as an MQTT broker, but not registered yet.
 
     `device` is the source's name for the device that has the sensor, such as "workshop shelf".
-    `value` is the last value in `unit`, or None if there is none yet. `own_id` is the stable ID, as
-    in `SensorReading`.
+    `value` is the last value in `unit`, or None if there is none yet. `own_id` is a stable ID that
+    survives renaming, as in `SensorReading`.
     """
 
     sensor: SensorName

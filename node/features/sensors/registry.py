@@ -270,7 +270,7 @@ class Sensors:
         return msgspec.structs.replace(report, sensor=name)
 
     def find(self, sensors: Iterable[DiscoveredSensor]) -> None:
-        """Record sensors that a source has discovered, so that the user can register them."""
+        """Record sensors seen in a data source, such as a broker, for the user to register."""
         for discovered in map(self._with_registered_name, sensors):
             previous = self._discovered.get(discovered.sensor)
             if previous is not None and discovered.value is None:
