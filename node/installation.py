@@ -36,7 +36,7 @@ _Stamp = tuple[int, int] | None
 
 
 class CodeReplacedError(LocalError):
-    """The operation needs code that an upgrade has replaced."""
+    """The operation needs code that an upgrade has replaced since this process started."""
 
     def __init__(self) -> None:
         super().__init__(
@@ -106,7 +106,7 @@ def _stamp(path: str) -> _Stamp:
 
 
 class _Guard:
-    """An import finder that refuses modules of another version."""
+    """An import finder that refuses modules whose files changed after this process started."""
 
     def __init__(self, *, is_child: bool) -> None:
         self.is_child = is_child
@@ -142,7 +142,10 @@ def _guard() -> _Guard | None:
 
 
 def track() -> None:
-    """Record the installation and refuse changed code from now on. Call before loading a node."""
+    """Snapshot the installed files, and refuse to import any that change from now on.
+
+    Call this before loading a node.
+    """
     if _guard() is None and not os.environ.get(OFF_SWITCH):
         sys.meta_path.insert(0, _Guard(is_child=False))
 
@@ -161,7 +164,10 @@ def follow_parent() -> None:
 
 
 def original() -> Snapshot | None:
-    """Return the snapshot that `track` took, or None if this process does not restart itself."""
+    """Return the snapshot of the installed files that `track` took at start-up.
+
+    Returns None if this process does not restart itself.
+    """
     guard = _guard()
     return None if guard is None or guard.is_child else guard.original
 

@@ -343,7 +343,7 @@ class PrivateLog(Generic[T]):
         return records, bad_lines
 
     def has_room(self, data: bytes) -> bool:
-        """Return whether `data` can be appended. If not, the caller must rewrite with `renew`."""
+        """Return whether `data` can be appended. If not, rewrite the log file with `renew`."""
         return self._size is not None and self._size + len(data) <= PRIVATE_FILE_MAX
 
     def add(self, data: bytes) -> None:

@@ -28,7 +28,7 @@ _running_homes: Final[set[Path]] = set()
 
 
 class FileAside(NamedTuple):
-    """A file that was set aside: its current path, original name and time in Unix milliseconds."""
+    """A damaged file that was renamed: its current path, original name and time in Unix ms."""
 
     path: Path
     name: str
@@ -37,7 +37,10 @@ class FileAside(NamedTuple):
 
 @contextmanager
 def runs_on(home: Path) -> Iterator[None]:
-    """Mark this process as the node running on `home`, which allows it to set files aside."""
+    """Mark this process as the node that runs on the data directory `home`.
+
+    This allows the process to set damaged files aside by renaming them.
+    """
     _running_homes.add(home)
     try:
         yield
@@ -153,7 +156,7 @@ def check_decided(path: Path) -> None:
 
 
 def decide(home: Path, name: str, *, comes_back: bool) -> None:
-    """Schedule a file that was set aside for restoration at the next start, or dismiss it.
+    """Schedule a damaged, renamed file for restoration at the next start, or dismiss it.
 
     Args:
         home: the path of the data directory.
@@ -174,7 +177,10 @@ def decide(home: Path, name: str, *, comes_back: bool) -> None:
 
 
 def bring_back(home: Path) -> None:
-    """Restore the files that `decide` has scheduled. Call this before the node reads any file."""
+    """Restore the damaged, renamed files that the user chose to have back (see `decide`).
+
+    Call this before the node reads any file.
+    """
     for scheduled in _files_with_suffix(home, _RESTORE_SUFFIX):
         target = home / scheduled.name
         if os.path.lexists(target):

@@ -305,13 +305,13 @@ class Home:
 
     @property
     def box_seed(self) -> bytes:
-        """The 32-byte seed of the box key, which decrypts messages. Generated if it is missing."""
+        """The 32-byte seed of the key that decrypts messages. Generated if it is missing."""
         path = self.path / "keys" / "box.key"
         return _read_private_seed(path) if os.path.lexists(path) else _new_seed(path)
 
     @property
     def former_box_seeds(self) -> tuple[bytes, ...]:
-        """The box key seeds of the user's earlier devices, if a backup has restored any."""
+        """The message decryption key seeds of earlier devices, if a backup has restored any."""
         path = self.path / "keys" / "former-boxes"
         if not is_there(path):
             return ()
@@ -325,7 +325,7 @@ class Home:
         return seeds
 
     def keep_former_box_seeds(self, seeds: Sequence[bytes]) -> None:
-        """Store the box key seeds of earlier devices, so that their messages can be decrypted."""
+        """Store earlier devices' decryption key seeds, so that their messages stay readable."""
         if seeds:
             _write_seeds(self.path / "keys" / "former-boxes", seeds)
 
@@ -346,17 +346,20 @@ class Home:
 
     @property
     def certificate(self) -> bytes:
-        """The root key's certificate for this device, in its wire encoding."""
+        """The certificate that the user's root key issued for this device, in wire encoding."""
         return self._read_certificate_file()[SALT_BYTES:]
 
     @property
     def certificate_salt(self) -> bytes:
-        """The 16-byte salt that hides the certificate in the genesis entry's commitment."""
+        """The 16-byte salt of the commitment that hides our device certificate.
+
+        The commitment is in the first (genesis) entry of this device's chain.
+        """
         return self._read_certificate_file()[:SALT_BYTES]
 
     @property
     def awaited_root(self) -> bytes | None:
-        """The public root key whose certificate this device awaits, or None if it has one."""
+        """The user's public root key while it has yet to certify this device, otherwise None."""
         if is_there(self.path / "certificate") or not is_there(self.path / "person"):
             return None
         return _read_seed(self.path / "person")

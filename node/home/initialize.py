@@ -204,22 +204,30 @@ _DAY_MS: Final = 24 * 3600 * 1000
 
 
 def trip_certificate(root: SigningKey, device: bytes, now_ms: int) -> Certificate:
-    """Issue a trip device's certificate, dated midnight UTC so `opening_of` can recreate it."""
+    """Issue the certificate of a trip device, whose chain does not reveal its owner.
+
+    The certificate is dated midnight UTC, so that `opening_of` can recreate it.
+    """
     return Certificate.issue(root, device, now_ms - now_ms % _DAY_MS)
 
 
 def trip_salt(certificate: Certificate) -> bytes:
-    """Derive the salt of a trip device's genesis commitment from its certificate."""
+    """Derive from a device certificate the salt that hides it in the chain's first entry.
+
+    This is for trip devices, whose chain does not reveal their owner.
+    """
     return hashlib.sha256(b"passby trip" + certificate.raw).digest()[:SALT_BYTES]
 
 
 def opening_of(root: SigningKey, genesis: Entry, known: Iterable[Certificate]) -> Opening | None:
-    """Recover a trip device's certificate and salt, or return None if `root` does not own it.
+    """Recover the hidden certificate and salt of a trip device (one that conceals its owner).
+
+    Returns None if `root` does not own the device.
 
     Args:
         root: the user's root key.
         genesis: the first entry of the device's chain.
-        known: certificates to try first, before trying one for each day up to the genesis entry.
+        known: certificates to try first, before trying one for each day up to that entry's date.
     """
     for certificate in known:
         if (opening := Opening(trip_salt(certificate), certificate)).opens(genesis):

@@ -58,7 +58,10 @@ class StoredRecoveryPhrase:
         return words
 
     def asked(self) -> tuple[int, int]:
-        """Return the 1-based positions of the two words that confirm the user's written copy."""
+        """Return the 1-based positions of two recovery phrase words for the user to type.
+
+        Typing them confirms that the user has written the phrase down.
+        """
         first, gap = hashlib.sha256(" ".join(self.read()).encode()).digest()[:2]
         positions = first % WORDS, (first + 1 + gap % (WORDS - 1)) % WORDS
         return min(positions) + 1, max(positions) + 1

@@ -122,7 +122,10 @@ def _overlaps(host: str, bound: str) -> bool:
 
 
 def _listening_sockets(host: str, port: int) -> Iterator[str]:
-    """Yield the conflicting sockets, named as in the links of /proc/PID/fd."""
+    """Yield the listening sockets that conflict with `host` and `port`.
+
+    They are named as in the links of /proc/PID/fd.
+    """
     for table, family in (("tcp", socket.AF_INET), ("tcp6", socket.AF_INET6)):
         with suppress(FileNotFoundError):  # no IPv6
             for line in (_PROC / "net" / table).read_text("ascii").splitlines()[1:]:

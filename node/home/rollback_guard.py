@@ -99,7 +99,10 @@ class _Slot:
 
 
 def _parse_slots(raw: bytes) -> list[tuple[_Slot, int]]:
-    """Return the valid slots in the content of a guard file, each with its position (0 or 1)."""
+    """Return the intact slots of the rollback guard file, each with its position (0 or 1).
+
+    The two slots are written in turn, and each records the newest entry of our chain at that time.
+    """
     return [
         (slot, position)
         for position in (0, 1)
@@ -108,7 +111,10 @@ def _parse_slots(raw: bytes) -> list[tuple[_Slot, int]]:
 
 
 def written_to(path: Path) -> int:
-    """Return the highest sequence number in a guard file, or 0 if it is missing or unreadable."""
+    """Return the highest sequence number of our chain that the rollback guard file records.
+
+    Returns 0 if the file is missing or unreadable.
+    """
     try:
         return max((slot.seq for slot, _ in _parse_slots(path.read_bytes())), default=0)
     except OSError:
@@ -116,7 +122,7 @@ def written_to(path: Path) -> int:
 
 
 def check_guard(path: Path) -> None:
-    """Raise `DamagedError` if the guard file exists but has no valid slot."""
+    """Raise `DamagedError` if the rollback guard file exists but has no intact record."""
     if path.exists() and not _parse_slots(path.read_bytes()):
         raise DamagedError(_("{path} is damaged.", path=path))
 
@@ -228,7 +234,9 @@ class RollbackGuard:
         self._write_mark(mark)
 
     def came(self, head: Head) -> None:
-        """Check a head of our own chain that arrived from a peer, to detect a running copy.
+        """Check an entry of our own chain that a peer sent as its newest (the head).
+
+        This detects a copy of this node that is running elsewhere.
 
         Raises:
             RefusedError: the entry was signed elsewhere after this node started. The guard file is
@@ -271,9 +279,10 @@ class RollbackGuard:
             raise _io_error(self._path, error) from error
 
     def write(self, head: Head | None) -> None:
-        """Record a new head. On return, the record survives a crash of this process.
+        """Record the newest entry of our chain (its head) in the rollback guard file.
 
-        It survives a power failure only after `sync`.
+        On return, the record survives a crash of this process. It survives a power failure only
+        after `sync`.
         """
         try:
             file = self._open()
@@ -374,9 +383,10 @@ def _io_error(path: Path, error: OSError) -> LocalError:
 
 
 def own_loss(home: Home, reader: SqliteReader) -> Finding | None:
-    """Return an audit finding if our own chain ends before the head in the guard, else None.
+    """Return an audit finding if the newest entries of our own chain are lost, else None.
 
-    The chain alone cannot show that its last entries are missing.
+    The chain alone cannot show that its last entries are missing, so it is compared with the newest
+    entry recorded in the rollback guard file.
     """
     from passby.ledger.audit_chain import Finding, Severity
 

@@ -129,7 +129,7 @@ class WebCertificate:
 
 
 def guests_origin(config: Config) -> str | None:
-    """Return the HTTPS base URL of the guests' web UI, or None if there is none."""
+    """Return the HTTPS base URL of the web UI for hosted guest users, or None if none."""
     certificate = WebCertificate.of(config)
     if config.guests_link is not None or certificate is None or config.guests == "off":
         return config.guests_link

@@ -42,10 +42,10 @@ _FILES_COPIED_ON_RENEWAL: Final = (
 
 
 def renew(home: Home, now_ms: int, root: SigningKey | None = None) -> Path:
-    """Give a trip device a new data directory and keys. Returns the old directory's new path.
+    """Give a trip device (one that conceals its owner) a new data directory and keys.
 
-    The caller must not hold the directory's lock, and should first check `bindings` for open trades
-    and listings.
+    Returns the old directory's new path. The caller must not hold the directory's lock, and should
+    first check `bindings` for open trades and listings.
 
     Args:
         home: the data directory of a trip device.
@@ -91,7 +91,10 @@ def renew(home: Home, now_ms: int, root: SigningKey | None = None) -> Path:
 
 
 def finish(path: Path) -> None:
-    """Complete a `renew` that crashed between its two renames. Otherwise, do nothing."""
+    """Complete a key rotation (`renew`) that crashed between its two directory renames.
+
+    Otherwise, do nothing.
+    """
     if not path.exists() and (_staging_path(path) / "config.toml").exists():
         _staging_path(path).rename(path)
 

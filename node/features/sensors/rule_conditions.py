@@ -347,7 +347,7 @@ def alike(thing: OwnThing) -> str:
 def lot_of(
     rule: InventoryRule, thing: OwnThing, sensors: list[SensorStatus], currency: str
 ) -> dict[str, Any] | None:
-    """Build the listing that a rule drafts for an item, in the JSON form of the API.
+    """Build the listing that an inventory rule proposes for an item, in the API's JSON form.
 
     Returns None if the rule only reminds the user, or if the item has no product description.
 

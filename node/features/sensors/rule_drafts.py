@@ -128,7 +128,7 @@ class RuleDraft(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
 
 
 class _DraftsFile(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The contents of the drafts file.
+    """The contents of the file of listings and reminders that inventory rules have drafted.
 
     `fired` holds the keys of the rule and item pairs that have fired and whose condition has not
     cleared yet.
@@ -204,14 +204,15 @@ class RuleDrafts:
             self._wakeup.set()
 
     def every(self) -> Iterator[RuleDraft]:
-        """Yield the stored drafts, most recently created or changed first."""
+        """Yield the listings and reminders that rules have drafted, latest change first."""
         return reversed(self._file.read().drafts)
 
     def proposed(self) -> list[RuleDraft]:
-        """Return the drafts as `every` does, after updating the open ones to the current stock.
+        """Return the drafted listings and reminders, after rechecking the unapproved ones.
 
-        An open draft whose condition has cleared is dismissed, for example because the milk was
-        drunk or restocked.
+        The order is that of `every`. Unapproved drafts are updated to the current stock. One whose
+        rule's condition no longer holds is dismissed, for example because the item was used up or
+        restocked.
         """
         drafts = list(self.every())
         if not any(draft.state == "open" for draft in drafts):
@@ -245,7 +246,10 @@ class RuleDrafts:
         return msgspec.structs.replace(draft, reason=reason)
 
     def held_back(self, thing: bytes) -> str:
-        """Return why a rule is being held back from firing for an item, or "" if none is."""
+        """Return why a rule does not fire for an item although its conditions appear to be met.
+
+        Returns "" if no rule is held back in this way.
+        """
         return self._held_back.get(thing.hex(), "")
 
     async def run(self) -> None:
@@ -264,7 +268,7 @@ class RuleDrafts:
                 last_full_scan_s, self._due = trio.current_time(), None
 
     async def check(self, changed: Collection[bytes] | None = None) -> None:
-        """Evaluate the rules once, and create drafts for those that newly fire.
+        """Evaluate the inventory rules, and draft a listing or reminder for each that newly fires.
 
         Args:
             changed: the IDs of the items to evaluate, together with the items of the same name and
@@ -344,7 +348,7 @@ class RuleDrafts:
         return [item for item in things if item.is_here or was_recently_used_up(item, now_ms)]
 
     def _suggest_maker(self, draft: RuleDraft, now_ms: int) -> None:
-        """Create one reminder that suggests the maker if a request is unanswered for days."""
+        """Remind the user once to try the item's maker if no neighbour answers a request for days."""
         request = bytes.fromhex(draft.entry)
         record = self._node.chains.reader.record(request)
         if record is None or now_ms - record.entry.at_ms < MAKER_AFTER_MS:
@@ -384,7 +388,11 @@ class RuleDrafts:
         return meanings.is_surely_in(product.name, product.category or "", rule.thing)
 
     def _is_duplicate(self, rule: InventoryRule, thing: OwnThing) -> bool:
-        """Return whether an open draft or a live request already covers this name and action."""
+        """Return whether a rule's action is already pending for an item of the same name.
+
+        It is pending if there is a draft awaiting approval or a published request that is still
+        open.
+        """
         market, name = self._node.market, thing.life.product.name if thing.life.product else ""
         return any(
             draft.state == "open"
@@ -424,7 +432,7 @@ class RuleDrafts:
         return draft
 
     def _may_act_unattended(self, rule: InventoryRule, draft: RuleDraft) -> bool:
-        """Return whether a rule may publish a draft without approval, within its 30-day limits.
+        """Return whether a rule may publish a listing without approval, within its 30-day limits.
 
         The same automatic action by other rules on the same item also counts towards the limits,
         because editing a rule gives it a new ID.
@@ -455,10 +463,12 @@ class RuleDrafts:
     # --- the user's decisions ------------------------------------------------------------------
 
     async def agree(self, draft_id: str) -> RuleDraft:
-        """Approve an open draft, publish its listing if it has one, and return the updated draft.
+        """Approve a listing or reminder that a rule has drafted, and return the updated draft.
+
+        A listing is then published.
 
         Raises:
-            RefusedError: there is no such open draft, or its condition has cleared.
+            RefusedError: no such draft awaits approval, or its rule's condition no longer holds.
         """
         self._find(draft_id, "open")
         self.reevaluate()
@@ -474,13 +484,13 @@ class RuleDrafts:
         return self._save_draft(msgspec.structs.replace(self._find(draft_id, "open"), state="no"))
 
     def drop(self, rule: InventoryRule) -> None:
-        """Reject all open drafts of a rule that has been removed."""
+        """Reject the unapproved draft listings and reminders of a rule that has been removed."""
         for draft in list(self.every()):
             if draft.state == "open" and draft.key.startswith(rule.id):
                 self.refuse(draft.id)
 
     async def undo(self, draft_id: str) -> RuleDraft:
-        """Close the listing that a draft has published, and return the updated draft.
+        """Close a listing that was published from a rule's draft, and return the updated draft.
 
         Raises:
             RefusedError: there is no such published draft, or its listing is reserved for a trade.
@@ -515,10 +525,11 @@ class RuleDrafts:
         )
 
     def _existing_request(self, draft: RuleDraft) -> str:
-        """Return the hex ID of the user's request with the draft's name, made after the draft.
+        """Return the hex ID of a published request that duplicates one drafted by a rule.
 
-        Returns "" if there is none. Such a request exists if the user made it by hand, or if the
-        node published the draft and stopped before recording that.
+        This is a request by the user with the draft's name, made after the draft. Returns "" if
+        there is none. Such a request exists if the user made it by hand, or if the node published
+        the draft and stopped before recording that.
         """
         reader = self._node.chains.reader
         for lot in self._node.market.own(Side.REQUEST):
@@ -545,7 +556,10 @@ class RuleDrafts:
         return match
 
     def _save_draft(self, draft: RuleDraft, fired: str | None = None) -> RuleDraft:
-        """Save and return a draft. If `fired` is given, also record that key as fired."""
+        """Save and return a listing or reminder that a rule has drafted.
+
+        If `fired`, the key of a rule and item pair, is given, also record that this pair has fired.
+        """
         stored = self._file.read()
         drafts = [*(other for other in stored.drafts if other.id != draft.id), draft]
         if len(drafts) > DRAFTS_KEPT_MAX:
