@@ -623,7 +623,7 @@ class ChainAudit:
         self._compare_table("vouches", self._vouches, derived.vouches)
 
     def _without_unreplayable(self, rows: dict[int, F]) -> dict[int, F]:
-        """Return the offer stock rows, except for offers that broke a stock rule or were pruned."""
+        """Drop the rows of offers that broke a stock rule or have pruned entries."""
         excluded_lots = self._broken_lots | self.gone
         if not excluded_lots:
             return rows

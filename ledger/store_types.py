@@ -229,7 +229,7 @@ def until_ms(entry: Entry) -> int:
 
 
 def vouch_in(entry: Entry) -> tuple[bytes, bool]:
-    """Return the key that a vouch entry is about, and True if it vouches or False if it retracts."""
+    """Return a vouch entry's target key, and True if it vouches or False if it retracts."""
     vouched, is_active = entry.body.facts
     assert isinstance(vouched, bytes), "a vouch that has not passed check_shape"
     return vouched, bool(is_active)

@@ -495,7 +495,7 @@ class HeadAnnouncer:
         return self._last_sent_number
 
     def _should_announce(self, author: bytes) -> bool:
-        """Return whether the peer wants this author's chain announced and may still lack our head."""
+        """Return whether the peer wants this chain announced and may still lack our head."""
         local_head = self._local.get(author)
         if local_head is None or self._serving.follows(author) or not self._scopes.takes_in(author):
             return False

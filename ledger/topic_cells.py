@@ -173,7 +173,7 @@ class CellActivityWriter:
         return [(ids_by_prefix[prefix], author, at_ms) for prefix, author, at_ms in rows]
 
     def _reserves(self) -> list[tuple[int, Entry]]:
-        """Return (author number, entry) for stored reservations of this commit's trade proposals."""
+        """Return (author number, entry) for stored reservations of this commit's proposals."""
         proposes = [id8(entry.id) for _, entry in self._referring if entry.body.type in NAMED]
         rows = self._select_in(
             "SELECT e.place, e.raw FROM trades t JOIN entries e ON e.place = t.place"

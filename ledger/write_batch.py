@@ -278,7 +278,7 @@ class Overlay:
                 self._reserves[author, reserve.seq] = reserve
 
     def freeze(self, evidence: Evidence) -> None:
-        """Freeze the accused author's chain from the seq of the misbehaviour proof `evidence` on."""
+        """Freeze the accused author's chain from the seq in the misbehaviour proof on."""
         self._frozen[evidence.author] = evidence.seq
         self._free.discard(evidence.author)
 
