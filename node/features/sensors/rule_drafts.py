@@ -348,7 +348,7 @@ class RuleDrafts:
         return [item for item in things if item.is_here or was_recently_used_up(item, now_ms)]
 
     def _suggest_maker(self, draft: RuleDraft, now_ms: int) -> None:
-        """Remind the user once to try the item's maker if no neighbour answers a request for days."""
+        """Remind the user once to try the item's maker if a request is unanswered for days."""
         request = bytes.fromhex(draft.entry)
         record = self._node.chains.reader.record(request)
         if record is None or now_ms - record.entry.at_ms < MAKER_AFTER_MS:
