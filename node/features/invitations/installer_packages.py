@@ -61,7 +61,7 @@ class Packages:
         return sorted(packages)
 
     def at_hand(self) -> list[Path]:
-        """Return this version's installers found elsewhere on this machine and not yet offered.
+        """Return local installers of this passby version that are not yet offered to invitees.
 
         Searches the build output, apt's cache and the user's Downloads directory. Returns at most
         PACKAGES_MAX paths.

@@ -221,7 +221,10 @@ class ThingDocuments:
 
 
 def _mark_imported(draft: ThingDraft, signature: str) -> ThingDraft:
-    """Return the draft marked as imported, with the signature status added to its notes."""
+    """Mark a new item as imported, and note the status of its document's signature.
+
+    Returns the updated draft, with the status in its private notes.
+    """
     text = "\n".join(filter(None, (signature, draft.notes.text)))
     notes = msgspec.structs.replace(draft.notes, text=text)
     return msgspec.structs.replace(draft, notes=notes, copy_of=draft.copy_of or bytes(HASH_BYTES))
@@ -299,7 +302,7 @@ class ThingImports:
         self._things = things
 
     def new(self, drafts: Sequence[ThingDraft]) -> list[ThingDraft]:
-        """Return the drafts whose source id does not belong to any stored item yet."""
+        """Return the item drafts that are not imported yet, judging by their `source` ids."""
         by_source = self._things.by_source()
         return [draft for draft in drafts if draft.notes.source not in by_source]
 

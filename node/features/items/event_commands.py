@@ -48,10 +48,10 @@ _AMOUNT_WORDS_MAX: Final = 5
 
 
 def _event_command(name: str, *examples: str) -> Callable[[F], Command]:
-    """Return a decorator that defines an event subcommand with free text and a `--when` option.
+    """Return a decorator that defines a subcommand for recording an event on an item.
 
-    The decorated function receives the session, the words without the date, and a dict that holds
-    `at_ms` if a date was given.
+    The subcommand takes free text and a `--when` option. The decorated function receives the
+    session, the words without the date, and a dict that holds `at_ms` if a date was given.
     """
 
     def decorator(function: F) -> Command:
@@ -332,7 +332,10 @@ def thing_take(session: Session, typed: Sequence[str], more: dict[str, Any]) -> 
 
 
 def _record_part_change(session: Session, typed: Sequence[str], body: dict[str, Any]) -> None:
-    """Record that a part was fitted or removed, given "battery in car" or "car battery"."""
+    """Record that a component was fitted to or removed from an item.
+
+    The typed words name both, as in "battery in car" or "car battery".
+    """
     part, item_words = _split_at_connector(typed)
     if item_words:
         item_id = which(session, "owned", item_words)

@@ -99,7 +99,8 @@ class HistoryExchange:
         """Return an item's history and its verification result, or None if no peer supplies it.
 
         Args:
-            entry: the id of the item entry to which an offer refers.
+            entry: the id of the ledger entry that published the item's history, to which an offer
+                refers.
             lister: the device key of the seller, who is queried first if connected.
 
         Raises:

@@ -95,7 +95,10 @@ class Inventory:
         return iter(list(self._index))
 
     def by_source(self) -> Mapping[str, OwnThing]:
-        """Return the items that have a source id, such as imported items, keyed by that id."""
+        """Return the items that have a `source` id, keyed by that id.
+
+        A repeated import uses this id to recognise an item.
+        """
         return {item.source: item for item in self._index if item.source}
 
     def photos(self) -> set[bytes]:
@@ -122,7 +125,7 @@ class Inventory:
         return [item for item in self._index.lookup(handover) if item.life.came_by == handover]
 
     def from_source(self, source: str) -> OwnThing | None:
-        """Return the item with the given source id, or None if there is none."""
+        """Return the item with this `source` id, by which imports recognise it, or None."""
         return next((item for item in self._index.lookup(source) if source), None)
 
     def was_erased(self, handover: bytes) -> bool:
@@ -170,10 +173,10 @@ class Inventory:
         return list(entries.values())
 
     async def proven(self, thing: OwnThing) -> list[tuple[bytes, int]]:
-        """Return the history heads that an item's owners have published, oldest first.
+        """Return the points at which an item's owners published its history, oldest first.
 
-        Each is an event id with the time of publication in Unix milliseconds. It proves that the
-        event and all earlier events existed by that time.
+        Each is the id of the then latest event, with the time of publication in Unix milliseconds.
+        It proves that the event and all earlier events existed by that time.
         """
         evidence = await self.shown(thing)
         own_record = self._chains.reader.record(thing.published) if thing.published else None
@@ -202,10 +205,10 @@ class Inventory:
         )
 
     async def history(self, entry: bytes) -> bytes | None:
-        """Return the encoded item history for one of the user's item entries, to send to peers.
+        """Return the encoded item history that the user published in `entry`, to send to peers.
 
-        The history ends at the head that the entry published. Returns None if `entry` is not the id
-        of an item entry by the user, or if the item has been deleted.
+        The history ends at the event that this ledger entry names. Returns None if `entry` is not
+        the id of an entry in which the user published an item, or if the item has been deleted.
         """
         record = self._chains.reader.record(entry)
         person_of = self._chains.reader.person_of
@@ -236,7 +239,7 @@ class Inventory:
         return None
 
     async def named_by(self, entry: Entry) -> list[OwnThing]:
-        """Return the items whose history contains the head in an item entry, oldest first.
+        """Return the items whose history includes the event published in `entry`, oldest first.
 
         There are several if the item was passed on and came back, or if a portion was split off.
         """
@@ -244,17 +247,21 @@ class Inventory:
         return [item for row in rows if (item := self._index.get(row)) is not None]
 
     def _add_mint(self, item: OwnThing, entries: dict[bytes, Entry]) -> None:
-        """Add the mint entry that proves an item's serial number to `entries`, if it is stored."""
+        """Add the maker's ledger entry that proves an item's serial number to `entries`.
+
+        Does nothing if this node has not stored that entry (the mint).
+        """
         minted = item.life.product.minted if item.life.product else None
         record = None if minted is None else self._chains.reader.record(minted.mint)
         if record is not None:
             entries.setdefault(record.entry.id, record.entry)
 
     def _device_openings(self, item_entry: Entry, entries: dict[bytes, Entry]) -> Iterator[bytes]:
-        """Yield certificate openings that link this device to the one that received an item.
+        """Yield proofs that this device and the one that received an item have the same owner.
 
-        They are needed only if another of the user's devices received the item. The genesis entries
-        of both devices are added to `entries`.
+        The proofs are the openings of both devices' certificates, and are needed only if another of
+        the user's devices received the item. The genesis entries of both devices are added to
+        `entries`.
         """
         handover = entries.get(item_entry.body.refs[0]) if item_entry.body.refs else None
         if handover is None or handover.body.type != EntryType.HANDOVER:
@@ -506,11 +513,11 @@ class Inventory:
                 self._index.drop(number)
 
     async def publish(self, thing: OwnThing) -> bytes:
-        """Publish the head of an item's history in a ledger entry and return the entry's id.
+        """Publish the hash of an item's latest event in the ledger, and return the entry's id.
 
-        From then on peers can fetch the history, and the entry proves that its events are at least
-        that old. If this device has already published the same head, the existing entry's id is
-        returned.
+        From then on peers can fetch the item's history, and the entry proves that its events are at
+        least that old. If this device has already published the same event, the existing entry's id
+        is returned.
 
         Raises:
             RefusedError: nothing is left of the item.
@@ -542,7 +549,11 @@ class Inventory:
             return record.entry.id
 
     def origin(self, life: ItemState) -> tuple[bytes, ...]:
-        """Return the refs for an item entry: the item's handover, the user's own mint, or none."""
+        """Return the id of the ledger entry that shows how the user got an item, if any.
+
+        This is the handover or, if the user is the maker, the mint entry that registered the serial
+        number. The tuple is used as the `refs` of the entry that publishes the item.
+        """
         if life.origin is not None:
             return (life.origin,)
         product = life.product
@@ -551,7 +562,7 @@ class Inventory:
         return ()
 
     def _current_state(self, thing: OwnThing) -> OwnThing:
-        """Return an item's current state by row number, since a merge may have changed its id."""
+        """Reload an item by its database row number, since a merge may have changed its id."""
         if (current := self._index.get(thing.number)) is None:
             raise RefusedError("This is not written down any more.")
         return current

@@ -38,7 +38,7 @@ class OwnThing(NamedTuple):
         life: its current state, computed from its history.
         notes: the user's private notes.
         source: the id by which a repeated import recognises it, or "" for none.
-        published: the id of the ledger entry that last published its head, or empty for none.
+        published: the id of the ledger entry that last published its history, or empty for none.
     """
 
     number: int
@@ -58,7 +58,11 @@ class OwnThing(NamedTuple):
 
 
 class ThingIndex:
-    """An index of items by row number, and by item id, source id or handover id."""
+    """An in-memory index of inventory items.
+
+    Items are indexed by database row number, item id, import source id, and the id of the handover
+    that brought them.
+    """
 
     def __init__(self, things: Iterable[OwnThing]) -> None:
         self._by_row: dict[int, OwnThing] = {}

@@ -40,7 +40,7 @@ from passby.protocol.units import Unit
 
 
 class Fate(StrEnum):
-    """A category in the lifecycle totals, such as acquired, repaired or recycled.
+    """A category in the statistics on what happened to items, such as repaired or recycled.
 
     `KEPT` and `LOST` are states at the end of a year or at present. The others are events.
     """
@@ -71,7 +71,7 @@ _FATE_BY_EVENT: Final = {
 
 
 class AccountEntry(NamedTuple):
-    """One item's contribution to a lifecycle total.
+    """One item's contribution to a lifecycle total, such as the items recycled in a year.
 
     Attributes:
         fate: the category of the total.
@@ -183,7 +183,10 @@ def _year_end_entries(
     year_of: Callable[[int], int],
     make_entry: _EntryFactory,
 ) -> Iterator[AccountEntry]:
-    """Yield a kept or lost entry for each year end between the event `last` and `until_ms`."""
+    """Count an item as kept or lost at each year end between the event `last` and `until_ms`.
+
+    Yields one `AccountEntry` per year end.
+    """
     if life.amount:
         fate = Fate.LOST if life.is_lost else Fate.KEPT
         for year in range(year_of(last.event.at_ms), year_of(until_ms)):
@@ -191,13 +194,13 @@ def _year_end_entries(
 
 
 def account(entries: Iterable[AccountEntry]) -> dict[int | None, AccountYear]:
-    """Sum entries into totals by year and category.
+    """Sum the items' contributions into totals by year and category, such as recycled.
 
     The key None holds the all-time totals of events, and the items that are kept or lost at
     present. An item that was repaired several times counts once per total.
 
     Args:
-        entries: the entries to sum. Those of one item must be adjacent.
+        entries: the contributions to sum. Those of one item must be adjacent.
     """
     years: dict[int | None, AccountYear] = {None: {fate: AccountFigure() for fate in Fate}}
     for __, item_entries in groupby(entries, lambda entry: entry.thing):
@@ -213,7 +216,7 @@ def account(entries: Iterable[AccountEntry]) -> dict[int | None, AccountYear]:
 
 
 def _add_to_figure(figure: AccountFigure, entries: Sequence[AccountEntry]) -> None:
-    """Add one item's entries for one year and category to `figure`."""
+    """Add one item's contributions to `figure`, the total for one year and category."""
     if entries[0].fate is Fate.MENDED:
         entries = [max(entries, key=lambda entry: entry.amount)]
     pieces = sum(entry.amount for entry in entries) if entries[0].unit is Unit.PIECE else 1
@@ -241,9 +244,10 @@ async def thing_account(
     maker: str | None,
     figure: str | None,
 ) -> Json:
-    """Return the lifecycle totals of the user's items and minted batches as API JSON.
+    """Return totals of the items that the user made, acquired, repaired and so on, as JSON.
 
-    See `ItemsFeature.account` for `year`, `thing`, `maker` and `figure`.
+    `mints` are the ledger records in which the user, as a maker, registered batches of serial
+    numbers. See `ItemsFeature.account` for `year`, `thing`, `maker` and `figure`.
     """
     if figure is not None and figure not in set(Fate):
         raise UsageError(
@@ -299,9 +303,10 @@ async def thing_account(
 def _mint_entries(
     mints: Iterable[Record], year_of: Callable[[int], int], maker: str | None
 ) -> Iterator[AccountEntry]:
-    """Yield one "made" entry per mint record, with the size of its batch as the amount.
+    """Yield a contribution to the "made" total for each batch of items that a maker registered.
 
-    Skips records whose description has been erased and, if `maker` is given, those of other makers.
+    Its amount is the size of the batch. Skips batches whose description has been erased and, if
+    `maker` is given, those of other makers.
     """
     for record in mints:
         if not record.payload:
@@ -333,7 +338,7 @@ def _is_from_maker(product: Product | None, maker: str) -> bool:
 
 
 def _counts_for_year(entry: AccountEntry, year: int | None) -> bool:
-    """Return whether an entry counts towards the total for `year`, or for all time if None."""
+    """Return whether an item's contribution counts in `year`, or in all-time totals if None."""
     return entry.year == year or (year is None and entry.fate not in STANDING)
 
 

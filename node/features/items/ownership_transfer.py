@@ -39,7 +39,10 @@ HISTORY_ASKED_AGAIN_S: Final = 60
 
 
 class OwnershipTransfers:
-    """Records trade handovers in the inventory, and keeps the item references of offers current."""
+    """Updates the inventory when items change hands in trades.
+
+    Also keeps the references from offers to inventory items current.
+    """
 
     def __init__(self, things: Inventory, node: Participant) -> None:
         self._things = things
@@ -75,7 +78,10 @@ class OwnershipTransfers:
                 await self._wakeup.wait()
 
     async def _settle(self, trade: Trade) -> bool:
-        """Record a trade's handovers and returns. Return False if a history is still missing."""
+        """Record a trade's handovers and returns in the inventory.
+
+        Returns False if the history of a received item is still missing.
+        """
         me, is_done = self._chains.author, True
         for leg in trade.legs:
             if leg.offer is None or leg.handover is None or not _refers_to_item(leg):
@@ -194,14 +200,17 @@ class OwnershipTransfers:
 
 
 def _refers_to_item(leg: Leg) -> bool:
-    """Return whether a leg's offer refers to an item, whose ownership passes with the goods."""
+    """Return whether the offer in one transfer (leg) of a trade refers to a tracked item.
+
+    Ownership of such an item passes with the goods.
+    """
     return leg.offer is not None and bool(leg.offer.body.refs)
 
 
 def _last_leg(trade: Trade, leg: Leg) -> Leg | None:
-    """Follow a leg through any carriers and return the leg that delivers to the buyer.
+    """Follow a trade's goods through any carriers and return the final transfer, to the buyer.
 
-    Returns None if the legs form a cycle.
+    Returns None if the transfers (legs) form a cycle.
     """
     for __ in trade.legs:
         if leg.to == TAKER:
@@ -218,12 +227,12 @@ def _last_leg(trade: Trade, leg: Leg) -> Leg | None:
 
 
 async def name_things(drafts: Sequence[Draft], things: Inventory, chains: Chains) -> list[Draft]:
-    """Return the drafts with each offer's item reference checked against the inventory.
+    """Check the inventory item that each unsigned offer refers to, and return updated drafts.
 
-    An offer loses its item reference if the item is gone or less of it is left than is offered. A
-    new item entry is published if another device signed the existing one, or if the item has
-    changed hands and come back since. Other new events in the item's history do not cause a new
-    entry.
+    An offer refers to an item through a ledger entry that publishes the item's history. The offer
+    loses this reference if the item is gone or less of it is left than is offered. A new entry is
+    published if another device signed the existing one, or if the item has changed hands and come
+    back since. Other new events in the item's history do not cause a new entry.
 
     Raises:
         RefusedError: an offer refers to another person's item.

@@ -108,9 +108,9 @@ async def label(visit: RequestContext) -> Response:
 
 
 async def show_more(visit: RequestContext) -> Response:
-    """Save which details an item's label reveals, and redirect to the label page.
+    """Save which details a scan of an item's QR label reveals, and redirect to the label page.
 
-    A submitted host name is validated and passed on, so that the label is drawn with it.
+    A submitted host name is validated and passed on, so that the label's link uses it.
     """
     item_id, host = visit.part("id"), visit.form.get("host", "").strip()
     visible = [part for part in _parts() if f"show-{part}" in visit.form]
@@ -228,7 +228,7 @@ def _repair_row(event: dict[str, Any], when: str) -> dict[str, str]:
 
 
 def _links(anchor: str, shown: Json) -> Json:
-    """Return a linkset for an item's public page and its sections, the page itself first."""
+    """Return a GS1 linkset for an item's public page and its sections, the page itself first."""
     name = (shown.get("name") or {}).get("name", "")
     links = [WebLink("pip", anchor, name or _("This has an owner"), "text/html")]
     if "recalls" in shown:
@@ -344,7 +344,10 @@ async def _expiring_slot(visit: RequestContext) -> list[SoonRow]:
 
 
 async def _trade_slot(visit: RequestContext, trade: dict[str, Any]) -> Markup:
-    """Render a link to the item that a trade brought, or the way to add it to the inventory."""
+    """Render, on a trade's page, a link to the received item or a prompt to add it.
+
+    The prompt is for goods that are not in the inventory yet.
+    """
     status = await got_thing(visit, trade)
     return (
         Markup()

@@ -74,8 +74,9 @@ class ProvenanceChecker:
     def warning(self, lot: bytes) -> str | None:
         """Return a short label for a serious problem with an offer, or None if none is known.
 
-        The problems are a recall by the maker, an invalid history, and a duplicate offer whose
-        claim is not the weaker. Only histories that have already been fetched are used.
+        The problems are a recall by the maker, an invalid item history, and another person's offer
+        of the same item whose evidence of ownership is at least as strong. Only histories that have
+        already been fetched are used.
         """
         watched = self.holders.watched(lot)
         claim = watched and watched.claim
@@ -120,7 +121,10 @@ class ProvenanceChecker:
         }
 
     async def of_own(self, thing: OwnThing) -> Json:
-        """Return the provenance level, recalls and duplicate offers of an inventory item."""
+        """Return an inventory item's provenance report, with its recalls and duplicate offers.
+
+        The report's level says which parts of the item's history are signed, and by whom.
+        """
         life, steps = thing.life, await self._things.steps(thing)
         evidence = EvidenceIndex(
             await self._things.shown(thing), self._node.chains.reader.person_of
@@ -240,8 +244,9 @@ _SCAN_RADIUS_M: Final = 50_000
 class Watched:
     """An offer that refers to an item, with the state of the background fetch of its history.
 
-    `claim` is None until a valid history has been fetched. Only an offer with `has_had_rival` set
-    needs to be compared with other offers.
+    `claim`, the item's identity and provenance, is None until a valid history has been fetched.
+    Only an offer with `has_had_rival` set needs to be compared with other offers to detect
+    duplicates.
     """
 
     entry: bytes
@@ -254,7 +259,10 @@ class Watched:
 
 
 class Rival(NamedTuple):
-    """Another person's offer of the same item. `is_outdone` means that its claim is the weaker."""
+    """Another person's offer of the same item.
+
+    `is_outdone` means that this offer has the weaker evidence of ownership.
+    """
 
     lot: bytes
     author: bytes
@@ -307,7 +315,10 @@ class DuplicateOfferWatcher:
                 await self._wakeup.wait()
 
     async def _fetch_some(self) -> None:
-        """Fetch a few due histories within the rate limit, those with the fewest failures first."""
+        """Fetch a few of the item histories that are due, within the rate limit.
+
+        Those with the fewest failed attempts come first.
+        """
         now_s, bytes_before = trio.current_time(), self._histories.bytes_asked
         if now_s < self._next_fetch_s:
             return
@@ -353,7 +364,9 @@ class DuplicateOfferWatcher:
     async def history(
         self, entry: bytes, lister: bytes
     ) -> tuple[ThingHistory, CheckedHistory] | None:
-        """Return the verified history for an offer's item entry, or None if no peer supplies it.
+        """Return the verified history of an offered item, or None if no peer supplies it.
+
+        `entry` is the id of the ledger entry that published the history.
 
         Raises:
             RemoteError: the history is invalid, or the item belongs to someone other than `lister`.
@@ -365,7 +378,10 @@ class DuplicateOfferWatcher:
         return result
 
     def watched(self, lot: bytes) -> Watched | None:
-        """Return the tracked state of an offer without any network request, or None."""
+        """Return the cached state of the check on an offer's item history, or None if untracked.
+
+        Makes no network request.
+        """
         return self._watched.get(lot)
 
     async def catch_up(self) -> None:
@@ -382,16 +398,19 @@ class DuplicateOfferWatcher:
                 await self._round_done.wait()
 
     def claim_behind(self, entry: bytes) -> Claim | None:
-        """Return the claim of an item entry, or None unless a tracked offer has supplied it."""
+        """Return the identity and provenance of the item published in the ledger entry `entry`.
+
+        Returns None unless its history has been fetched for a tracked offer.
+        """
         return next(
             (watched.claim for watched in self._watched.values() if watched.entry == entry), None
         )
 
     def rivals(self, claim: Claim, author: bytes) -> list[Rival]:
-        """Return the tracked open offers that claim the same item as `claim`.
+        """Return the tracked open offers for the same physical item as `claim` describes.
 
-        Offers by the person who owns the device `author` are left out. Offers with a weaker claim
-        come last. At most `RIVALS_MAX` are returned.
+        Offers by the person who owns the device `author` are left out. Offers with weaker evidence
+        of ownership come last. At most `RIVALS_MAX` are returned.
         """
         person_of, now_ms = self._node.chains.reader.person_of, self._node.clock()
         duplicates = []

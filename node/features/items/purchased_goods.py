@@ -95,7 +95,7 @@ def _is_trackable(offer: Offer) -> bool:
 
 
 def _received_item_id(things: Inventory, trade: Trade, leg: Leg) -> bytes | None:
-    """Return the id of the inventory item that a leg of a trade brought, or None."""
+    """Return the id of the inventory item received in one transfer (leg) of a trade, or None."""
     source = f"trade {trade.id.hex()}"
     handover_id = leg.handover.id if leg.handover is not None else b""
     received = things.brought_by(handover_id) if handover_id else []

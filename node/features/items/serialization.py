@@ -23,7 +23,7 @@ _HEX_FIELDS: Final = ("maker", "thing", "code")
 
 
 async def whole_thing(things: Inventory, thing: OwnThing) -> Json:
-    """Return an item's JSON with all its events and the times at which heads were published."""
+    """Return an item's JSON with all its events and the times when its history was published."""
     return {
         **thing_json(thing),
         "events": events_of(await things.steps(thing)),
@@ -186,7 +186,7 @@ def events_of(steps: Sequence[LifeStep]) -> list[Json]:
 
 
 def _proven_json(proofs: Iterable[tuple[bytes, int]]) -> list[Json]:
-    """Return the JSON for published history heads: each event id and its publication time."""
+    """Return JSON for each publication of an item's history: its last event's id and the time."""
     return [{"event": event.hex(), "at_ms": at_ms} for event, at_ms in proofs]
 
 

@@ -154,7 +154,10 @@ def in_short(thing: dict[str, Any]) -> str:
 
 
 def _moments(item: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[tuple[str, Moment]]:
-    """Yield the kind and `Moment` of each event. Consecutive "used" events are combined."""
+    """Yield the kind and display data (`Moment`) of each event in an item's timeline.
+
+    Consecutive "used" events are combined.
+    """
     unit = (item["product"] or {}).get("unit", Unit.PIECE.value)
     amount = whole = 0
     for kind, group in groupby(item["events"], key=lambda event: event["kind"]):
@@ -217,7 +220,11 @@ def _title(kind: str, events: Sequence[dict[str, Any]]) -> str:
 
 
 def _detail(kind: str, event: dict[str, Any], amount: int, unit: str) -> str:
-    """Return an event's amount, its details and a note if the person who did the work signed."""
+    """Return the detail text of an event in an item's timeline.
+
+    It has the event's amount and details, and a note if the person who did the work signed the
+    event.
+    """
     details = event["said"] or {}
     parts = []
     if amount and not (unit == Unit.PIECE.value and amount == 1):
@@ -362,7 +369,10 @@ class ItemView(NamedTuple):
 
     @property
     def is_wanted(self) -> bool:
-        """Always False. The picture templates, which listings share, check this for requests."""
+        """Always False, because an inventory item is never a request for goods.
+
+        The picture templates, which items share with listings, read this property.
+        """
         return False
 
 
@@ -414,7 +424,10 @@ def unit_of(thing: dict[str, Any]) -> str:
 
 
 def level_of(amount: int, whole: int) -> int:
-    """Return a fill level in per cent. Any remainder gives at least 4, so that it is visible."""
+    """Return `amount` as a percentage of `whole`, for drawing how full a container is.
+
+    Any nonzero amount gives at least 4, so that it is visible.
+    """
     return max(min(FULL * amount // max(whole, 1), FULL), 4 if amount else 0)
 
 

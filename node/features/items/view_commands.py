@@ -349,10 +349,10 @@ def _account_lines(session: Session, totals: dict[str, Any], year: int | None) -
 
 
 def account_line(session: Session, from_ms: int, until_ms: int) -> list[str]:
-    """Return a one-line summary of the item lifecycle totals, preceded by a blank line.
+    """Return output lines: a blank one, then the totals of items acquired, repaired and so on.
 
-    It covers the calendar year if the period lies within one, and all time otherwise. The list is
-    empty if there is nothing to report.
+    The summary covers the calendar year if the period lies within one, and all time otherwise. The
+    list is empty if there is nothing to report.
     """
     from passby.node.parsing.times import from_ms as moment
 
@@ -375,9 +375,9 @@ def account_line(session: Session, from_ms: int, until_ms: int) -> list[str]:
 
 
 def much(figure: dict[str, int]) -> str:
-    """Format a lifecycle total as "14 kg", "3 things" or "14 kg and 3 things".
+    """Format a total of items, such as those recycled: "14 kg" or "14 kg and 3 things".
 
-    Items are counted only if their weight is unknown.
+    Items are counted ("3 things") only if their weight is unknown.
     """
     weight = formatting.amount(figure["grams"], "GRM") if figure["grams"] else ""
     counted = figure["unweighed_things"]

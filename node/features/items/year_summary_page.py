@@ -34,7 +34,10 @@ _ICONS: Final = {
 
 
 async def year(visit: RequestContext) -> Response:
-    """Show a year's totals, and the entries of the total named by the `figure` parameter."""
+    """Show a year's totals of items kept, passed on, repaired, recycled and wasted.
+
+    Also lists the items in the total that the `figure` parameter names.
+    """
     selected_year, figure = (
         _parse_year(visit, visit.query.get("year", "")),
         visit.query.get("figure", ""),
@@ -83,7 +86,10 @@ def _parse_year(visit: RequestContext, typed: str) -> int:
 
 
 def _floors(totals: dict[str, Any], selected_year: int) -> list[YearFloor]:
-    """Return the floors of a year's picture. A total without entries is zero."""
+    """Return a year's item totals as the floors of the house drawn in the yearly summary.
+
+    A total that no item contributes to is zero.
+    """
     names = {
         "kept": _("kept in use"),
         "handed_on": _("handed on"),
@@ -107,13 +113,13 @@ def _weight(grams: int) -> str:
 
 
 def _entry_name(entry: dict[str, Any]) -> str:
-    """Return an entry's item name, preceded by the count if there are several: "380 screws"."""
+    """Return an item's name for the yearly summary, after any count above one: "380 screws"."""
     name, amount = entry["name"] or _("Something"), entry["amount"]
     return f"{amount:,} {name}" if entry["unit"] == Unit.PIECE.value and amount > 1 else name
 
 
 def _entry_amount(entry: dict[str, Any]) -> str:
-    """Return an entry's formatted amount, or "" if the item is counted in pieces."""
+    """Return an item's formatted amount for the yearly summary, or "" if counted in pieces."""
     is_counted = entry["unit"] == Unit.PIECE.value or not entry["amount"]
     return "" if is_counted else formatting.amount(entry["amount"], entry["unit"])
 

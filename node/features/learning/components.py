@@ -320,9 +320,10 @@ class Learner:
 
     @property
     def chances(self) -> Chances | None:
-        """The daily sale probability by days left and price, as in `PastSales.chances`.
+        """The daily probability that an offer sells, by days left and price.
 
-        None while the price model predicts no better than a constant probability.
+        See `PastSales.chances`. None while the price model predicts no better than a constant
+        probability.
         """
         return np.array(self.learned.chances) if _is_used(self.learned, "price") else None
 

@@ -167,7 +167,7 @@ class CellParsers:
         }
 
     def count(self, field: str, text: str, amount: TypedAmount) -> int:
-        """Parse a partial quantity, such as a step or minimum, in the base unit of `amount`.
+        """Parse a quantity such as a minimum order or increment, in the base unit of `amount`.
 
         A bare number is taken to be in base units already. `field` is used in error messages.
 
@@ -190,7 +190,10 @@ class CellParsers:
         return step.value
 
     def share(self, field: str, text: str, amount: TypedAmount) -> int | None:
-        """Parse an optional quantity, such as a per-person limit, like `count`. None if empty."""
+        """Parse an optional quantity, such as a per-person limit, in the base unit of `amount`.
+
+        Works like `count`, but returns None if the text is empty.
+        """
         return self.count(field, text, amount) if text else None
 
     def fields(self, cell: Callable[[str], str], amount: TypedAmount) -> dict[str, Any]:

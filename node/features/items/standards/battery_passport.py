@@ -77,10 +77,10 @@ PARTS: Final = _parts()
 
 
 def view(fields: Mapping[str, Any], reader: BatteryReader) -> dict[str, Any]:
-    """Return only those battery fields that `reader` is allowed to see.
+    """Return only those battery passport fields that `reader` is allowed to see.
 
-    A field that belongs to no part of Annex XIII, such as one added by a later version, is visible
-    only to the owner.
+    A field that belongs to no part of Annex XIII of the EU Battery Regulation, such as one added by
+    a later version, is visible only to the owner.
     """
     if reader is BatteryReader.OWNER:
         return dict(fields)
@@ -157,7 +157,10 @@ def _field_labels() -> dict[str, str]:
 
 
 def battery_words(fields: Mapping[str, Any]) -> list[tuple[str, str]]:
-    """Return the label and formatted value of each known battery field, in Annex XIII order."""
+    """Return the label and formatted value of each known battery passport field.
+
+    The order is that of Annex XIII of the EU Battery Regulation.
+    """
     return [
         (name, _format_value(field, fields[field]))
         for field, name in _field_labels().items()
@@ -168,8 +171,8 @@ def battery_words(fields: Mapping[str, Any]) -> list[tuple[str, str]]:
 def battery_by_reader(fields: Mapping[str, Any]) -> list[tuple[str, list[tuple[str, str]]]]:
     """Return battery labels and values, grouped under headings that say who may read them.
 
-    The groups are the four parts of Annex XIII, with the readers of Article 77(2). Empty groups are
-    left out.
+    The groups are the four parts of Annex XIII of the EU Battery Regulation, with the readers that
+    its Article 77(2) defines. Empty groups are left out.
     """
     readers = (
         (_("Everybody may know"), 1),

@@ -155,7 +155,10 @@ def _reexported_events(steps: Sequence[LifeStep]) -> list[Json]:
 
 
 def _in_link_order(steps: Iterable[LifeStep]) -> list[LifeStep]:
-    """Order steps by their hash links, since other programs may have sorted events by time."""
+    """Order an item's history events by their hash links.
+
+    Other programs may have sorted the events by time.
+    """
     by_prev = {step.event.prev: step for step in steps}
     ordered: list[LifeStep] = []
     prev: bytes | None = None
@@ -203,9 +206,10 @@ Events that removed some of the quantity are dropped, since that part no longer 
 
 
 def draft_of(steps: Sequence[LifeStep]) -> ThingDraft:
-    """Return a draft that copies an item's final state and its condition events from a history.
+    """Return a draft of a new item that copies the final state of an exported item history.
 
-    Signatures on events, such as a repairer's, are dropped because they cover the original item id.
+    The events about the item's condition are copied too. Signatures on events, such as a
+    repairer's, are dropped because they cover the original item id.
 
     Raises:
         UsageError: the history is invalid, nothing is left of the item, or it has no description.
@@ -263,9 +267,10 @@ _DOCUMENT_MARKERS: Final = (
 
 
 class Unwrapped(NamedTuple):
-    """An unwrapped document, a sentence about its signature, and whether that is invalid.
+    """A document taken out of any JWT or envelope, with the result of checking its signature.
 
-    `signature` is "" if the document is unsigned.
+    `signature` is a sentence about the signature, or "" if the document is unsigned. A flag says
+    whether the signature is invalid.
     """
 
     document: Any

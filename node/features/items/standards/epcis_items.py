@@ -203,7 +203,9 @@ def _quantity(value: Any) -> _ItemReference:
 
 
 def _new_report(reference: _ItemReference, count: int) -> _ItemReport:
-    """Start the record for a newly seen identifier. `count` is the number of items so far.
+    """Start the record for an item identifier that is new in an EPCIS document.
+
+    `count` is the number of items found so far.
 
     Raises:
         UsageError: the identifier does not denote an item, or the document has too many items.

@@ -309,12 +309,18 @@ _SERIAL_BYTES_MAX: Final = 256
 
 
 def is_makers_code(text: str) -> bool:
-    """Return whether text has the marker of a full or short maker-signed code. Does not verify."""
+    """Return whether scanned text looks like a product code signed by its maker.
+
+    Checks only for the marker of the full or the short format, and does not verify the signature.
+    """
     return MINTED_MARK in text or SHORT_MARK in text
 
 
 def short_codes(key: SigningKey, mint: Record, serials: Sequence[str]) -> list[str]:
-    """Return a short code for each serial number, signed with the key of the mint's author."""
+    """Return a short maker-signed product code for each serial number in a batch.
+
+    `key` is that of the maker who wrote `mint`, the ledger record that registers the batch.
+    """
     product = minted_product(mint)
     return [
         _link(product, serial, mint.entry.at_ms)
@@ -325,22 +331,22 @@ def short_codes(key: SigningKey, mint: Record, serials: Sequence[str]) -> list[s
 
 
 def code_length(count: int, payload: int) -> int:
-    """Estimate the number of characters in each full code of a batch.
+    """Estimate the number of characters in each full maker-signed product code of a batch.
 
     Args:
         count: the number of serial numbers in the batch.
-        payload: the size in bytes of the description that they share.
+        payload: the size in bytes of the product description that they share.
     """
     depth = (count - 1).bit_length()
     return _TYPICAL_LINK_CHARS + (HASH_BYTES * depth + _RECORD_BYTES + payload) * 4 // 3
 
 
 def minted_codes(mint: Record, serials: Sequence[str]) -> Iterator[tuple[str, str, str]]:
-    """Yield the serial number, link and full code of each item in a minted batch.
+    """Yield the serial number, link and full maker-signed code of each item in a batch.
 
     Args:
-        mint: the maker's mint record, with its payload.
-        serials: all serial numbers of the batch, in the order in which they were minted.
+        mint: the ledger record in which the maker registered the batch, with its payload.
+        serials: all serial numbers of the batch, in the order in which they were registered.
     """
     product = minted_product(mint)
     tree = SerialTree([serial_leaf(product.gtin, product.batch, number) for number in serials])
@@ -370,7 +376,9 @@ def _link(product: Product, serial: str, at_ms: int) -> str:
 
 
 def minted_product(mint: Record) -> Product:
-    """Return the product description in a mint record, with the record's author as the maker.
+    """Return the product description in the ledger record that registers a maker's batch.
+
+    The record's author is set as the maker.
 
     Raises:
         RemoteError: the payload is missing or invalid.
@@ -405,7 +413,10 @@ def read_minted_code(text: str) -> ThingDraft:
 
 
 def _read_proof(proof: bytes) -> tuple[Product, bytes]:
-    """Verify the proof in a full code and return the product and the raw mint entry."""
+    """Verify the proof in a full maker-signed product code.
+
+    Returns the product and the raw ledger entry (the mint) that registers its batch.
+    """
     index, offset = read_uvarint(proof, 0, 2**SERIALS_DEPTH_MAX)
     depth, offset = read_bytes(proof, offset, 1)
     hashes, offset = read_bytes(proof, offset, depth[0] * HASH_BYTES)
