@@ -225,7 +225,7 @@ class StockFiles:
             )
 
     async def known(self, keys: Collection[str]) -> tuple[bool, int]:
-        """Return whether most of these rows were imported before, and how many more can be tracked."""
+        """Return whether most rows were imported before, and how many more can be tracked."""
         async with self._node.chains.moving_stock:
             rows = await self.rows()
         tracked_keys = {key for _, key in rows}.intersection(keys)

@@ -362,7 +362,7 @@ class Upload:
         return Exit.DONE if self.taken or counts["gone"] or counts["kept"] else Exit.REFUSED
 
     def _print_notes(self) -> None:
-        """Print notes on earlier files that this import replaces, and on surprising listing states."""
+        """Print notes on files that this import replaces, and on surprising listing states."""
         note, counts = self._session.note, self._counts
         if self._comparison["follows"]:
             names = ", ".join(clean(Path(path).name) for path in self._comparison["follows"])

@@ -119,7 +119,7 @@ class ColumnHeader(NamedTuple):
 
     @staticmethod
     def is_loose(rank: int) -> bool:
-        """Return whether a header's match rank means that it only contains a keyword of the field."""
+        """Return whether a match rank means that the header only contains a keyword."""
         return rank >= _LOOSE_RANK
 
 

@@ -311,7 +311,7 @@ class JsonGraph:
         offers: list[Any],
         depth: int,
     ) -> Iterator[Offered]:
-        """Yield the schema.org offers nested in a product and its variants, a list, page or shop."""
+        """Yield the schema.org offers in a product and its variants, a list, page or shop."""
         node_id = _node_id(node)
         if node_id and not group:
             group = self._parents.get(node_id, {})
