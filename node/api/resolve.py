@@ -121,7 +121,7 @@ class ResolveApi(ApiComponent):
         named: Callable[[], Iterable[tuple[str, str]]],
         nothing: Callable[[], RefusedError],
     ) -> None:
-        """Register a purpose with which a feature's objects can be resolved by name.
+        """Let `GET /v1/which` look up a feature's objects by name, under a new `for` value.
 
         Args:
             purpose: the value of the `for` parameter that selects these objects.
@@ -135,10 +135,12 @@ class ResolveApi(ApiComponent):
 
     @route("GET /v1/which")
     async def which(self, for_: str = "look", words: str = "", name_max: int | None = None) -> Json:
-        """Return the candidates that match `words`, and a question if the match is uncertain.
+        """Return the listings, trades or other objects that the typed `words` may name.
+
+        If the match is uncertain, the response includes a clarifying question for the user.
 
         Args:
-            for_: the intended action: a key of `PURPOSES`, or a purpose registered with `knows`.
+            for_: the intended action: a key of `PURPOSES`, or a value registered with `knows`.
             words: words from the name of the object or the other person. "it" or "" matches every
                 candidate for which the action is possible.
             name_max: the maximum number of leading words that form the name, as in "the ladder for
@@ -216,7 +218,11 @@ class ResolveApi(ApiComponent):
     def _fallback_match(
         self, words: Sequence[str], candidates: list[Candidate]
     ) -> BestNamed | None:
-        """Match by ordinal ("the first") or by synonym ("Leiter" for ladder), or return None."""
+        """Match typed words to candidates by ordinal ("the first") or by meaning, or return None.
+
+        Matching by meaning works across languages: the German "Leiter" finds a listing named
+        "ladder".
+        """
         if (by_ordinal := placed(words, candidates)).found:
             return by_ordinal
         similarity = self._node.market.meanings.same
@@ -259,7 +265,7 @@ class ResolveApi(ApiComponent):
     # --- offers and requests -----------------------------------------------------------------
 
     def _own_lots(self, *sides: Side, paused: bool | None = None) -> list[Candidate]:
-        """Return the listings of all the user's devices as candidates, oldest first.
+        """Return the listings of all the user's devices as name lookup candidates, oldest first.
 
         `paused` selects only paused or only active listings. None selects both.
         """
@@ -295,7 +301,10 @@ class ResolveApi(ApiComponent):
         return self._other_lots(Side.REQUEST)
 
     def _quotable_lots(self) -> list[Candidate]:
-        """Return the listings that the user can quote for: own offers with bids, and requests."""
+        """Return the listings that the user can quote a price for.
+
+        These are the user's own offers that have bids, and requests.
+        """
         ids_with_bids = {bid.about for bid in self._node.quotes.unanswered()}
         own = [
             offer
@@ -438,7 +447,7 @@ class ResolveApi(ApiComponent):
     # --- people and devices ------------------------------------------------------------------
 
     def _people(self) -> list[Candidate]:
-        """Return one candidate for each other person whose name this node knows."""
+        """Return a name lookup candidate for each other person whose name this node knows."""
         node = self._node
         known_keys = dict.fromkeys((*node.chains.heads, *node.circle.vouched_for()))
         return [
@@ -476,13 +485,13 @@ An example is "bike" and "child's bicycle".
 
 
 def _offered_purposes(trade: Json) -> set[str]:
-    """Return the purposes that correspond to the commands in a trade's `your_turn` list."""
+    """Return the names of the actions, such as "accept", in a trade's `your_turn` list."""
     lines = [turn["command"].split() for turn in trade["your_turn"]]
     return {"paid" if "--money" in line else line[1] for line in lines}
 
 
 def _is_money_step_possible(purpose: str, trade: Json, commands: Sequence[Sequence[str]]) -> bool:
-    """Return whether the money step `purpose` (`pay`, `paid` or `refund`) applies to a trade."""
+    """Return whether the action `purpose` (`pay`, `paid` or `refund`) applies to a trade."""
     legs: list[dict[str, Any]] = trade["legs"]
     if purpose == "paid":
         return any("--money" in line for line in commands)
@@ -509,7 +518,7 @@ def _owner_candidate(candidate: Candidate) -> Candidate:
 
 
 def _trade(trade: Json) -> Candidate:
-    """Return a trade as a candidate, named after the goods that the user receives or gives."""
+    """Return a trade as a name lookup candidate, named after the goods received or given."""
     is_receiver = trade["role"] in {"taker", "observer"}
     legs: list[dict[str, Any]] = [leg for leg in trade["legs"] if leg["own"] is not is_receiver]
     leg = (legs or trade["legs"])[0]
@@ -538,7 +547,7 @@ def _trade(trade: Json) -> Candidate:
 
 
 def _proposal_candidate(trade: Json) -> Candidate:
-    """Return a proposed trade as a candidate whose detail includes the time of the proposal."""
+    """Return a proposed trade as a name lookup candidate, described by when it was proposed."""
     candidate = _trade(trade)
     return candidate._replace(detail=", ".join((candidate.detail, *candidate.further)), further=())
 

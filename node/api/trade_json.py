@@ -45,13 +45,14 @@ _OPTIONAL_TYPES: Final = frozenset({EntryType.CANCEL, EntryType.RELEASE, EntryTy
 
 
 class _NextStep(NamedTuple):
-    """A step that a party may take now, with flags that determine how it is presented.
+    """An action that a party to a trade may take now, with flags for how to present it.
 
     Attributes:
         step: the party, entry type and deadline. The deadline of a return is the loan's due time.
-        is_by_node: the party's node takes the step automatically.
-        is_unclaimed: the step is a receipt for goods that have no handover or receipt yet.
-        is_awaited: other parties are waiting for the step.
+        is_by_node: the party's node takes the action automatically.
+        is_unclaimed: the action confirms receipt of goods that have no handover or receipt entry
+            yet.
+        is_awaited: other parties are waiting for the action.
     """
 
     step: Step
@@ -61,7 +62,7 @@ class _NextStep(NamedTuple):
 
 
 def _next_steps(node: Participant, trade: Trade) -> list[_NextStep]:
-    """Return the steps that the parties may take next, except those irrelevant to users."""
+    """Return the actions that a trade's parties may take next, except those irrelevant to users."""
     steps = []
     for turn in node.desk.steps(trade):
         if node.desk.is_gift(trade, turn) or node.desk.is_smaller_gift(trade, turn):
@@ -249,9 +250,9 @@ class _TradeJson:
         }
 
     def _reschedule_json(self) -> Json | None:
-        """Return the pending request for a new date as JSON, or None if there is none.
+        """Return the pending request to reschedule the trade as JSON, or None if there is none.
 
-        `said` is true if the user has asked for, or agreed to, the same date.
+        Its `said` field is true if the user has asked for, or agreed to, the same date.
         """
         rescheduling = self._node.another_day
         request = None if self._role() == "observer" else rescheduling.open_ask(self._trade)
@@ -273,7 +274,7 @@ class _TradeJson:
         return self._agreed_ms - record.entry.at_ms
 
     def _is_own_step(self, step: Step, me: bytes) -> bool:
-        """Return whether `me` takes `step`, either as its party or on behalf of a lost device."""
+        """Return whether device `me` takes this trade action, for itself or for a lost device."""
         if step.type in (EntryType.RECEIPT, EntryType.ADJUST):
             return step.party in (me, receipts_for(self._chains, self._trade.parties()))
         return step.party == me
@@ -335,10 +336,10 @@ class _TradeJson:
         }
 
     def _current_price_minor(self, leg: Leg, lot_terms: LotTerms | None) -> int | None:
-        """Return the current price of a leg whose offer we have edited since the proposal.
+        """Return the current price of a trade leg (one offer in the trade) whose offer we edited.
 
-        Returns None for any other leg, for a swap, and once the leg is reserved or the trade is no
-        longer merely proposed.
+        Only edits since the proposal count. Returns None for any other leg, for a swap, and once
+        the leg is reserved or the trade is no longer merely proposed.
         """
         is_swap = any(any_leg.lister == self._trade.taker for any_leg in self._trade.legs)
         if self._trade.state is not TradeState.PROPOSED or leg.reserve or is_swap or not lot_terms:
@@ -380,9 +381,9 @@ class _TradeJson:
         }
 
     def _own_step_json(self, next_step: _NextStep) -> Json:
-        """Return one of the user's steps as JSON, including the command that takes it.
+        """Return an action that the user can take in the trade as JSON, with its CLI command.
 
-        An acceptance that would be refused is replaced by an alternative step.
+        An acceptance that would be refused is replaced by an alternative action.
         """
         fields = {
             **self._step_json(next_step.step),
@@ -417,7 +418,7 @@ class _TradeJson:
         return {"words": words, "command": command, "why_not": why_not}
 
     def _custody_json(self, custody: Custody) -> Json:
-        """Return the current holder of a leg's goods, and the entry that proves it, as JSON."""
+        """Return as JSON who holds the goods of one offer in the trade, and the proving entry."""
         key, leg = self._trade.party(custody.holder), self._trade.legs[custody.number - 1]
         is_on_offer = custody.holder == leg.number and self._node.back_on_offer.is_to_be_had(leg)
         return {

@@ -36,11 +36,11 @@ _SHORT_ID_LENGTH: Final = 8
 
 
 def shown_marks(node: Participant, trade: Trade, me: bytes) -> list[Json]:
-    """Return a trade's marks as JSON, each with a description and any command to resolve it.
+    """Return a trade's incidents as JSON, each with a description and any command to resolve it.
 
-    A mark records a deviation from the agreement, such as a late return, without blaming anyone
-    (see `protocol.trade_marks`). `me` is the user's device that is a party to the trade. The
-    commands also work on the user's other devices.
+    An incident ("mark") records a deviation from the agreement, such as a late return, without
+    blaming anyone (see `protocol.trade_marks`). `me` is the user's device that is a party to the
+    trade. The commands also work on the user's other devices.
     """
     return [
         {
@@ -72,9 +72,9 @@ def late_loans(node: Participant, trades: list[Trade]) -> list[Json]:
 
 
 def answer_to_less(node: Participant, trade: Trade, step: Step) -> tuple[str, str] | None:
-    """Return the description and command of the seller's step in a dispute over the quantity.
+    """Return the description and CLI command for a seller to settle a disputed quantity.
 
-    Returns None if `step` is not the seller's receipt for a disputed leg.
+    Returns None unless `step` is the seller's receipt for a disputed leg (one offer in the trade).
     """
     if step.type != EntryType.RECEIPT:
         return None
@@ -94,9 +94,10 @@ def _is_payment_outstanding(node: Participant, trade: Trade, number: int) -> boo
 
 
 def _settle_command(node: Participant, trade: Trade, number: int) -> str:
-    """Return the command with which a seller settles a short delivery in leg `number`.
+    """Return the command with which a seller settles a short delivery in trade leg `number`.
 
-    This is the money receipt while payment is outstanding, and otherwise `passby accept`.
+    A leg is one offer in the trade. The command confirms the money received while payment is
+    outstanding, and is otherwise `passby accept`.
     """
     short_id = trade.id.hex()[:_SHORT_ID_LENGTH]
     if _is_payment_outstanding(node, trade, number):
@@ -155,7 +156,7 @@ def _format_amount(node: Participant, trade: Trade, number: int, amount: int) ->
 
 
 def _mark_command(node: Participant, trade: Trade, mark: Mark, me: bytes) -> str | None:
-    """Return the command with which `me` can resolve a mark, or None if there is none."""
+    """Return the command with which `me` can resolve a trade incident, or None if there is none."""
     short_id = trade.id.hex()[:_SHORT_ID_LENGTH]
     match mark.kind:
         case MarkKind.LATE if trade.legs[mark.number - 1].lister == me:
@@ -241,7 +242,7 @@ _ENTRY_DESCRIPTIONS: Final[dict[int, str]] = {
 
 
 class TradeWords:
-    """Describes the steps, entries and custody of one trade in the user's language.
+    """Describes a trade's next actions, history and who has the goods, in the user's language.
 
     Args:
         trade: the trade in its current state.
@@ -255,7 +256,7 @@ class TradeWords:
         self._names = names
 
     def to_do(self, step: Step) -> str:
-        """Describe a step without naming the party who takes it, such as "to hand over to Bo".
+        """Describe a trade action without naming who takes it, such as "to hand over to Bo".
 
         For a return, `step.by_ms` must be the loan's due time, or None if the goods are not lent.
         """
@@ -284,11 +285,12 @@ class TradeWords:
         return _("to say that {payer}'s money has come", payer=payer)
 
     def command(self, step: Step, *, is_unclaimed: bool) -> str:
-        """Return the `passby` command line that takes `step`.
+        """Return the `passby` command line that performs the trade action `step`.
 
         Args:
-            step: a step that the node does not take automatically.
-            is_unclaimed: the step is a receipt for goods that have no handover or receipt yet.
+            step: an action that the node does not take automatically.
+            is_unclaimed: the action confirms receipt of goods that have no handover or receipt
+                entry yet.
         """
         command = "return {id} --code WORDS" if step.back else _STEPS[step.type].command
         if step.type == EntryType.RECEIPT:
@@ -300,7 +302,7 @@ class TradeWords:
         return "passby " + command.format(id=self._trade.id.hex()[:_SHORT_ID_LENGTH])
 
     def custody(self, custody: Custody, *, is_on_offer: bool) -> str:
-        """Describe who has a leg's goods and in which role, such as "with Bo, who carries it".
+        """Describe who has the traded goods and in which role, such as "with Bo, who carries it".
 
         `is_on_offer` adds that the seller is offering the goods again.
         """
@@ -365,10 +367,10 @@ class TradeWords:
         )
 
     def goods(self, leg: Leg) -> tuple[int, Unit | None]:
-        """Return the agreed quantity of goods that a leg delivers, and their unit.
+        """Return the agreed quantity and unit of the goods in a leg (one offer in the trade).
 
-        A carrier's leg counts the carried goods, not the carrier's capacity. The unit is None if it
-        is unknown or the goods have different units.
+        For a carrier's offer of transport, this counts the carried goods, not the carrier's
+        capacity. The unit is None if it is unknown or the goods have different units.
         """
         source_legs = self._source_legs(leg)
         units = {
@@ -391,7 +393,10 @@ class TradeWords:
         return None
 
     def _source_legs(self, leg: Leg) -> list[Leg]:
-        """Return the legs whose goods `leg` delivers: those that it carries, or else itself."""
+        """Return the trade legs whose goods `leg` transports, or else `leg` itself.
+
+        A leg is one offer in the trade.
+        """
         carried = brought_to(self._trade, leg)
         return (
             [source for upstream in carried for source in self._source_legs(upstream)]

@@ -116,9 +116,9 @@ def nearest(peers: Iterable[PeerId], key: bytes, most: int) -> list[PeerId]:
 
 
 def _most_crowded(networks_by_key: Mapping[K, Sequence[str | None]]) -> K:
-    """Choose the key to evict: the oldest of those that appear only in the most crowded networks.
+    """Choose the DHT key to evict: the oldest that appears only in the most crowded networks.
 
-    A flood from one network therefore evicts only its own entries.
+    A flood of provider records from one IP network therefore evicts only its own records.
     """
     counts = Counter(network for networks in networks_by_key.values() for network in set(networks))
     return max(
@@ -281,7 +281,7 @@ class Dht:
     # --- client ------------------------------------------------------------------------
 
     async def run(self) -> None:
-        """Periodically look up the nodes in our cell and advertise this node, until cancelled."""
+        """Periodically look up the nodes in our H3 cell and advertise this node, until cancelled."""
         while True:
             alone = not self._network.peers()
             if not alone:
@@ -289,7 +289,7 @@ class Dht:
             await trio.sleep(TABLE_AGAIN_S if alone else TABLE_EVERY_S)
 
     async def refresh(self) -> int:
-        """Refresh once: look up our cell, advertise this node and search for lost peers.
+        """Look up the nodes in our H3 cell, advertise this node and search for lost peers, once.
 
         Returns the number of other nodes found in the cell.
         """
