@@ -254,7 +254,7 @@ class TradesApi(ApiComponent):
         return request
 
     def _lots_from_quote(self, quote: str) -> _ProposedLots:
-        """Return the offer, amount and price in a seller's quote, and the request it responds to."""
+        """Return the offer, amount and price in a seller's quote, and the request it is for."""
         message = self._node.messenger.find(quote)
         body = message.body
         if not isinstance(body, Quote):

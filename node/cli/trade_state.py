@@ -113,7 +113,7 @@ def day(until_ms: int) -> str:
 
 
 def agreeing(trade: dict[str, Any], until_ms: int) -> str:
-    """Return the `passby later` command, minus "passby", that agrees to reschedule to `until_ms`."""
+    """Return the `passby later` command, minus "passby", to agree to postpone to `until_ms`."""
     return f"later {formatting.short(trade['id'])} {day(until_ms)}"
 
 

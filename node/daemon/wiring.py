@@ -188,7 +188,7 @@ def make_service(
 
 
 def keep_backups(home: Home, node: Participant) -> BackupKeeper:
-    """Start storing backups for the user's other devices and peers whose mailbox this node hosts."""
+    """Store backups for the user's other devices and peers whose mailbox this node hosts."""
     root_key = None if home.is_trip else Certificate.parse(home.certificate).root
     store = BackupStore(home.backups_path, node.clock)
     return BackupKeeper(node.network, node.chains, store, node.holds_for, root_key)

@@ -391,7 +391,7 @@ def _links(
     marks: Sequence[DrawnMark],
     findings: Sequence[Finding],
 ) -> tuple[tuple[MarkLink, ...], int]:
-    """Return the distinct reference lines between chains, and the number omitted as over the limit."""
+    """Return the distinct reference lines between chains, and how many exceeded the limit."""
     pairs: dict[tuple[int, int], None] = {}
     for index, draft in enumerate(drafts):
         for ref in draft.refs:

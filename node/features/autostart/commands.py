@@ -145,7 +145,7 @@ def _already_running_error(session: Session) -> LocalError:
 
 
 def _memory_max(home: Home) -> int:
-    """Return the service's memory limit in bytes, which is higher if it hosts other users' nodes."""
+    """Return the service's memory limit in bytes, higher if it hosts other users' nodes."""
     takes_guests = home.config_path.exists() and home.config().guests != "off"
     return HOST_MEMORY_MAX if takes_guests else DAEMON_MEMORY_MAX
 
