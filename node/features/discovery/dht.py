@@ -281,7 +281,7 @@ class Dht:
     # --- client ------------------------------------------------------------------------
 
     async def run(self) -> None:
-        """Periodically look up the nodes in our H3 cell and advertise this node, until cancelled."""
+        """Periodically look up nodes in our H3 cell and advertise this node, until cancelled."""
         while True:
             alone = not self._network.peers()
             if not alone:
