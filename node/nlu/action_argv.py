@@ -43,15 +43,16 @@ _UNITS: Final = {"H87": "piece", "GRM": "g", "MLT": "ml"}
 
 
 class StepLine(NamedTuple):
-    """The command line for a candidate action, with a label to show to the user.
+    """The command line for one interpretation of a typed clause, with a label for the user.
 
     Attributes:
-        line: the arguments after `passby`. Empty if the clause should be parsed without context
-            instead.
+        line: the arguments after `passby`. Empty if the clause should be parsed without reference
+            to existing trades or listings instead.
         about: a short description of the action, shown when the user has to choose.
-        is_theirs: the price or day in the clause matches the one that the subject already has.
+        is_theirs: the price or day in the clause matches that of the trade, bid, quote or listing
+            that it refers to.
         is_sure: the command may run without asking the user to choose. If false, the clause may be
-            just a message.
+            just a chat message.
     """
 
     line: list[str]
@@ -66,7 +67,11 @@ class StepLine(NamedTuple):
 
 
 class _ActionContext(NamedTuple):
-    """The inputs of a command builder: subject, clause, current time and local context."""
+    """The inputs for building a command line from a typed clause.
+
+    These are the subject (the trade, bid, quote, conversation or listing to act on), the clause,
+    the current time and the local context.
+    """
 
     one: Subject
     said: Clause
@@ -80,10 +85,11 @@ class _ActionContext(NamedTuple):
 
     @property
     def other_price(self) -> int | None:
-        """The last price in the clause that differs from the subject's price, or None.
+        """The last price in the clause that differs from that of the targeted trade or listing.
 
-        The value is in minor units. Explicit prices take precedence over bare numbers, which count
-        only if they are within a factor of `_PRICE_RATIO_MAX` of the subject's price.
+        The value is in minor units, or None if there is no such price. Explicit prices take
+        precedence over bare numbers, which count only if they are within a factor of
+        `_PRICE_RATIO_MAX` of the target's price.
         """
         subject_minor = self.one.minor or 0
         plausible = range(subject_minor // _PRICE_RATIO_MAX, subject_minor * _PRICE_RATIO_MAX + 1)
@@ -126,10 +132,11 @@ class _ActionContext(NamedTuple):
 
 
 def line_for(step: str, one: Subject, said: Clause, now: Now, home: KnownHere) -> StepLine | None:
-    """Return the command for action `step` on subject `one`, as expressed by clause `said`.
+    """Return the command line that performs action `step`, as expressed by clause `said`.
 
-    Returns None if the clause cannot mean this action. An action other than a message or a
-    read-only query is also rejected if the clause names a currency that differs from the subject's.
+    `one` is the target: a trade, bid, quote, conversation or listing. Returns None if the clause
+    cannot mean this action. An action other than a message or a read-only query is also rejected if
+    the clause names a currency that differs from the target's.
     """
     context = _ActionContext(one, said, now, home)
     builder = _BUILDERS.get(step)
@@ -171,11 +178,11 @@ _BINDING: Final = words("accept take counter agree cancel got_paid")
 
 
 def line_alone(deed: str, said: Clause, now: Now, home: KnownHere) -> StepLine:
-    """Return the candidate command for an intent that refers to no existing subject.
+    """Return the candidate command for a clause that refers to no existing trade or listing.
 
     The command line is empty, which means "parse the clause without context", with one exception.
-    If the intent `deed` publishes a listing and the parser alone would ask a question, the clause
-    is parsed again with that intent forced.
+    If the intent `deed` publishes a listing and the parser alone would ask a clarifying question,
+    the clause is parsed again with that intent forced.
     """
     if deed not in PUBLISHED:
         return StepLine([], _("something else"))
@@ -350,7 +357,7 @@ def _cancel(context: _ActionContext) -> StepLine | None:
 
 
 def _wanted_day(context: _ActionContext) -> str | None:
-    """Return the time that the clause proposes, in a form that the `later` command accepts.
+    """Return the new time that the clause proposes for a trade, formatted for `passby later`.
 
     Returns None if the clause has no usable time, or only rejects a time.
     """

@@ -65,11 +65,12 @@ class Situation(NamedTuple):
 
 
 class StepChoice(NamedTuple):
-    """A candidate action: one possible interpretation of a clause.
+    """A candidate action: one possible interpretation of a clause that the user typed.
 
     Attributes:
-        step: the name of the action, or the parser's intent if there is no subject.
-        subject: the target of the action, or None if the interpretation needs no context.
+        step: the name of the action, or the parser's intent if `subject` is None.
+        subject: the trade, bid, quote, conversation or listing to act on, or None if the
+            interpretation needs no context.
         likely: the overall score, meaningful only relative to other candidates.
         said: the intent score alone, before matching the item and the person.
         told: the command line and its label.
@@ -83,10 +84,11 @@ class StepChoice(NamedTuple):
 
 
 def choices(said: Clause, around: Situation, before: Subject | None = None) -> list[StepChoice]:
-    """Return the candidate actions for a clause, highest score first.
+    """Return the candidate actions for a typed clause, highest score first.
 
-    The candidates include an interpretation without a subject. Of several candidates with the same
-    command line, only the best is kept.
+    Candidates act on a subject: an existing trade, bid, quote, conversation or listing. They also
+    include an interpretation without a subject. Of several candidates with the same command line,
+    only the best is kept.
 
     Args:
         said: the clause.
@@ -181,9 +183,10 @@ LOTS_MAX: Final = 8
 def _shortlist(
     clause: Clause, subjects: Sequence[Subject], name_scores: dict[str, float]
 ) -> Iterator[Subject]:
-    """Yield all subjects other than listings, then up to `LOTS_MAX` listings of each kind.
+    """Yield the trades, bids, quotes, conversations and listings to score against a clause.
 
-    Listings by a person named in the clause come first, followed by the best name matches.
+    Only listings are limited, to `LOTS_MAX` of each kind, and they come last. Listings by a person
+    named in the clause come first among them, followed by the best name matches.
     """
     yield from (subject for subject in subjects if subject.kind not in STEPS_OF_LOTS)
     for kind in STEPS_OF_LOTS:
@@ -205,11 +208,11 @@ def _has_same_command(first: StepChoice, second: StepChoice) -> bool:
 def _standalone_candidates(
     clause: Clause, situation: Situation, *, is_there: bool
 ) -> list[StepChoice]:
-    """Return the candidates that interpret the clause without reference to any subject.
+    """Return the interpretations of a clause that refer to no existing trade or listing.
 
     There is normally one. If the clause is about as likely to offer an item as to request it, there
-    is one for each, and both need confirmation. `is_there` means that the clause names an existing
-    subject with a definite article.
+    is one for each, and both need confirmation. `is_there` means that the clause uses a definite
+    article to name the item of an existing trade, listing or other `Subject`.
     """
     standalone = {
         intent: probability
@@ -253,7 +256,7 @@ _WORDS: Final = words("say answer none unclear")
 
 
 def _intent_score(clause: Clause, action: str, subject: Subject, *, is_named: bool) -> float:
-    """Return how strongly the clause expresses an action on a subject.
+    """Return how strongly a clause expresses `action` on `subject`, such as a trade or listing.
 
     The score is the weighted sum of the intent probabilities, adjusted for context, and can exceed
     1. `is_named` is whether the clause names the subject's item.
@@ -322,10 +325,10 @@ def _is_definite(clause: Clause) -> bool:
 def _item_fit(
     clause: Clause, subject: Subject, action: str, name_score: float, best_score: float
 ) -> float:
-    """Return how well the clause matches a subject's item, from 0 to 1.
+    """Return how well a clause matches the item of `subject`, such as a trade, from 0 to 1.
 
     `name_score` is the confidence that the clause names this item, and `best_score` is the highest
-    such confidence among all subjects.
+    such confidence among all the trades, listings and other subjects being ranked.
     """
     if name_score:
         is_other = clause.is_new_thing and subject.kind not in ("offer", "request")
@@ -381,10 +384,11 @@ An action concerns only one item.
 
 
 def _person_fit(clause: Clause, subject: Subject, previous: Subject | None) -> float:
-    """Return a score multiplier for how well the clause matches a subject's other party.
+    """Return a score multiplier for how well a clause matches the other person in `subject`.
 
-    The result is 0 if the subject has another party and the clause names only other people. If the
-    clause names no item, the result is boosted when the previous clause was about the same person.
+    `subject` is a trade, bid, quote, conversation or listing. The result is 0 if it involves
+    another person and the clause names only different people. If the clause names no item, the
+    result is boosted when the previous clause was about the same person.
     """
     if clause.people:
         fit = float(subject.who in clause.people) if subject.who else UNNAMED / _MORE

@@ -73,7 +73,10 @@ class UnclearError(Exception):
 
 
 def left_over(about: str) -> UnclearError:
-    """Return an error that asks what the words in `about` mean, as they fit no slot."""
+    """Return an error that asks the user to explain the words in `about`.
+
+    Used for typed words that the parser cannot assign to any field, such as the item or the price.
+    """
     question = _('What does "{words}" mean here? Say it in other words.', words=about)
     return UnclearError(question, about, is_left=True)
 

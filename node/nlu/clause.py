@@ -40,7 +40,7 @@ _NOT_A_TIME: Final = re.compile(r"(?:\w+ )?(?:2[5-9]|[3-9]\d|\d{3})|\d+")
 
 
 class Clause(NamedTuple):
-    """The intents and slot values of one clause, before it is matched to a subject.
+    """The intents and slot values of one typed clause, before it is matched to a trade or listing.
 
     Attributes:
         text: the clause as typed.
@@ -86,7 +86,10 @@ class Clause(NamedTuple):
 
     @property
     def besides(self) -> list[str]:
-        """The spans tagged as a reason, except those with only thanks, filler or payment words."""
+        """The parts of the clause in which the user gives a reason for the action.
+
+        Parts that consist only of thanks, filler or payment words are omitted.
+        """
         filler = known.THANKS | known.BESIDE | known.MONEY | _FILLER
         reasons = self.labels.get("why", ())
         return [reason for reason in reasons if not filler.issuperset(map(plain, reason.split()))]

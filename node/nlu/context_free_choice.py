@@ -24,7 +24,9 @@ if TYPE_CHECKING:
 
 
 def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) -> list[Part]:
-    """Return `parts` if the contextual interpretation wins, or [] if the context-free one does.
+    """Choose between interpreting a sentence with and without existing trades and listings.
+
+    Returns `parts` if the interpretation with that context wins, and [] otherwise.
 
     Args:
         found: the context-free interpretation, from `dispatch.meant`.
@@ -91,9 +93,10 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
 
 
 def _would_drop_code(action: ResolvedAction, parts: list[Part]) -> bool:
-    """Return whether the contextual parse misses the code of a clear handover or return command.
+    """Return whether the contextual parse would lose a handover code that the user typed.
 
-    A code consists of random words, which can make the sentence look like a message or a date.
+    Applies if the sentence is clearly a `handover` or `return` command. A code consists of random
+    words, which can make the sentence look like a message or a date.
     """
     return (
         action.is_sure

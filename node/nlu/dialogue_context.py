@@ -68,10 +68,10 @@ STEPS_OF_LOTS: Final = {
 
 
 def between_people(trades: Iterable[Json], prices: Json, threads: Iterable[Json]) -> list[Subject]:
-    """Build the subjects for the user's trades, bids, quotes and conversations.
+    """Return the user's trades, bids, quotes and conversations that a sentence can refer to.
 
     Skips trades that the user only observes, and bids that were answered other than by a refusal. A
-    conversation about one of the other subjects is merged into that subject.
+    conversation about a trade, bid or quote is merged into the `Subject` for it.
 
     Args:
         trades: the entries of `GET /v1/trades`, newest first, each with an added `is_rated`.

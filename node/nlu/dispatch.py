@@ -114,7 +114,10 @@ _MUTATING: Final = listed("""
 
 
 def _is_real_question(tokens: list[str]) -> bool:
-    """Return whether a sentence is a real question, unlike "can you pause my bike?"."""
+    """Return whether a sentence asks for information.
+
+    A request phrased as a question, such as "can you pause my bike?", does not.
+    """
     stripped = without_manners(tokens)
     return is_question(stripped) or (tokens[-1].endswith("?") and stripped[0] == tokens[0])
 
@@ -199,10 +202,10 @@ def _resolve(
 
 
 def _is_likely(command: str, text: str) -> bool:
-    """Return whether the tagger's top intent supports suggesting a pattern's command.
+    """Return whether the intent classifier agrees with a command found by a phrase pattern.
 
-    Used when the parser found a value ambiguous. Only `later` and `request` can qualify, and a ride
-    request for several people does not.
+    Used to decide whether to suggest the command when the parser found a value ambiguous. Only
+    `later` and `request` can qualify, and a ride request for several people does not.
     """
     intents = {"later": ("later",), "request": ("request", "borrow", "ride")}
     intent = likely_deed(text)
@@ -265,7 +268,7 @@ If the text before a matched phrase has one of these intents, the match would dr
 
 
 def as_json(found: ResolvedAction) -> dict[str, Any]:
-    """Return an interpretation as JSON for the API and for `--json` output."""
+    """Return the interpretation of a typed sentence as JSON, for the API and `--json` output."""
     result: dict[str, Any] = {}
     if found.reading is not None:
         result = found.reading.as_json() | ({"is_ad": True} if found.reading.is_ad else {})

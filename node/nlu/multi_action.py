@@ -317,10 +317,10 @@ def _with_message_option(
 
 
 def _told(clause: Clause, situation: Situation, previous: Subject | None) -> Part | None:
-    """Interpret "tell Bo …" as a plain message, or as an answer for which Bo is waiting.
+    """Interpret a clause like "tell Bo …" as a chat message, or as an answer that Bo awaits.
 
     If the message could be such an answer, the user has to choose. Returns None if the clause has
-    no recipient or there is no subject to attach the message to.
+    no recipient, or there is no trade, listing or conversation to attach the message to.
     """
     _, *rest = clause.text.split()
     people = clause.people or frozenset([previous.who] if previous else [])
@@ -364,10 +364,10 @@ def _told(clause: Clause, situation: Situation, previous: Subject | None) -> Par
 
 
 def _first_message(clause: Clause, situation: Situation) -> StepChoice | None:
-    """Return a message candidate for a person with whom there is no trade or conversation.
+    """Return a candidate action that messages a person with no trade or conversation yet.
 
-    The message is attached to the person's request or, if there is none, to their other subject.
-    Returns None unless there is exactly one such subject.
+    The message is attached to the person's published request or, if there is none, to another
+    `Subject` of theirs, such as an offer. Returns None unless there is exactly one to attach it to.
     """
     their_subjects = [subject for subject in situation.subjects if subject.who in clause.people]
     targets = [subject for subject in their_subjects if subject.kind == "request"] or their_subjects

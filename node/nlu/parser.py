@@ -118,7 +118,10 @@ def is_for_all(text: str) -> bool:
 
 
 def says_one_of(text: str, wanted: Collection[str]) -> bool:
-    """Return whether the intents in `wanted` have a total probability above `DEED_SURE`."""
+    """Return whether `text` probably expresses one of the intents in `wanted`.
+
+    Their total probability must be above `DEED_SURE`.
+    """
     intents = network().labelled(text)[0] if TOKEN.search(text) else {}
     return sum(intents.get(intent, 0) for intent in wanted) > DEED_SURE
 
@@ -300,9 +303,10 @@ def _with_known_label(span: Tagged, text: str, known: KnownHere) -> Tagged:
 
 
 def _ask_if_missed(filler: list[str], values: dict[str, Any], known: KnownHere) -> None:
-    """Raise `UnclearError` if an ignored word is the last word of a known person or item.
+    """Raise `UnclearError` if a word treated as filler may name a known person or item.
 
-    The check is skipped for a field (`who` or `thing`) that the sentence already fills.
+    A word matches if it is the last word of such a name. The check is skipped for a field (`who` or
+    `thing`) that the sentence already fills.
     """
     for field, names in (("who", known.people), ("thing", known.things)):
         last_words = {name.casefold().split()[-1] for name in names if name.strip()}
@@ -446,7 +450,7 @@ class _CollectedValues:
     def _take_filler(self, raw: str, *, is_old: bool) -> None:
         """Record filler words, and raise `UnclearError` for any word that may carry meaning.
 
-        Words of a former value (`is_old`) are always accepted.
+        Words that state a previous value (`is_old`), such as an old price, are always accepted.
         """
         for word in words_of(raw):
             if not is_old and (not _is_filler(word) or word.low in _never_filler()):

@@ -200,7 +200,10 @@ def day_last(said: list[str]) -> list[str]:
 
 @cache
 def _phrases() -> tuple[tuple[str, str], ...]:
-    """Return all pairs of command template and pattern: those of features, then by language."""
+    """Return all pairs of command template and the phrase pattern that triggers it.
+
+    The pairs that features contribute come first, followed by those of each language.
+    """
     files = [
         _lines(manifest.path(manifest.phrases)) for manifest in manifests() if manifest.phrases
     ]

@@ -308,7 +308,10 @@ def _is_numeric(word: str) -> bool:
 
 
 def _is_hour(word: str) -> bool:
-    """Return whether a number could be an hour or a year, unlike the price in "50 is ok"."""
+    """Return whether a number could be an hour or a year.
+
+    For example, the 50 in "50 is ok" is neither, so it is not mistaken for a time.
+    """
     is_bare = word.isdecimal() and len(word) != _YEAR_DIGITS
     return word[:1].isdecimal() and not (is_bare and int(word) > _DAY_H)
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 def relabelled(
     tagged: list[Tagged], text: str, *, is_edit: bool, is_published: bool
 ) -> list[Tagged]:
-    """Return the labelled spans of a sentence after applying the correction rules.
+    """Correct the slot tagger's labels with hand-written rules, and return the new spans.
 
     Args:
         tagged: the tagger's spans, in sentence order.
@@ -67,7 +67,7 @@ def _with_span(tagged: list[Tagged], label: str, start: int, end: int) -> list[T
 
 
 def _with_speaker(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Extend an amount that counts people to include the speaker: "my wife and i"."""
+    """Extend a span that counts people to include the speaker, such as "and i" in "my wife and i"."""
     for span in tagged:
         match = _AND_I.match(text, span.start)
         if span.label == "amount" and match and match.start(1) <= span.end < match.end():
@@ -79,7 +79,7 @@ _AND_I: Final = re.compile(r"(?i).+?( (?:and|und|en|&) (?:i|me|myself|ich|mich|i
 
 
 def _with_helpers(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Move helpers and their task into the item name, as in "2 people to dig"."""
+    """Label a request for helpers, such as "2 people to dig", entirely as the item name."""
     for amount, joining, thing in zip(tagged, tagged[1:], tagged[2:], strict=False):
         match = _HELPERS.fullmatch(text, amount.start, joining.end)
         if match and (amount.label, thing.label) == ("amount", "thing"):
@@ -93,7 +93,10 @@ _HELPERS: Final = re.compile(
 
 
 def _with_former_value(tagged: list[Tagged]) -> list[Tagged]:
-    """Merge a former value with the remark that follows it, as in "was 120 new"."""
+    """Merge the span of a previous value with the remark that follows it.
+
+    For example, "new" in "was 120 new" becomes part of the old price's span.
+    """
     for old, following in pairwise(tagged):
         if (old.label, following.label) == ("old", "why"):
             return _with_span(tagged, "why", old.start, following.end)
@@ -101,7 +104,10 @@ def _with_former_value(tagged: list[Tagged]) -> list[Tagged]:
 
 
 def _with_reason(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Split an event off the item name and label it as a reason: "paint dried up"."""
+    """Split an event off the item name and label it as the reason for the action.
+
+    In "paint dried up", the item is "paint" and the reason is "dried up".
+    """
     for span in tagged:
         match = _HAPPENED.search(text, span.start) if span.label == "thing" else None
         if match and match.start() <= span.end:
@@ -116,7 +122,10 @@ _HAPPENED: Final = re.compile(
 
 
 def _with_item_from_reason(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Find the item inside a reason such as "I need the saw myself", if no item is labelled."""
+    """If no span is labelled as the item, look for one inside the reason that the user gave.
+
+    For example, the reason "I need the saw myself" names the saw.
+    """
     match = _NEEDED_MYSELF.search(text)
     if match is None or any(span.label == "thing" for span in tagged):
         return tagged
@@ -143,7 +152,10 @@ def _with_price(tagged: list[Tagged], text: str) -> list[Tagged]:
 
 
 def _with_months(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Merge two time spans and the month name between them, as in "8 to jan 15"."""
+    """Merge two time spans and the month name between them into one span.
+
+    This keeps a date range such as "8 to jan 15" together.
+    """
     for index, (first, middle, last) in enumerate(
         zip(tagged, tagged[1:], tagged[2:], strict=False)
     ):
@@ -201,7 +213,10 @@ _COUNTED: Final = re.compile(r"(?i)(?:kg|kilo|g|lb|pound|pack|bag|box|sack|bottl
 
 
 def _with_whole_name(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Add an unlabelled word between a number and an item to its name: "4 seat covers"."""
+    """Add an unlabelled word between a number and an item to the item's name.
+
+    For example, the item in "4 seat covers" becomes "seat covers" instead of "covers".
+    """
     for index, (amount, middle, thing) in enumerate(
         zip(tagged, tagged[1:], tagged[2:], strict=False)
     ):
@@ -224,7 +239,10 @@ _NOT_IN_NAME: Final = slot_values.ARTICLES | words("""
 
 
 def _with_each(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Label a word for "each" just before a price as its `per` slot, as in "je 25 Euro"."""
+    """Label a word for "each" before a price, such as German "je" in "je 25 Euro", as `per`.
+
+    The `per` slot holds the quantity that the price covers.
+    """
     for index, (unlabelled, price) in enumerate(pairwise(tagged)):
         last = text[unlabelled.start : unlabelled.end].rpartition(" ")[2]
         if (unlabelled.label, price.label) == ("", "price") and last.casefold() in EACH:
@@ -271,7 +289,10 @@ _MORE: Final = re.compile(r"(?i) (?:more|extra|fewer|less|mehr|weitere|weniger|m
 
 
 def _with_containers(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Extend an item name by a container word that follows it, as in "watering can for 7"."""
+    """Extend an item name by a container word that follows it.
+
+    For example, the item in "watering can for 7" becomes "watering can" instead of "watering".
+    """
     spans = list(tagged)
     for index, (thing, unlabelled) in enumerate(pairwise(tagged)):
         container = _CONTAINER_WORD.match(text, unlabelled.start)

@@ -132,7 +132,7 @@ class SentenceNetwork:
 
 
 def pieces(word: str, rows: int) -> list[int]:
-    """Return the embedding rows of a token's hashed pieces, for a table with `rows` rows."""
+    """Hash the features of a token to row indices in an embedding table with `rows` rows."""
     normalised = word.casefold().translate(_ACCENTS)
     if _ID.fullmatch(normalised):
         parts = ["#id"]  # all ids share one embedding
