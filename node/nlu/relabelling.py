@@ -67,7 +67,7 @@ def _with_span(tagged: list[Tagged], label: str, start: int, end: int) -> list[T
 
 
 def _with_speaker(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Extend a span that counts people to include the speaker, such as "and i" in "my wife and i"."""
+    """Extend a span that counts people over the speaker: the "and i" of "my wife and i"."""
     for span in tagged:
         match = _AND_I.match(text, span.start)
         if span.label == "amount" and match and match.start(1) <= span.end < match.end():
@@ -95,7 +95,7 @@ _HELPERS: Final = re.compile(
 def _with_former_value(tagged: list[Tagged]) -> list[Tagged]:
     """Merge the span of a previous value with the remark that follows it.
 
-    For example, "new" in "was 120 new" becomes part of the old price's span.
+    For example, "was 120 new" becomes a single remark (label `why`).
     """
     for old, following in pairwise(tagged):
         if (old.label, following.label) == ("old", "why"):
