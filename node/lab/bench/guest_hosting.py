@@ -38,7 +38,7 @@ OFFERS: Final = 5
 
 
 def run(progress: Callable[[str], None], count: int) -> dict[str, Any]:
-    """Start a host with `count` guests, run the benchmark and return its results."""
+    """Benchmark a node that hosts `count` guest nodes, and return the results."""
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         port, gateway_port = free_ports(2)
         operator = LocalNode(Path(folder) / "ada", "Ada", CELL, port, machine_clock())
@@ -113,7 +113,7 @@ def _idle_cpu(pids: Sequence[int]) -> list[float]:
 
 
 def _propagation_s(nodes: list[Client], number: int) -> float:
-    """Publish an offer from guest `number`, and return the seconds until all guests have it."""
+    """Publish an offer on guest node `number`, and return the seconds until all guests have it."""
     lister, *others = nodes[number:] + nodes[:number]
     started = time.monotonic()
     lot = {**LOT, "name": f"Lantern {number}"}

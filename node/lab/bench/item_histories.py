@@ -80,7 +80,7 @@ def _mint() -> None:
 
 
 class _HistoryOwner:
-    """A synthetic item owner that signs only the entries that an item history needs.
+    """A synthetic item owner that signs only the ledger entries that an item history needs.
 
     The entries are not hash-linked, because verifying a history does not read the rest of the
     chain.

@@ -255,7 +255,10 @@ _TEST_WEEKS: Final = 20
 
 
 def pooling_figures() -> dict[str, Any]:
-    """Return the error of search forecasts with and without pooling, by number of households."""
+    """Return the error in forecasting search counts, by number of households.
+
+    The error is measured with and without pooling the households' data.
+    """
     results = {}
     for homes in HOMES:
         runs = np.mean(
@@ -315,9 +318,10 @@ Offers = list[float]
 
 
 def steady(dice: np.random.Generator, _day: int) -> NDArray[np.float64]:
-    """Draw the maximum prices of one day's steady buyers, relative to the usual price.
+    """Draw the maximum prices of one day's buyers under steady demand.
 
-    On average, one buyer comes every two days. The prices are log-normally distributed.
+    Prices are relative to the usual price and log-normally distributed. On average, one buyer comes
+    every two days.
     """
     return dice.lognormal(-0.5, 0.45, dice.poisson(0.5))
 
@@ -392,9 +396,10 @@ def _model_revenue(offers: Sequence[Offers]) -> float:
 
 
 def _regrets(buyers: Buyers, seed: int) -> tuple[float, float]:
-    """Return the model's regret relative to the best fixed price and to a linear markdown.
+    """Return the pricing model's regret (lost revenue) relative to two baselines.
 
-    Both values are ratios of regrets, so a value below 1 means that the model did better.
+    The baselines are the best fixed price and a linear markdown. Both values are ratios of regrets,
+    so a value below 1 means that the model did better.
     """
     rng = np.random.default_rng(seed)
     offers = [_offers(buyers, rng, int(rng.integers(*DAYS))) for _ in range(THINGS)]

@@ -223,7 +223,7 @@ UNKNOWN_ONE_IN: Final = 5
 def name_figures(lots: int = NAMED_LOTS) -> dict[str, Any]:
     """Return the latency of matching a request by product name, and by category as a baseline.
 
-    `name_us` is the time to classify the name of one offer.
+    The result's `name_us` is the time in microseconds to classify the name of one offer.
     """
     rng = random.Random(lots)  # noqa: S311  # a workload, not a secret
     city, lines, names = city_of(lots, rng), _lexicon_lines(), shipped_names()

@@ -64,9 +64,10 @@ SOLVE_MAX_S: Final = 60
 
 
 def figures(data: Path) -> dict[str, Any]:
-    """Simulate all days and return the overall welfare ratios and each day's totals.
+    """Simulate all trading days, and return the welfare ratios and each day's totals.
 
-    `data` is the directory that contains `products.csv` and `tracks.csv.gz`.
+    A welfare ratio is the gain from trade that the nodes reach, as a fraction of an upper bound on
+    the optimum. `data` is the directory that contains `products.csv` and `tracks.csv.gz`.
     """
     kinds = kinds_with_liars(PEOPLE_SEED, market_efficiency_town.PEOPLE)
     memory = Memory()
@@ -85,9 +86,10 @@ def figures(data: Path) -> dict[str, Any]:
 
 
 def refuse_the_easy(fcfs: float) -> None:
-    """Raise `LocalError` if the first-come-first-served welfare ratio exceeds `FCFS_MOST`.
+    """Raise `LocalError` if first come, first served is already close to optimal.
 
-    Such a workload is too easy to distinguish between allocation methods.
+    `fcfs` is the fraction of the optimal welfare that it reaches. Above `FCFS_MOST`, the workload
+    is too easy to distinguish between allocation methods.
     """
     if fcfs > FCFS_MOST:
         raise LocalError(
@@ -275,10 +277,10 @@ def _tally(town: Town, nodes: list[Node]) -> TownOutcome:
 
 
 def _parts(town: Town, taker: Node, deal: Deal, trade: Trade) -> tuple[int, int]:
-    """Return a committed trade's contributions to honest welfare and to the strict total.
+    """Return what a committed trade adds to the two totals of honest people's welfare.
 
-    The strict total includes only trades between two honest people, and honest buyers' wasted
-    trips.
+    The first total covers all their trades. The second, strict total includes only trades between
+    two honest people, and honest buyers' wasted trips.
     """
     assert deal.seeking is not None
     leg, lister = trade.legs[0], deal.other

@@ -215,8 +215,8 @@ class Node:
     ) -> None:
         """Handle a bid for our offer `lot`, and send the bid's status to the callback `answer`.
 
-        `who` is the ID of the buyer's request. Bids from distrusted buyers are rejected, and a
-        seller that vanishes never responds.
+        `who` is the ID of the buyer's request. Bids from distrusted buyers are rejected. A seller
+        that is simulated as vanishing never responds.
         """
         if self.kind is Behaviour.VANISHES:
             return
@@ -234,10 +234,10 @@ class Node:
                 self._dispatch(selling, messages)
 
     def left(self, lot: bytes, who: bytes) -> None:
-        """Handle the withdrawal of the request `who` from the auction of our offer `lot`.
+        """Handle a buyer's withdrawal from the auction of our offer `lot`.
 
-        The auction's resulting messages are sent to the bidders. A seller that vanishes does
-        nothing.
+        `who` is the ID of the buyer's request. The auction's resulting messages are sent to the
+        bidders. A seller that is simulated as vanishing does nothing.
         """
         selling = self.sellings[lot]
         if self.kind is not Behaviour.VANISHES:
@@ -467,7 +467,7 @@ class Node:
         return fold(deal.propose, deal.entries.values(), self._events.now_ms)
 
     def _advance(self, deal: Deal) -> None:
-        """Take all our due steps, send our entries to the counterparty and schedule a re-check."""
+        """Take our due steps in a trade, send our entries to the counterparty and re-check later."""
         if deal.is_over:
             return
         trade = self.trade(deal)
@@ -506,7 +506,7 @@ class Node:
         self._events.send(lambda: deal.other.receive(self, wish_id, deal, entries))
 
     def _meet(self, deal: Deal) -> None:
-        """Complete the handover, unless either party stays away."""
+        """Complete the handover of the goods, unless either party fails to show up."""
         if self.kind is not Behaviour.STAYS_AWAY and deal.other.kind is not Behaviour.STAYS_AWAY:
             deal.is_over = True
             self._reputation.kept(self.number, deal.other.number)

@@ -100,7 +100,7 @@ class Lot(NamedTuple):
 
 
 class TakerWish(NamedTuple):
-    """A buyer's request. `request.price` is their true valuation of one piece without delay."""
+    """A buyer's request. `request.price` is what one unit is worth to them if received at once."""
 
     taker: int
     request: Request
@@ -178,7 +178,7 @@ def true_trip(town: Town, wish: TakerWish, lot: Lot, now_ms: int = OPENS_MS) -> 
 
 
 def guessed_trip(town: Town, wish: TakerWish, lot: Lot, now_ms: int = OPENS_MS) -> Trip | None:
-    """Return the trip to an offer as the buyer's node estimates it from the published cell.
+    """Return the trip to an offer as the buyer's node estimates it from the offer's H3 cell.
 
     Returns None if the buyer cannot arrive in time or the offer is too far away.
     """
@@ -198,7 +198,7 @@ _MEETING_CACHE: Final[dict[tuple[int, int, int, Window], Meeting | None]] = {}
 
 
 def _cached_meeting(seed: int, taker: int, way: Route, cell: int, window: Window) -> Meeting | None:
-    """Return the result of `meeting`, cached because all runs on a town repeat the same calls."""
+    """Return the pickup plan from `meeting`, cached because all runs on a town repeat the calls."""
     key = (seed, taker, cell, window)
     if key not in _MEETING_CACHE:
         _MEETING_CACHE[key] = meeting(way, cell, window, DETOUR_MAX_S, SPEED_KM_H)
@@ -393,7 +393,7 @@ class Memory:
         self._good_partners.setdefault(other, set()).add(one)
 
     def did_not_answer(self, who: int, by: int) -> None:
-        """Record that `who` ignored an invitation from `by`. Only `by` knows this."""
+        """Record that buyer `who` ignored an invitation to trade from `by`. Only `by` knows this."""
         self._silent.add((who, by))
 
     def is_doubted(self, who: int, by: int) -> bool:
@@ -413,7 +413,7 @@ _SECRET: Final = bytes(32)
 
 
 def draft_of(trade: Trade, step: Step, now_ms: int) -> Draft:
-    """Return the draft entry for a step of a two-party trade, as the trade service would."""
+    """Return the unsigned ledger entry for a step of a two-party trade, like the trade service."""
     leg = trade.legs[0]
     match step.type:
         case EntryType.RESERVE:
@@ -443,7 +443,8 @@ def draft_of(trade: Trade, step: Step, now_ms: int) -> Draft:
 def let_down(trade: Trade, party: bytes) -> bool:
     """Return whether a failed two-party trade was waiting for the counterparty of `party`.
 
-    After the commit this is true for both parties, because the entries do not show who stayed away.
+    Once the trade is committed, this is true for both parties, because the ledger entries do not
+    show who missed the handover.
     """
     leg = trade.legs[0]
     if leg.commit is not None:
@@ -452,7 +453,7 @@ def let_down(trade: Trade, party: bytes) -> bool:
 
 
 def with_bid(terms: Terms, bid_minor: int) -> Terms:
-    """Return single-offer `terms` with `bid_minor` added to the total price."""
+    """Return the `terms` of a single-offer trade with `bid_minor` added to the total price."""
     (lot,) = terms.lots
     paid = msgspec.structs.replace(lot, total_minor=lot.total_minor + bid_minor)
     return msgspec.structs.replace(terms, lots=(paid,))

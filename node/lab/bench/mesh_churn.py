@@ -42,7 +42,7 @@ def run(progress: Progress, nodes: int = 30, seconds: float = 300.0) -> dict[str
     """Run a mesh under churn for `seconds`, and return the loss and convergence results.
 
     `all_up_s` is the time from the end of the churn until the last daemon is up again, and
-    `converged_s` the time from then until all heads agree.
+    `converged_s` the time from then until all nodes have the same latest entry of each chain.
     """
     folder = Path(tempfile.mkdtemp(prefix="passby-bench-"))
     mesh = _ChurnedMesh(folder, nodes, progress)
@@ -56,7 +56,7 @@ def run(progress: Progress, nodes: int = 30, seconds: float = 300.0) -> dict[str
 
 
 class _ChurnedMesh:
-    """A mesh of daemons that tracks which are killed or frozen and which entries were accepted."""
+    """A mesh of daemons that tracks which are killed or suspended, and the accepted entries."""
 
     def __init__(self, folder: Path, nodes: int, progress: Progress) -> None:
         self._progress = progress
@@ -98,7 +98,7 @@ class _ChurnedMesh:
                     self._nodes[dialler].post("/v1/join", {"address": self._nodes[target].address})
 
     def churn(self, seconds: float) -> None:
-        """Kill and freeze random nodes for `seconds`, while publishing offers on the others."""
+        """Kill and suspend random nodes for `seconds`, while publishing offers on the others."""
         until_s = time.monotonic() + seconds
         round_s = time.monotonic()
         while time.monotonic() < until_s:
@@ -163,7 +163,7 @@ class _ChurnedMesh:
             self._acknowledged.append(bytes.fromhex(listed["id"]))
 
     def settle(self) -> dict[str, Any]:
-        """Bring all nodes back, wait for their heads to converge and return the results."""
+        """Bring all nodes back, wait for their ledgers to converge and return the results."""
         self._progress("waiting until all hold the same")
         ended_s = time.monotonic()
         self._revive_due(float("inf"))
@@ -207,7 +207,7 @@ class _ChurnedMesh:
         return lost
 
     def stop(self) -> None:
-        """Kill all daemons, including frozen ones."""
+        """Kill all daemons, including suspended ones."""
         for node in self._nodes:
             _signal(node, signal.SIGCONT)
             node.kill()

@@ -32,7 +32,7 @@ SeenHead = tuple[int, int, int, float]
 
 
 class MeshAuthor:
-    """Generates a random mix of drafts for one author: offers, requests and stock adjustments."""
+    """Generates one author's random unsigned entries: offers, requests and stock adjustments."""
 
     def __init__(self, number: int, until_ms: int) -> None:
         self._rng = random.Random(number)  # noqa: S311 - reproducible workload
@@ -60,9 +60,10 @@ class MeshAuthor:
         )
 
     def said(self, draft: Draft, entry: Entry) -> None:
-        """Record that `draft` was appended as `entry`, so that later drafts can adjust an offer.
+        """Record that the unsigned `draft` was appended to the ledger as `entry`.
 
-        Other drafts may have been generated since `draft`.
+        Later drafts can then adjust the stock of an offer. Other drafts may have been generated
+        since `draft`.
         """
         if isinstance(draft.move, OpenStock):
             self._lot, self._remaining = (entry.seq, entry.id), draft.move.amount

@@ -36,7 +36,7 @@ from passby.protocol.errors import LocalError, UsageError
 
 
 def run(tell: Callable[[str], None], *, data: Path, home: Path) -> dict[str, Any]:
-    """Evaluate the model on the photos in `data` and return the scores.
+    """Evaluate the photo recognition model on the photos in `data` and return the scores.
 
     `tell` receives progress messages, and `home` is the data directory that stores the model.
 

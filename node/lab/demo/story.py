@@ -112,7 +112,7 @@ class Story:
             return list(pool.map(LocalNode.stop, nodes))
 
     def start_beside(self, nodes: Iterable[LocalNode]) -> None:
-        """Start extra nodes that take no part in the story but are stopped along with it."""
+        """Start extra nodes that take no part in the demo script but are stopped along with it."""
         for node in nodes:
             self._extra_nodes.append(node)
             self._start(node)

@@ -139,7 +139,10 @@ class NoShow:
         self._backup_trade = ""
 
     def begin(self) -> None:
-        """Offer the bread, accept the first buyer and queue the second, starting the clock."""
+        """Offer the demo's bread, accept the first buyer and queue the second.
+
+        This starts the countdown to the pickup deadline.
+        """
         bread = self._publish(
             self._giver,
             {
@@ -311,7 +314,10 @@ _DAY_S: Final = 24 * 3600
 
 
 def leave_half_done(first: LocalNode, second: LocalNode, offer: ListStep) -> None:
-    """Give `first` an accepted trade, a pending proposal and a question, all from `second`."""
+    """Give the demo node `first` unfinished business with the node `second`.
+
+    This consists of an accepted trade, a pending trade proposal and a chat question.
+    """
     ladder = offer(first, _free("Wooden ladder, four metres", lent_s=2 * _DAY_S))
     canes = offer(first, _free("Raspberry canes"))
     jam = offer(first, _free("Plum jam", amount=3))

@@ -61,7 +61,7 @@ class Forker:
 
 
 class Withholder(SimulatedNode):
-    """An attacker that announces other authors' heads but serves only its own chain."""
+    """An attacker that advertises other authors' latest entries but serves only its own chain."""
 
     def __post_init__(self) -> None:
         """Replace the store with one that withholds other authors' entries."""

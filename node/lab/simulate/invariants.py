@@ -126,10 +126,11 @@ def _differences(
 
 
 def _check_turns(label: str, view: Mapping[str, Json], names: Mapping[str, str]) -> Iterator[str]:
-    """Check that each step a user is waiting for is offered to the party who must take it.
+    """Check that each trade step a user is waiting for is offered to the party who must take it.
 
-    Users who have a step of their own to take, other than in `_EXIT_STEPS`, do not count as
-    waiting. Also checks that the codes for due handovers and returns exist.
+    Users who have a step of their own to take, other than cancelling, releasing or adjusting
+    (`_EXIT_STEPS`), do not count as waiting. Also checks that the confirmation codes for due
+    handovers and returns exist.
     """
     for name, trade in view.items():
         has_turn = any(step["step"] not in _EXIT_STEPS for step in trade["your_turn"])

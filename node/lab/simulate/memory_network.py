@@ -288,7 +288,7 @@ class MemoryNetwork:
                 self._nursery.start_soon(self._disconnect_banned, peer)
 
     async def _disconnect_banned(self, peer: PeerId) -> None:
-        """Disconnect a peer that the gate refuses. Redials fail until the gate admits it again."""
+        """Disconnect a peer that the connection gate refuses. Redials fail until it is admitted."""
         await self.disconnect(peer, forget=False)
 
     def link_up(self, link: _MemoryConnection, peer: PeerId, address: str | None) -> None:

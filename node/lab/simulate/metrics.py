@@ -164,7 +164,11 @@ _LISTED_MAX: Final = 3
 
 
 class TownVerdict(msgspec.Struct, frozen=True, kw_only=True):
-    """The violations of each of a run's four checked properties. An empty list means it holds."""
+    """The violations of four properties of a simulated run. An empty list means that one holds.
+
+    The properties are that all nodes converge, no acknowledged entry is lost, no honest author's
+    chain is frozen, and every fork is proven.
+    """
 
     heads_converged: list[str]
     nothing_acknowledged_lost: list[str]
@@ -191,7 +195,9 @@ def check_properties(
     acknowledged: Mapping[bytes, Sequence[bytes]],
     forkers: Sequence[SimulatedNode],
 ) -> TownVerdict:
-    """Check the nodes' stores for convergence, lost entries, wrong freezes and unproven forks.
+    """Check the nodes' stores for convergence, lost entries and the handling of forks.
+
+    No honest author's chain may be frozen, and every fork must be proven.
 
     Args:
         honest: the honest nodes, all of which must be running.

@@ -231,9 +231,10 @@ def power(points: Sequence[tuple[float, float]]) -> tuple[float, float]:
 
 
 def fitted(points: Sequence[SweepPoint]) -> Model | None:
-    """Fit a `Model`, taking costs from the runs over rates and latency from those over nodes.
+    """Fit a cost and latency `Model` to the results of a parameter sweep.
 
-    Returns None if the sweep has fewer than two runs of either kind.
+    Costs come from the runs that vary the entry rate, and latency from those that vary the node
+    count. Returns None if the sweep has fewer than two runs of either kind.
     """
     rates = [point for point in points if point.over == "rate"]
     sizes = [point for point in points if point.over == "nodes"]
