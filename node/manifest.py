@@ -103,7 +103,9 @@ class CommandRef(NamedTuple):
 
 
 class Access(NamedTuple):
-    """What a browser session with a limited scope may use. Everything else is denied.
+    """The pages, forms, events and API methods that a restricted browser session may use.
+
+    Everything else is denied.
 
     Attributes:
         pages: path patterns that it may GET.
@@ -125,7 +127,10 @@ class PublicPages(Protocol):
     def paths(
         self, holder: Callable[[Request], BrowserSession | None], /
     ) -> Mapping[str, Callable[[Request], Awaitable[Response]]]:
-        """Return the handler of each path. `holder` looks up a request's session, if it has one."""
+        """Return the handler of each public URL path.
+
+        `holder` looks up an HTTP request's browser session, if it has one.
+        """
 
 
 class WebUi(NamedTuple):

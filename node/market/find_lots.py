@@ -46,7 +46,7 @@ FoundLot = tuple[BookLot, int]
 
 
 class Viewpoint(NamedTuple):
-    """The context of a search: the user's device keys, their cell and the time in Unix ms."""
+    """The context of a search: the user's device keys, their H3 cell and the time in Unix ms."""
 
     own: frozenset[bytes]
     home: int
@@ -124,9 +124,9 @@ def _by_age(book: Book, slots: Slots) -> Iterator[BookLot]:
 
 
 def _ascending(slots: Slots, sort_keys: NDArray[np.float64]) -> Iterator[int]:
-    """Yield `slots` in ascending order of `sort_keys`.
+    """Yield the order book row indices `slots` in ascending order of `sort_keys`.
 
-    Slots beyond the first `SORTED_FIRST` are sorted only on demand.
+    Rows beyond the first `SORTED_FIRST` are sorted only on demand.
     """
     threshold = (
         np.partition(sort_keys, SORTED_FIRST)[SORTED_FIRST]
@@ -239,7 +239,10 @@ def lots_by_meaning(
 
 
 def _probe_lot(classifier: NameClassifier, book: Book, text: str, viewpoint: Viewpoint) -> BookLot:
-    """Build a dummy listing named `text`, on the side opposite to `book`, to search with."""
+    """Build a dummy listing named `text` to match against `book`.
+
+    It is a request if `book` contains offers, and an offer otherwise.
+    """
     price = Price(0, 1, "EUR")
     payload = Request(
         name=text, category=OTHER, unit=Unit.PIECE, price=price, cell=viewpoint.home, amount=1
@@ -294,7 +297,8 @@ def costs_nothing(price: Price) -> bool:
 def share_of(offer: Offer, left: int) -> int:
     """Return the largest quantity that one buyer can take at once from the stock `left`.
 
-    Applies the offer's per-person and per-day limits, rounded down to its step.
+    Applies the offer's per-person and per-day limits, rounded down to a multiple of the offer's
+    quantity increment (`step`).
     """
     share = min(left, offer.per_person or left, offer.per_day or left)
     if share == left or share < offer.minimum:

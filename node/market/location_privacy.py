@@ -42,10 +42,10 @@ class LocationPrivacy:
         self.topics = topics_around(market.home, wide=wide)
 
     def told(self, cell: int) -> Coarsened | None:
-        """Return the coarser cell to publish instead of `cell`, or None if `cell` can be used.
+        """Return the coarser H3 cell to publish instead of `cell`, or None if `cell` can be used.
 
-        If no cell has `crowd` trusted authors, the result is the topic cell, which is the coarsest
-        allowed.
+        A cell hides the user's location only if it has at least `crowd` trusted authors. If no cell
+        does, the result is the cell of the gossip topic, which is the coarsest allowed.
         """
         if self._crowd <= 1:
             return None
@@ -57,7 +57,7 @@ class LocationPrivacy:
         return None if coarsened.cell == cell else coarsened
 
     def cell(self, cell: int) -> int:
-        """Return the cell to publish for a listing located in `cell`, coarsened if necessary."""
+        """Return the H3 cell to publish for a listing in `cell`, coarsened if privacy requires it."""
         coarsened = self.told(cell)
         return cell if coarsened is None else coarsened.cell
 

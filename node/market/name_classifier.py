@@ -79,7 +79,7 @@ _load_lock: Final = threading.Lock()
 
 
 def listed_names() -> Lexicon:
-    """Return the built-in lexicon, under a lock so that two threads never load separate copies."""
+    """Return the built-in product lexicon. A lock keeps two threads from loading separate copies."""
     with _load_lock:
         return shipped_names()
 
@@ -97,7 +97,7 @@ class NameClassifier:
 
     @property
     def names(self) -> Lexicon:
-        """The lexicon including the user's corrections. The first access takes up to a second."""
+        """The product lexicon with the user's corrections. The first access takes up to a second."""
         return self._corrections.names
 
     @property
@@ -113,7 +113,10 @@ class NameClassifier:
         return hashlib.blake2b(_shipped_digest() + corrections, digest_size=16).hexdigest()
 
     def lines(self) -> tuple[str, ...]:
-        """Return the user's corrections, oldest first, as lines like "tools/jigs: Dowel jig"."""
+        """Return the user's category corrections as "category: product name" lines, oldest first.
+
+        For example, "tools/jigs: Dowel jig" puts the name "Dowel jig" in the category "tools/jigs".
+        """
         return self._file.read()
 
     def learn(self, name: str, category: str) -> bool:
@@ -131,7 +134,7 @@ class NameClassifier:
         return listed_names().meaning(name).thing is None
 
     def asked(self, category: str) -> CategoryFilter:
-        """Return the filter for a category that is given without a product name."""
+        """Return the product type filter for a search by category alone, without a product name."""
         return CategoryFilter(category, _product_of_category(category) or category + SEPARATOR)
 
     def prepare(self) -> None:
@@ -141,7 +144,7 @@ class NameClassifier:
         trim_heap()
 
     def has_read(self, said: Offer | Request) -> bool:
-        """Return whether `kind` can answer for this listing without classifying a new name."""
+        """Return whether a listing's product type is known without classifying a new name."""
         return said.carriage is not None or _cache_key(said) in self._kinds
 
     def kind(self, said: Offer | Request) -> str:
@@ -185,7 +188,10 @@ class NameClassifier:
         return self.category(name) != OTHER or self.names.meaning(name).thing is not None
 
     def read_ahead(self, names: Iterable[object]) -> None:
-        """Warm the cache for `category`, at a few milliseconds per name. Skips non-strings."""
+        """Classify `names` in advance so that later `category` calls hit the cache.
+
+        Takes a few milliseconds per name. Skips non-strings.
+        """
         for name in names:
             if isinstance(name, str):
                 self.category(name)
@@ -239,7 +245,7 @@ def _thing_lines(name: str, category: str) -> list[ThingLine]:
 
 
 def _product_of_category(category: str) -> str | None:
-    """Return the product that a subcategory is named after, as "tools/drill" is, or None."""
+    """Return the product that a subcategory is named after (drill for "tools/drill"), or None."""
     _, separator, last_segment = category.rpartition(SEPARATOR)
     meaning = listed_names().meaning(last_segment.replace("-", " ")) if separator else None
     return meaning.thing if meaning is not None and meaning.likeness >= SURE else None

@@ -82,9 +82,9 @@ def newest_id(chains: Chains, market: Market, lot: bytes) -> bytes:
 
 
 def names_return(chains: Chains, lot: bytes, returned: bytes) -> bool:
-    """Return whether the offer `lot`, or an earlier version, relists the goods of a return.
+    """Return whether the offer `lot`, or an earlier version of it, relists returned goods.
 
-    `returned` is the ID of the entry that recorded the return.
+    `returned` is the ID of the ledger entry that recorded the return of those goods.
     """
     version_id: bytes | None = lot
     for _ in range(CHANGES_SEEN_MAX):
@@ -196,10 +196,10 @@ class Successors:
 
 
 def _allowed_replacers(chains: Chains, author: bytes) -> list[bytes]:
-    """Return the devices that may replace a listing by `author`.
+    """Return the devices that may replace a listing by `author` with a new version.
 
-    These are the author and, if that device is revoked, its owner's other devices. Claims by anyone
-    else are ignored, because any offer can claim to replace another.
+    These are the author and, if that device is revoked, its owner's other devices. Replacements by
+    anyone else are ignored, because any offer can claim to replace another.
     """
     if author not in chains.sealed:
         return [author]
@@ -253,7 +253,7 @@ def changed_listing(before: Json, changes: Json) -> Json:
 
 
 def replacing(draft: Draft, old: Record, returned: bytes | None = None) -> Draft:
-    """Return a copy of the listing `draft` that is marked as replacing the listing `old`.
+    """Return a copy of the unsigned listing entry `draft`, marked as replacing the listing `old`.
 
     If the new offer relists returned goods, `returned` is the ID of the entry that recorded the
     return.
@@ -291,7 +291,7 @@ def listing_of(record: Record, left: int) -> Json:
 
 
 def thing_named(record: Record, said: Offer | Request | None = None) -> bytes | None:
-    """Return the ID of the item entry that a sale or loan offer refers to, or None.
+    """Return the ledger entry ID of the inventory item that a sale or loan offer is for, or None.
 
     Args:
         record: the offer's record.
@@ -304,11 +304,11 @@ def thing_named(record: Record, said: Offer | Request | None = None) -> bytes | 
 
 
 def taken_off(old: Entry, stock: LotStock | None, *, is_asked: bool) -> list[Draft]:
-    """Return the drafts that take a listing off the market without affecting reservations.
+    """Return the unsigned entries that take a listing off the market but keep its reservations.
 
     A request (`stock` is None) is withdrawn. An offer is closed, unless it has reserved stock or a
-    pending proposal (`is_asked`). Its available quantity is then set to 0 instead, because nothing
-    can be reserved on a closed offer. If that quantity is 0 already, the list is empty.
+    pending trade proposal (`is_asked`). Its available quantity is then set to 0 instead, because
+    nothing can be reserved on a closed offer. If that quantity is 0 already, the list is empty.
     """
     if stock is None:
         return [Draft(EntryType.WITHDRAW, (old.id,), (old.seq,))]
@@ -320,7 +320,7 @@ def taken_off(old: Entry, stock: LotStock | None, *, is_asked: bool) -> list[Dra
 
 
 def pausing(stock: LotStock, put_by: int) -> Draft:
-    """Return the draft that pauses an offer by setting its available quantity to 0.
+    """Return the unsigned ledger entry that pauses an offer by setting its available quantity to 0.
 
     The entry records `paused_amount`, the quantity to restore when the offer resumes.
     """
@@ -329,9 +329,10 @@ def pausing(stock: LotStock, put_by: int) -> Draft:
 
 
 def as_told(cell: int) -> int:
-    """Return `cell` unchanged, as the `told` callback of `draft_of` when relisting.
+    """Return the H3 cell unchanged, so that relisting publishes the same location as before.
 
-    A cell that has already been published is not coarsened again, however many authors it has now.
+    This is the `told` callback of `draft_of`. A cell that has already been published is not
+    coarsened for privacy again, however many authors it has now.
     """
     return cell
 
@@ -372,13 +373,16 @@ class Lister(Protocol):
 
     @property
     def market(self) -> Market:
-        """The market, whose `home` cell is the default location of a listing."""
+        """The market, whose `home` H3 cell is the default location of a listing."""
 
     @property
     def location_privacy(self) -> LocationPrivacy:
-        """The privacy policy that chooses the cell that a listing publishes."""
+        """The privacy policy that chooses how coarse a location (H3 cell) a listing publishes."""
 
     async def append_drafts(
         self, drafts: Sequence[Draft], note: Noter | None = None
     ) -> list[Record]:
-        """Append `drafts` to this device's chain, storing the local `note`, and publish them."""
+        """Sign the entries `drafts`, append them to this device's chain and publish them.
+
+        `note` is stored locally.
+        """

@@ -146,7 +146,7 @@ class DailyBackup:
 
     @property
     def is_on(self) -> bool:
-        """Whether this device uploads backups. False on a trip device."""
+        """Whether this device uploads backups. False on a trip device (an anonymous travel node)."""
         return self._certificate is not None
 
     def places(self) -> tuple[BackupPlace, ...]:
@@ -162,8 +162,8 @@ class DailyBackup:
     async def run(self) -> None:
         """Upload backups when due, until cancelled.
 
-        Returns at once on a trip device. Nothing is uploaded while this device is revoked or
-        frozen.
+        Returns at once on a trip device (an anonymous travel node). Nothing is uploaded while this
+        device is revoked or its chain is frozen.
         """
         if self._certificate is None:
             return
@@ -228,7 +228,7 @@ class DailyBackup:
         return True
 
     def _due_keepers(self) -> Iterator[_Keeper]:
-        """Yield the connected keepers that are due to receive a backup, in order of preference."""
+        """Yield the connected peers that are due to receive our backup, in order of preference."""
         now_s = trio.current_time()
         for key, at_s in list(self._attempted_at_s.items()):
             if now_s >= at_s + BACKUP_ASK_AGAIN_S:
@@ -253,9 +253,10 @@ class DailyBackup:
         return 0 <= self._chains.now_ms() - place.made_at_ms < BACKUP_EVERY_S * 1000
 
     def _connected_keepers(self) -> Iterator[_Keeper]:
-        """Yield the connected peers that are own devices, this device's mailbox, or trusted.
+        """Yield the connected peers that may store our backup.
 
-        Peers that are unidentified, revoked or frozen are skipped.
+        These are the user's other devices, this device's mailbox node and trusted peers. Peers that
+        are unidentified or revoked, or whose chain is frozen, are skipped.
         """
         own_author = self._chains.author
         mailbox = self._mailbox.named_by(own_author)

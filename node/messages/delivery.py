@@ -80,7 +80,7 @@ class MailboxRoute(Protocol):
 
 
 class NamedMailboxes:
-    """Looks up the mailbox that a device has announced.
+    """Looks up the mailbox node that a device has announced for receiving messages while offline.
 
     This base class knows no mailboxes. The mailbox feature provides the real implementation.
     """
@@ -158,7 +158,10 @@ class Delivery:
         self._wakeup.set()
 
     def heads_moved(self, authors: Iterable[bytes]) -> None:
-        """Retry delivery now if one of `authors` is a recipient whose box key was missing."""
+        """Retry delivery now if `authors` includes a recipient whose encryption key was missing.
+
+        `authors` are the devices whose chains have new entries.
+        """
         if self._missing_keys and not self._missing_keys.isdisjoint(authors):
             self.look()
 
@@ -181,11 +184,11 @@ class Delivery:
             )
 
     async def pass_on(self, framed: bytes) -> bytes | None:
-        """Forward a guest's encrypted message to its recipient and return the framed response.
+        """Forward an encrypted message from a hosted guest node, and return the framed response.
 
-        The recipient is a peer whose claimed device has the box key that the message is encrypted
-        to. The guest verifies the receipt in the response itself. Returns None if no such peer
-        responds.
+        The recipient is a peer whose claimed device has the encryption (box) key that the message
+        is encrypted to. The guest verifies the delivery receipt in the response itself. Returns
+        None if no such peer responds.
         """
         for peer, author in list(self._claimed_authors.items()):
             key = self._sealing.key_of(author)
@@ -212,7 +215,11 @@ class Delivery:
         return MAIL_ASK_AGAIN_S if "held" in states else float("inf")
 
     def _undelivered(self) -> Iterator[Message]:
-        """Yield the outgoing messages in the states waiting, held and unsaid, oldest first."""
+        """Yield the outgoing messages that still need work, oldest first.
+
+        These are not delivered yet ("waiting"), stored in the recipient's mailbox ("held"), or
+        withdrawn but not yet erased from that mailbox ("unsaid").
+        """
         for stored in sorted(self._store, key=lambda stored: stored.message.at_ms):
             if stored.state in _UNDELIVERED:
                 yield stored.message

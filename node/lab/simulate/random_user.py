@@ -278,7 +278,7 @@ def _buy_actions(
 
 
 def _quote_actions(negotiations: Json, draw: int) -> Iterator[PossibleStep]:
-    """Yield the actions that accept a received quote, or answer or refuse a received bid."""
+    """Yield the actions that accept a seller's price quote, or answer or refuse a buyer's bid."""
     for quote in negotiations["quotes"]:
         body = {"quote": quote["id"]}
         name = f"take the price for {quote['name']}"
@@ -328,7 +328,7 @@ def _trade_actions(trade: Json, draw: int, now_ms: int) -> Iterator[PossibleStep
 
 
 def _handed_amount(trade: Json, step: Json) -> int:
-    """Return the amount handed over in the trade leg that `step` refers to, or 0 if none."""
+    """Return the quantity handed over in the transfer that a trade step refers to, or 0 if none."""
     return (trade["legs"][step["number"] - 1]["handed_amount"] or 0) if step["number"] else 0
 
 
