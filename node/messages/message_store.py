@@ -95,7 +95,8 @@ class StoredMessage:
 def is_between_devices(message: Message) -> bool:
     """Return whether a message is device-to-device control data rather than text for the user.
 
-    Such a message carries an RPC request, an RPC result or a handover secret.
+    Such a message carries an RPC request, an RPC result or the secret from which a device derives
+    its handover codes.
     """
     body = message.body
     if not isinstance(body, MessageText):
@@ -158,7 +159,11 @@ class MessageStore:
                 yield stored.message
 
     def instead_of(self, message: Message) -> StoredMessage | None:
-        """Return the stored message that `message` would replace or be replaced by, or None."""
+        """Return the stored message that is an older or newer version of `message`, or None.
+
+        For some message kinds, such as bids, only the newest message about a listing or trade is
+        stored.
+        """
         slot = _slot(message)
         return (
             None if slot is None or slot not in self._slots else self._messages[self._slots[slot]]
@@ -294,7 +299,10 @@ class MessageStore:
 
 
 def _slot(message: Message) -> _MessageSlot | None:
-    """Return the key shared by messages that replace each other, or None for other kinds."""
+    """Return the key shared by messages that supersede each other, such as successive bids.
+
+    Returns None for message kinds that are never superseded.
+    """
     if message.kind not in _REPLACEABLE_KINDS:
         return None
     lot = message.body.lot if isinstance(message.body, Quote) else b""

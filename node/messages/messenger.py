@@ -119,7 +119,7 @@ class Messenger:
 
     @property
     def has_queue(self) -> Callable[[bytes, bytes], bool]:
-        """A predicate for whether an author may bid in the queue of one of our offers.
+        """A predicate for whether an author may join the queue of buyers for one of our offers.
 
         It is called with the offer id and the author's key.
         """
@@ -132,7 +132,8 @@ class Messenger:
     def know_own_devices(self, is_own: Callable[[bytes], bool]) -> None:
         """Set the predicate that recognises the user's other devices.
 
-        Those devices may send SAY messages about any entry, with no limit per subject.
+        Those devices may send chat (SAY) messages about any ledger entry, with no limit on the
+        number per entry.
         """
         self._filter.is_own_device = is_own
 
@@ -193,12 +194,12 @@ class Messenger:
     async def begin(self, message: Message, own_seq: int) -> int | None:
         """Durably record that execution of the RPC request in `message` is starting.
 
-        `own_seq` is the current seq of this device's head. After a crash, it shows whether the
-        interrupted request may have appended entries.
+        `own_seq` is the sequence number of this device's latest ledger entry. After a crash, it
+        shows whether the interrupted request may have appended entries.
 
         Returns:
-            The seq recorded by an earlier, interrupted attempt, or None if this is the first
-            attempt.
+            The sequence number recorded by an earlier, interrupted attempt, or None if this is the
+            first attempt.
 
         Raises:
             LocalError: the write failed. The caller must not execute the request.
@@ -241,11 +242,12 @@ class Messenger:
     def send(self, to: bytes, kind: MessageKind, about: bytes, body: MessageBody) -> Message:
         """Sign a message for the device `to`, queue it for delivery and return it.
 
-        A device that has written to us can be answered even if its chain, which contains its box
-        key, has not arrived yet. The message is then sent once the chain arrives.
+        A device that has written to us can be answered even if its chain, which contains its public
+        encryption key, has not arrived yet. The message is then sent once the chain arrives.
 
         Raises:
-            RefusedError: the device has published no box key, or too many messages are undelivered.
+            RefusedError: the device has published no encryption key, or too many messages are
+                undelivered.
             UsageError: the message is invalid, for example too long.
         """
         if self._encryption.key_of(to) is None and not self._awaits_chain(to):
@@ -277,13 +279,13 @@ class Messenger:
         return message
 
     def _awaits_chain(self, author: bytes) -> bool:
-        """Return whether `author` has written to us but its first entry has not arrived yet."""
+        """Return whether `author` has messaged us but its first ledger entry has not arrived yet."""
         return self._chains.reader.record_at(author, 1) is None and any(
             stored.message.author == author for stored in self._store
         )
 
     def take_back(self, kind: MessageKind, about: bytes) -> None:
-        """Withdraw the undelivered outgoing messages of the given kind and subject.
+        """Withdraw undelivered outgoing messages of type `kind` about the listing or trade `about`.
 
         A message that is already in the recipient's mailbox is erased there, unless it is fetched
         first.
@@ -325,9 +327,9 @@ class Messenger:
             await stream.send_all(response)
 
     def _is_loopback(self, peer: PeerId) -> bool:
-        """Return whether a peer is connected only over IPv4 loopback, as a guest's node is.
+        """Return whether a peer is connected only over IPv4 loopback, as a hosted guest node is.
 
-        A guest's node has no other peers, so its messages have to be forwarded.
+        A guest node has no other peers, so its messages have to be forwarded.
         """
         info = self._network.peers().get(peer)
         return info is not None and all(

@@ -122,9 +122,10 @@ class GuardedGossip(GossipSub):  # type: ignore[misc]  # libp2p's classes are un
             self.time_since_last_publish[topic] = int(time.time())
 
     def _perform_opportunistic_grafting(self, topic: str, peers_to_graft: Any) -> int:
-        """Do nothing. Misbehaving peers are disconnected, so the mesh needs no better-scored peers.
+        """Disable GossipSub's opportunistic grafting, which adds better-scored peers to the mesh.
 
-        libp2p's method scores all peers at every heartbeat, which is most of an idle node's work.
+        It is not needed, because misbehaving peers are disconnected. libp2p's method scores all
+        peers at every heartbeat, which is most of an idle node's work.
         """
         del topic, peers_to_graft
         return 0

@@ -113,10 +113,10 @@ class ObservedAddresses:
     # --- server ------------------------------------------------------------------------
 
     async def serve(self, stream: Stream) -> None:
-        """Respond to a query with the observed address of the client or of its circuit partner.
+        """Respond to a query for the external address that this relay observes for a peer.
 
-        The response is empty for any other peer, and for a partner that has not agreed to
-        disclosure.
+        The peer may be the client itself or the other end of its relay circuit. The response is
+        empty for any other peer, and if the other end has not agreed to disclosure.
         """
         with trio.move_on_after(ASK_WITHIN_S):
             request = await read_framed(stream, limits.PEER_ID_MAX)
@@ -138,12 +138,12 @@ class ObservedAddresses:
     # --- client ------------------------------------------------------------------------
 
     def has_called(self, relay: PeerId) -> bool:
-        """Return whether a connection from the listening port to `relay` is open."""
+        """Return whether a connection from this node's listening port to `relay` is open."""
         connection = self._port_connections.get(relay)
         return connection is not None and not connection.is_closed
 
     async def of(self, peer: PeerId, relay: PeerId) -> SeenAddress | None:
-        """Ask `relay` for the observed address of `peer`. Returns None if it is not disclosed."""
+        """Ask `relay` for the external address it observes for `peer`. Returns None if undisclosed."""
         return await _query_address(await self._open_stream(relay, SEEN_PROTOCOL), peer)
 
     async def own(self, relay: PeerId) -> SeenAddress | None:
@@ -317,7 +317,7 @@ class Puncher:
     # --- the source of the circuit ---------------------------------------------------------
 
     async def serve(self, stream: Stream) -> None:
-        """Handle a DCUtR stream from a peer that this node dialled through a relay.
+        """Handle a hole punching (DCUtR) stream from a peer that this node dialled through a relay.
 
         Takes part in the peer's attempts until there is a direct connection or the rate limit is
         hit.
@@ -363,7 +363,7 @@ class Puncher:
         raise RemoteError(Code.GONE, "it names no address where the relay sees it", penalty=0)
 
     async def _dial(self, target: SeenAddress, peer: PeerId, *, speaks_first: bool) -> None:
-        """Dial `target` repeatedly for up to PUNCH_S, until there is a direct connection."""
+        """Dial `target` repeatedly for up to PUNCH_S seconds, until there is a direct connection."""
         self.punched.add(peer)
         endpoint = (str(target.ip), target.port)
         if speaks_first:

@@ -19,7 +19,7 @@ from typing import Any
 
 @contextmanager
 def stand_ins(*modules: str) -> Iterator[None]:
-    """Replace these modules with placeholders within the block, unless they are already loaded.
+    """Replace the named modules with lazy placeholders within the block, unless already loaded.
 
     A name imported from a placeholder loads the real object when it is called, and it works in
     annotations. It does not work as a constant, a base class, an exception or in `isinstance`.
@@ -39,7 +39,7 @@ class _StandInModule(ModuleType):
 
 
 class _StandIn(type):
-    """A placeholder named after the real object. It is a class so that `X | None` works."""
+    """A placeholder for a lazily imported object. It is a class so that `X | None` works."""
 
     def __getattr__(cls, name: str) -> type:
         return _stand_in(cls.__name__, name)
@@ -55,9 +55,9 @@ def _stand_in(parent: str, name: str) -> type:
 
 
 def open_package(name: str) -> None:
-    """Make a package's submodules importable, and run its `__init__` on first attribute access.
+    """Make a package's submodules importable, and defer its `__init__` to first attribute access.
 
-    The parent package is imported normally unless it was opened first.
+    The parent package is imported normally unless this function was called for it first.
     """
     if name in sys.modules:
         return

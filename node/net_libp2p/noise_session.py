@@ -44,9 +44,10 @@ class SecureLine:
         return getattr(self._session, name)
 
     async def read(self, size: int) -> bytes:
-        """Return the next yamux frame header for libp2p, after `take_plain` has run.
+        """Return the next yamux frame header for libp2p to handle.
 
-        Headers are the only data that libp2p's multiplexer reads through this method.
+        The `take_plain` callback runs first and consumes ordinary data frames. Headers are the only
+        data that libp2p's multiplexer reads through this method.
         """
         await self._take_plain()
         return await self.take(size)

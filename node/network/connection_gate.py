@@ -115,7 +115,10 @@ class Bans:
     _held: dict[str, Ban] = field(default_factory=dict)
 
     def ban(self, peer: str, address: Address | None, now_s: float) -> list[Ban]:
-        """Ban a peer, and its subnet too if that reaches SUBNET_BANS. Returns the new bans."""
+        """Ban a peer, and also its subnet once SUBNET_BANS peers in it have been banned.
+
+        Returns the new bans.
+        """
         spared = address is None or self.is_spared(address)
         subnet = None if address is None or spared else str(subnet_of(address))
         new_bans = [self._add(peer, subnet, now_s)]
@@ -241,7 +244,7 @@ log = logging.getLogger("passby.net")
 
 
 class GateRefusal(Enum):
-    """The reason why the gate refuses a connection."""
+    """The reason why the connection gate refuses a peer or IP address."""
 
     BLOCKED = auto()
     BANNED = auto()
@@ -379,8 +382,9 @@ class Gate:
     def penalise(self, peer: str, amount: float, address: Address | None) -> bool:
         """Subtract `amount` from a peer's score, and return whether to disconnect the peer.
 
-        A peer whose score reaches SCORE_CUT is also banned, unless it is an anchor. An anchor is
-        refused only because of its score, which recovers within about an hour.
+        A peer whose score falls to SCORE_CUT is also banned, unless it is an anchor (a
+        long-standing peer). An anchor is refused only because of its score, which recovers within
+        about an hour.
         """
         now_s = trio.current_time()
         previous_score = self.standing.score(peer, now_s)
@@ -399,7 +403,7 @@ class Gate:
 
     @property
     def anchors(self) -> frozenset[str]:
-        """The anchor peers, as last set with `anchor`. They are exempt from new bans."""
+        """The long-standing peers that are exempt from new bans, as last set with `anchor`."""
         return self._anchors
 
     def anchor(self, peers: Iterable[str]) -> None:

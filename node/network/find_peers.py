@@ -125,9 +125,10 @@ def choose_eviction(guests: Sequence[ConnectedPeer], spared: Collection[str] = (
 def anchors_among(
     dialled: Sequence[ConnectedPeer], held: Collection[str], now_s: float
 ) -> list[str]:
-    """Choose up to ANCHORS anchors: the longest-connected outbound peers, one per network group.
+    """Choose up to ANCHORS anchor peers, which are dialled first after a restart.
 
-    A new anchor must have been connected for at least ANCHOR_AFTER_S.
+    Anchors are the longest-connected outbound peers, one per network group (usually a subnet). A
+    new anchor must have been connected for at least ANCHOR_AFTER_S.
 
     Args:
         dialled: the connected outbound peers. An inbound peer never becomes an anchor.
@@ -184,7 +185,7 @@ class PeerFinder:
         self._wakeup.set()
 
     async def run(self) -> None:
-        """Dial the anchors, then run discovery rounds until cancelled."""
+        """Dial the saved long-standing peers (anchors), then run discovery rounds until cancelled."""
         try:
             async with trio.open_nursery() as nursery:
                 for anchor in self._known.anchors:
@@ -265,7 +266,7 @@ class PeerFinder:
                 self._network.penalise(peer, error.penalty)
 
     def _record_outbound_peers(self, connected: Mapping[PeerId, PeerConnection]) -> None:
-        """Record the addresses of the outbound peers, and update the anchors.
+        """Record the outbound peers' addresses, and update the anchors (the long-standing peers).
 
         Relayed and hole-punched connections are skipped.
         """

@@ -113,10 +113,10 @@ class PeerExchange:
         self._known.add_reported(peer, valid, peer)
 
     def _addresses_for(self, client: PeerId, cell: int) -> list[str]:
-        """Return the addresses to share with `client`, most recently announced first.
+        """Return the peer addresses to share with `client`, most recently announced first.
 
-        They belong to connected peers that agreed to be shared and are around `cell`. The location
-        is ignored if either side gave no cell.
+        They belong to connected peers that agreed to be shared and are located near the H3 cell
+        `cell`. The location is ignored if either side gave no cell.
         """
         client_ip, connected = ip_of(self._network, client), self._network.peers()
         nearby_cells = frozenset(topics_around(cell)) if cell else frozenset[int]()
