@@ -128,7 +128,7 @@ class WordSearch:
             log.warning("lots cannot be searched by words: %s", error)
 
     async def settle(self, books: tuple[Book, Book]) -> None:
-        """Flush all queued updates, and reconcile the index with `books` if any were missed."""
+        """Flush queued index updates, and reconcile with the order books if any were missed."""
         await self._write()
         if self._needs_reconcile:
             await self._reconcile(books)
@@ -286,7 +286,7 @@ def _restore_padding(ids: NDArray[np.bytes_]) -> list[bytes]:
 
 
 def _erased(reader: SqliteReader, ids: list[bytes]) -> list[bytes]:
-    """Return those of `ids` whose entry is in the ledger but has no payload."""
+    """Return the listing IDs in `ids` whose ledger entry is stored but whose payload is erased."""
     records = ((lot_id, reader.record(lot_id)) for lot_id in ids)
     return [lot_id for lot_id, record in records if record is not None and record.payload is None]
 

@@ -95,9 +95,10 @@ class Backlog:
         return True
 
     async def add(self, places: AffectedRecords, most: int) -> None:
-        """Queue the chain positions of listings from a bulk sync, applying backpressure.
+        """Queue bulk-synced listings for indexing, by their positions in their authors' chains.
 
-        Blocks until at most `most` positions are queued, unless `drain` is not running.
+        Applies backpressure: blocks until at most `most` positions are queued, unless `drain` is
+        not running.
         """
         self._lots.update(dict.fromkeys(places.lots))
         self._requests.update(dict.fromkeys(places.requests))
@@ -142,7 +143,7 @@ class Backlog:
         return BOOKS_REST_S / 4 if may_wait else BULK_PAUSE_S
 
     def _may_defer_entries(self) -> bool:
-        """Return whether to keep deferring: entries are still arriving, and none is overdue."""
+        """Return whether to keep deferring indexing: entries still arrive, and none is overdue."""
         now_s = trio.current_time()
         more_come = now_s < self._last_entry_s + BOOKS_REST_S
         return self._is_behind() and more_come and now_s < self._waiting_since_s + BOOKS_LATEST_S
@@ -153,7 +154,7 @@ class Backlog:
 
 
 def _pop_newest(places: dict[LotPlace, None]) -> list[LotPlace]:
-    """Pop up to `BULK_SLICE` positions from `places`, newest first."""
+    """Pop up to `BULK_SLICE` ledger positions of listings from `places`, newest first."""
     return [places.popitem()[0] for _ in range(min(BULK_SLICE, len(places)))]
 
 
@@ -182,9 +183,10 @@ class ChangedLots:
         self._left[lot_id] = left
 
     def tell(self) -> None:
-        """Notify subscribers of the collected changes, and clear them.
+        """Notify subscribers of the collected changes to listings' quantities, and clear them.
 
-        If there are more than `LOTS_TOLD_MAX`, sends one notification with the ID None instead.
+        If more than `LOTS_TOLD_MAX` listings changed, sends one notification with the listing ID
+        None instead.
         """
         changes, self._left = self._left, {}
         to_emit = changes if len(changes) <= LOTS_TOLD_MAX else {None: 0}

@@ -371,7 +371,10 @@ class Market:
     # --- Hiding and restoring listings -----------------------------------------------
 
     def refresh_blocked(self, authors: Iterable[bytes]) -> None:
-        """Re-apply `is_shunned` to `authors`: hide the listings of blocked ones, restore others."""
+        """Hide the listings of those `authors` who are blocked, and restore the others' listings.
+
+        `is_shunned` decides who is blocked.
+        """
         for author in authors:
             if self.is_shunned(author):
                 self._remove_author(author)
@@ -530,7 +533,7 @@ class Market:
         return sorted(own_lots, key=lambda lot: (lot.side is Side.OFFER, lot.id))
 
     def matches(self, lot_id: bytes | None, limit: int) -> list[Match]:
-        """Return up to `limit` of the best matches of a listing.
+        """Return up to `limit` of the best offers for a request, or requests for an offer.
 
         If `lot_id` is None, returns the best matches across all of this device's listings.
 
@@ -540,7 +543,7 @@ class Market:
         return best_matches([*self.each_matches(lot_id, limit)], limit)
 
     def each_matches(self, lot_id: bytes | None, limit: int) -> Iterator[list[Match]]:
-        """Yield lists of matches incrementally, to be merged by `best_matches`.
+        """Yield lists of offer-request matches incrementally, to be merged by `best_matches`.
 
         Covers the listing `lot_id`, or all of this device's listings if it is None. Empty lists
         mark points at which the caller can pause.
@@ -582,10 +585,11 @@ class Market:
         return shared_out(self.rivals(lot_id))
 
     def rivals(self, lot_id: bytes | None) -> Iterator[list[Match]]:
-        """Yield the matches of a listing and its competitors, as input for `shared_out`.
+        """Yield the offer-request matches of a listing and of the listings that compete with it.
 
-        If `lot_id` is None, starts from up to `SUGGEST_OWN_MAX` of this device's listings. Each
-        step runs one order book query, or part of a large one.
+        They are the input for the allocation in `shared_out`. If `lot_id` is None, starts from up
+        to `SUGGEST_OWN_MAX` of this device's listings. Each iteration runs one order book query, or
+        part of a large one.
         """
         lots = self.own(*Side) if lot_id is None else [self.lot(lot_id)]
         now_ms, own_devices = self._clock(), self.own_devices()

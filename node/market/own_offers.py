@@ -166,9 +166,9 @@ class OwnOffers:
         return new_id
 
     async def replace(self, record: Record, stock: LotStock | None, new: Draft) -> bytes:
-        """Replace one of this device's listings with the draft `new`, and return the new ID.
+        """Replace one of this device's listings with the unsigned entry `new`.
 
-        The caller must hold the lock `Chains.moving_stock`.
+        Returns the new ID. The caller must hold the lock `Chains.moving_stock`.
         """
         old = record.entry
         has_proposals = self._has_proposals(old.id)
@@ -343,7 +343,11 @@ class OwnOffers:
         return list(dict.fromkeys((*listed, *map(self.newest, self.paused()))))
 
     async def tidy(self) -> None:
-        """Append the entries that pauses, replaced offers and duplicate relistings now require."""
+        """Append the ledger entries needed to keep this device's listings consistent.
+
+        This maintains paused offers and offers replaced by an edit, and withdraws listings that
+        another of the user's devices relisted first.
+        """
         async with self._chains.moving_stock:
             await self._tidy()
 
@@ -388,12 +392,15 @@ class OwnOffers:
     def know_devices(self, others: Callable[[], Collection[bytes]]) -> None:
         """Set the callback that returns the keys of the user's other devices.
 
-        If one of them relisted a listing first, this device withdraws its duplicate.
+        If one of them relisted a lost device's listing first, this device withdraws its duplicate.
         """
         self._others = others
 
     def see_heads(self, authors: Iterable[bytes]) -> None:
-        """Schedule a check for duplicate relistings if `authors` includes another own device."""
+        """Handle new entries by `authors`, scheduling a check if one is another device of the user.
+
+        The check looks for listings that both devices have relisted.
+        """
         others = self._others()
         if others and any(author in others for author in authors):
             self._may_have_duplicates = True
@@ -427,9 +434,9 @@ class OwnOffers:
         return paused_amount(self._chains, self._chains.author, stock)
 
     async def _bring_back(self, old: bytes, new: bytes) -> None:
-        """Move released stock from the replaced offer `old` to its newest version.
+        """Move no longer reserved stock from the replaced offer `old` to its newest version.
 
-        Closes `old` once it has no reservations or pending proposals.
+        Closes `old` once it has no reservations or pending trade proposals.
         """
         stock = self._chains.reader.lot(old)
         if stock is None or stock.closed or not self._is_mine(old):
@@ -456,11 +463,11 @@ class OwnOffers:
         return any(pending_proposals(self._chains, lot, self._node.clock()))
 
     async def restock_replaced(self, trade: Trade) -> None:
-        """Move stock back to replaced offers so that a proposal for them can be accepted.
+        """Move stock back to old versions of edited offers so that `trade` can be accepted.
 
         For each replaced offer in `trade`, the shortfall is taken from the newest version, if that
         has enough. The caller must hold the lock `Chains.moving_stock` and reserve the stock before
-        releasing it. Otherwise the stock returns to the newest version.
+        releasing the lock. Otherwise the stock returns to the newest version.
         """
         for leg in trade.legs:
             stocks = self._source_stocks(leg.lot)
@@ -488,7 +495,7 @@ class OwnOffers:
         return sum(stock.remaining + (stock.reserved if is_freed else 0) for stock in stocks)
 
     def _source_stocks(self, lot: bytes) -> list[LotStock]:
-        """Return the stocks of `lot` and its newest version, which can serve a proposal."""
+        """Return the stocks of the offer `lot` and its newest version, which can supply a trade."""
         stocks = list[LotStock]()
         for version_id in dict.fromkeys((lot, self.newest(lot))):
             stock = self._chains.reader.lot(version_id)
@@ -508,12 +515,12 @@ class OwnOffers:
         return None if record is None or payload is None else (record.entry.author, payload.unit)
 
     def look(self) -> None:
-        """Schedule a re-check of the replaced offers. Call this when a trade changes state."""
+        """Schedule a re-check of offers replaced by an edit. Call this when a trade changes state."""
         if self._file.read().replaced:
             self._due.set()
 
     def _on_records(self, records: Sequence[Record]) -> None:
-        """Schedule maintenance when this device's stock changes and any offer is being tracked."""
+        """Schedule offer maintenance if this device's stock changes while it tracks any offer."""
         me = self._chains.author
         stock_records = [
             record for record in records if record.entry.author == me and record.entry.body.stock

@@ -67,7 +67,7 @@ class ReturnRelister:
         return True
 
     def is_done(self, leg: Leg) -> bool:
-        """Return whether a trade leg of the user's has no returned goods left to relist.
+        """Return whether a transfer in the user's trade has no returned goods left to relist.
 
         That is the case if nothing was returned or the goods are on offer again. If the original
         offer is no longer current, it is also the case if they never will be: the newest version is
@@ -85,9 +85,10 @@ class ReturnRelister:
         return not is_unexpired or names_return(self._chains, newest, leg.returned.id)
 
     def is_to_be_had(self, leg: Leg) -> bool:
-        """Return whether a trade leg's returned goods were relisted and are still available.
+        """Return whether goods returned in a trade were relisted and are still available.
 
-        This works for any seller's offer, not only the user's.
+        `leg` is the transfer of those goods. This works for any seller's offer, not only the
+        user's.
         """
         newest = self._own_offers.newest(leg.lot)
         stock = self._chains.reader.lot(newest)

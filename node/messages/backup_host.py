@@ -119,7 +119,7 @@ class BackupKeeper:
 
     @contextmanager
     def _transfer(self, scope: trio.CancelScope) -> Iterator[None]:
-        """Count a transfer as in progress and extend the timeout to `BACKUP_CARRY_S`."""
+        """Count a backup transfer as in progress and extend its timeout to `BACKUP_CARRY_S`."""
         self._active_transfers += 1
         scope.deadline = trio.current_time() + BACKUP_CARRY_S
         try:
@@ -167,10 +167,10 @@ class BackupKeeper:
     async def _send_backup(
         self, stream: Stream, request: FetchBackup, scope: trio.CancelScope
     ) -> None:
-        """Challenge the peer to sign with the root key, then send the owner's newest backup.
+        """Challenge the peer to sign with an owner's root key, then send their newest backup.
 
-        An empty frame is sent if no matching backup is stored, and NOT_NOW if too many transfers
-        are in progress.
+        An empty frame is sent if no matching backup is stored, and the status NOT_NOW if too many
+        transfers are in progress.
         """
         nonce = self._chains.draw(NONCE_BYTES)
         await stream.send_all(encode_uvarint(NONCE_BYTES) + nonce)
@@ -329,7 +329,7 @@ class BackupStore:
             (self._path / backup.device.hex()).unlink(missing_ok=True)
 
     async def read(self, held: HeldBackup) -> bytes:
-        """Return the contents of a backup's file: uvarint length ‖ KEEP ‖ encrypted backup.
+        """Return a backup file's contents: uvarint length, signed KEEP header and encrypted backup.
 
         Raises:
             LocalError: the file cannot be read.

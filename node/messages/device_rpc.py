@@ -134,9 +134,10 @@ class DeviceRpc:
         return None
 
     async def run(self) -> None:
-        """Execute incoming requests and exchange handover secrets, until cancelled.
+        """Execute API requests from the user's other devices, until cancelled.
 
-        Requests that were received but not executed before the last shutdown are executed too.
+        Also exchanges the secrets from which the devices derive handover codes. Requests that were
+        received but not executed before the last shutdown are executed too.
         """
         while True:
             self._wakeup = trio.Event()
@@ -189,7 +190,10 @@ class DeviceRpc:
         self._wakeup.set()
 
     def codes(self) -> dict[bytes, bytes]:
-        """Return the known handover secrets of the user's devices, by device key."""
+        """Return the secrets from which the user's devices derive handover codes, by device key.
+
+        Only the secrets that this device knows are included.
+        """
         return {**self._saved_codes(), **self._received_codes()}
 
     def _saved_codes(self) -> dict[bytes, bytes]:
@@ -206,7 +210,7 @@ class DeviceRpc:
         }
 
     def _save_codes(self) -> None:
-        """Save all devices' handover secrets to a file, so that backups include them.
+        """Save the secrets behind all devices' handover codes to a file that backups include.
 
         The secrets then outlive the loss of a device.
         """
@@ -221,7 +225,7 @@ class DeviceRpc:
                 log.warning("a backup would lack the hand-over codes: %s", error)
 
     def _share_codes(self) -> None:
-        """Send this device's handover secret to each of the user's devices that lacks it.
+        """Send the secret behind this device's handover codes to the user's devices that lack it.
 
         Those devices can then show this device's handover codes while it is offline.
         """

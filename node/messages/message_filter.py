@@ -105,7 +105,7 @@ class MessageFilter:
         return self._check_limits(message) if status is Status.TAKEN else status
 
     def _check_limits(self, message: Message) -> Status:
-        """Apply the limits per author and for all strangers, evicting a message if needed."""
+        """Apply the message storage limits per author and for all strangers, evicting if needed."""
         author = message.author
         if self.is_own_device(author):
             return Status.TAKEN  # RPC messages about one listing add up over the years
@@ -206,7 +206,10 @@ class MessageFilter:
         ]
 
     def _responds_to_own_entry(self, message: Message, subject: Entry, kind: EntryType) -> bool:
-        """Return whether `subject` is our entry of type `kind` and the sender is not frozen."""
+        """Return whether the entry `subject` that a message is about is ours and has type `kind`.
+
+        Returns False if the sender's chain is frozen.
+        """
         return (
             subject.author == self._chains.author
             and subject.body.type == kind
@@ -214,7 +217,7 @@ class MessageFilter:
         )
 
     def _has_bid(self, message: Message) -> bool:
-        """Return whether this device has sent the author a BID or SEEK about the same offer."""
+        """Return whether we sent the author a bid (BID) or queue bid (SEEK) for the same offer."""
         return any(
             bid.to == message.author and bid.about == message.about
             for kind in (MessageKind.BID, MessageKind.SEEK)

@@ -86,7 +86,7 @@ class TradeEncryption:
             ) from None
 
     def key_of(self, party: bytes) -> bytes | None:
-        """Return a device's public box key, or None if it has none or its chain is not stored."""
+        """Return a device's public encryption key, or None if it has none or we lack its chain."""
         record = self._chains.reader.record_at(party, 1)
         if record is None or record.payload is None:
             return None
@@ -121,9 +121,10 @@ class TradeEncryption:
 
 
 def context_of(entry: Entry) -> bytes:
-    """Return the context to which an entry's encrypted text is bound.
+    """Return the bytes that bind a ledger entry's encrypted text to one trade.
 
-    This is the terms hash for a proposal, and the trade id for any other trade entry.
+    This is the hash of the trade's terms for a proposal, and the trade id for any other trade
+    entry.
     """
     if entry.body.type != EntryType.PROPOSE:
         return entry.body.refs[0]

@@ -184,7 +184,7 @@ class Relay:
         await relay_stream.send(response)
 
     def use(self) -> RelayUse:
-        """Return the peers that hold a reservation on this node, and the bytes relayed."""
+        """Return the peers that hold a relay reservation on this node, and the bytes relayed."""
         peers = tuple(peer for peer in self._granted if self._has_reservation(peer))
         return RelayUse(peers, RELAY_PLACES_MAX, self._bytes_relayed)
 
@@ -236,7 +236,10 @@ class Relay:
         return None
 
     async def _call(self, source: PeerId, target: PeerId) -> RelayStream | None:
-        """Ask the target to accept a circuit. Returns its `stop` stream, or None on failure."""
+        """Ask `target` to accept a relay circuit from `source`.
+
+        Returns the stream of the circuit relay `stop` protocol, or None on failure.
+        """
         stream: Stream | None = None
         status = 0
         with trio.move_on_after(ASK_WITHIN_S):
@@ -269,7 +272,7 @@ class Relay:
         ]
 
     def start(self, tasks: trio.Nursery) -> None:
-        """Start a task in the nursery `tasks` that maintains each configured reservation."""
+        """Start a task in the nursery `tasks` that maintains each configured relay reservation."""
         self._nursery = tasks
         for address in self._relays:
             tasks.start_soon(self._maintain_reservation, address)
@@ -481,7 +484,7 @@ class Relay:
             log.info("the circuit to %s ends, and there is no other: %r", target, error)
 
     async def keep_places(self) -> None:
-        """Maintain each configured reservation until cancelled. Deprecated: use `start`."""
+        """Maintain a reservation on each configured relay until cancelled. Deprecated: use `start`."""
         async with trio.open_nursery() as nursery:
             for address in self._relays:
                 nursery.start_soon(self._maintain_reservation, address)

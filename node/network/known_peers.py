@@ -235,10 +235,10 @@ class KnownPeers:
         self.anchors = tuple(anchors)[:ANCHORS]
 
     def save(self) -> None:
-        """Save the anchors and the verified peers to disk, most recently reached first.
+        """Save the verified peers and the anchors (the peers to dial first at startup) to disk.
 
-        Unverified addresses are not saved, because peers will report them again. A write error is
-        logged.
+        The most recently reached come first. Unverified addresses are not saved, because peers will
+        report them again. A write error is logged.
         """
         verified = sorted(
             (entry for entry in self._entries.values() if entry.reached_ms),
@@ -260,7 +260,7 @@ class KnownPeers:
 
 
 def _protected_addresses(entry: KnownPeer, teller: str) -> tuple[str, ...]:
-    """Return the addresses of a known peer that a report from `teller` must not displace."""
+    """Return a known peer's addresses that those reported by the peer `teller` must not displace."""
     if entry.reached_ms:
         return entry.addresses[:1]
     return entry.addresses if entry.teller == entry.peer != teller else ()
@@ -349,7 +349,10 @@ class PastNeighbours:
         return self._entries.get(peer)
 
     def away(self, here: Collection[str]) -> list[PastNeighbour]:
-        """Return the past peers not in `here`: known people first, then most recently seen."""
+        """Return the previously connected peers that are not among the connected peers `here`.
+
+        Those of people the user knows come first, then the most recently seen.
+        """
         away = [entry for entry in self._entries.values() if entry.peer not in here]
         return sorted(away, key=lambda entry: (not self.knows(entry), -entry.seen_ms))
 
@@ -364,9 +367,10 @@ class PastNeighbours:
     def seen(
         self, peer: str, now_ms: int, author: bytes | None = None, dialled: str | None = None
     ) -> None:
-        """Record that a peer is connected, with its proven author and dialled address if known.
+        """Record that a peer is connected, with its proven device key and dialled address if known.
 
-        A new entry is created only if this node dialled the peer or the user knows its author.
+        A new entry is created only if this node dialled the peer or the user knows the device
+        `author`.
         """
         entry = self._entries.get(peer)
         if entry is None:
@@ -407,10 +411,10 @@ class PastNeighbours:
         return entry
 
     def hear(self, records: Iterable[PeerRecord], now_ms: int) -> set[str]:
-        """Store peer records that another peer has forwarded, and return the updated peers.
+        """Store signed address records forwarded by another peer, and return the updated peers.
 
-        A record is accepted only if it is about a past peer, has a plausible date and is newer than
-        that peer's last announcement.
+        A record is accepted only if it is about a previously connected peer, has a plausible date
+        and is newer than that peer's last announcement.
         """
         accepted: dict[str, list[PeerRecord]] = {}
         for record in records:
@@ -455,7 +459,7 @@ class PastNeighbours:
 
 
 def _latest_records(records: Sequence[PeerRecord]) -> tuple[PeerRecord, ...]:
-    """Return the records that share the latest timestamp, at most EXCHANGE_OWN_MAX."""
+    """Return the signed address records that share the latest timestamp, at most EXCHANGE_OWN_MAX."""
     at_ms = max((record.at_ms for record in records), default=0)
     return tuple(record for record in records if record.at_ms == at_ms)[:EXCHANGE_OWN_MAX]
 

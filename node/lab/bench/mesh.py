@@ -52,9 +52,9 @@ _SEED: Final = 1
 def run(
     progress: Progress, nodes: int = 30, processes: int = 6, seconds: float = SECONDS
 ) -> dict[str, Any]:
-    """Find the highest sustained rates of passby and of the baseline, and return all results.
+    """Find the highest entry rates that a passby mesh and a plain GossipSub mesh sustain.
 
-    `seconds` is the duration of the load at each rate.
+    Returns all results. `seconds` is the duration of the load at each rate.
     """
     figures: dict[str, Any] = {
         "nodes": nodes,
@@ -81,7 +81,7 @@ def run(
 def run_at(
     rate_per_s: float, progress: Progress, nodes: int = 30, processes: int = 6
 ) -> dict[str, Any]:
-    """Test one rate once and return the result, as a quick check that takes under a minute."""
+    """Load the mesh once at `rate_per_s` and return the result. Takes under a minute."""
     with _mesh("mesh_nodes", nodes, processes, progress) as mesh:
         at_rest = mesh.rest(IDLE_S / 2)
         progress(f"{rate_per_s} entries a second in all")
@@ -107,12 +107,12 @@ def two_process_live(progress: Progress) -> dict[str, Any]:
 
 
 def holds(tried: dict[str, Any]) -> bool:
-    """Return whether an attempt sustained its rate: full delivery and p99 within `P99_MAX_MS`."""
+    """Return whether a load test sustained its rate: full delivery and p99 within `P99_MAX_MS`."""
     return bool(tried["delivery"] == 1.0 and tried["p99_ms"] <= P99_MAX_MS)
 
 
 def _best_sustained(tried: Sequence[dict[str, Any]]) -> dict[str, Any]:
-    """Return the last attempt that sustained its rate, or the first attempt if none did."""
+    """Return the last load test that sustained its rate, or the first one if none did."""
     return next(filter(holds, reversed(tried)), tried[0])
 
 
@@ -170,7 +170,7 @@ class _Mesh:
         }
 
     def climb(self, rates_per_s: Sequence[float], seconds: float) -> list[dict[str, Any]]:
-        """Try each rate until one fails `TRIES` times, and return the results of all attempts."""
+        """Load the mesh at each rate until one fails `TRIES` times, and return all results."""
         tried: list[dict[str, Any]] = []
         for rate_per_s in rates_per_s:
             for attempt in range(TRIES):

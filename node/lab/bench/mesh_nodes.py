@@ -174,7 +174,7 @@ class MeshNode:
         del self._stock[:count]
 
     def heads(self) -> dict[int, int]:
-        """Return the head sequence number of every chain in the mesh, by author number."""
+        """Return the latest sequence number of each chain in the mesh, by author number."""
         chains = self.participant.chains
         return {number: chains.head_seq(author) for author, number in self._numbers.items()}
 

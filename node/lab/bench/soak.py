@@ -96,7 +96,10 @@ class _Soak:
         follow(self.feeder, self._lengths, now_ms)
 
     def start(self) -> None:
-        """Start the node, make it trust the feeder as a witness and vouch for all authors."""
+        """Start the node under test, and make it vouch for all authors.
+
+        It also trusts the feeder, the daemon that serves it the entries, as a witness.
+        """
         for household in (self.feeder, self.node):
             household.start()
             household.wait_until_up()
@@ -108,7 +111,10 @@ class _Soak:
         self.feeder.stop()
 
     def round(self, count: int) -> dict[str, Any]:
-        """Add `count` entries to the feeder, sync and prune them, and return the node's usage."""
+        """Add `count` entries to the feeder daemon, and have the tested node sync and prune them.
+
+        Returns the tested node's resource usage.
+        """
         self._grow(count)
         self.feeder.start()
         self.feeder.wait_until_up()
@@ -144,7 +150,7 @@ class _Soak:
         }
 
     def _grow(self, count: int) -> None:
-        """Append `count` entries to the feeder's ledger. The feeder must be stopped."""
+        """Append `count` entries to the feeder (source) daemon's ledger. It must be stopped."""
         store = SqliteStore(self.feeder.home.database_path)
         try:
             for lister in self._listers:

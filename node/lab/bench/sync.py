@@ -304,7 +304,7 @@ _NETWORK: Final = bytes(32)
 
 
 class _Replica:
-    """An in-memory sync peer that has only chain heads and the new entries that it can serve."""
+    """An in-memory sync peer that stores only each chain's head and the new entries to serve."""
 
     def __init__(self, dice: random.Random, heads: dict[bytes, Head]) -> None:
         self.heads = dict(heads)
@@ -321,19 +321,19 @@ class _Replica:
         )
 
     def meet_again(self) -> None:
-        """Start a new session that resumes from the state of the previous one."""
+        """Start a new sync session that resumes from the state of the previous one."""
         self._resume_state = self._session.heard()
         self._session = self._meet()
         self.knows.clear()
 
     def take(self, author: bytes, head: Head) -> None:
-        """Store a new head for `author` and notify the session."""
+        """Store a new head (latest entry) of the chain of `author`, and notify the sync session."""
         self.heads[author] = head
         self._changes.note(author)
         self._session.local_changed(author)
 
     def said(self) -> bytes:
-        """Serve all pending entry requests, and return the session's outgoing bytes."""
+        """Serve all pending requests for entries, and return the sync session's output bytes."""
         output = bytearray()
         while True:
             while (wanted := self._session.next_wanted()) is not None:
@@ -344,7 +344,7 @@ class _Replica:
             output += chunk
 
     def hear(self, data: bytes) -> None:
-        """Feed incoming bytes to the session, fetching and storing any announced entries."""
+        """Feed incoming bytes to the sync session, fetching and storing any announced entries."""
         for start in range(0, len(data), STREAM_READ_MAX):
             self._session.receive_data(data[start : start + STREAM_READ_MAX])
             while (event := self._session.next_event()) is not None:

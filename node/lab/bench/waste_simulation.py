@@ -73,13 +73,15 @@ _LEARN_DAYS: Final = 14
 
 @dataclass(frozen=True, slots=True)
 class Year:
-    """The random events of one simulated year, which are the same with and without hints.
+    """The random events of one simulated year, the same with and without recommendations.
 
     Attributes:
-        wants: indexed by (day, household, product). True if a want begins on that day.
+        wants: indexed by (day, household, product). True if the household starts to want the
+            product on that day.
         left: (day, household, product, expiry day) of each leftover item.
         looks: indexed by (day, household). True if the household browses nearby offers.
-        asks: indexed by (day, household, product). True if a want is published as a request.
+        asks: indexed by (day, household, product). True if the household publishes a request for
+            the product that it wants.
     """
 
     wants: NDArray[np.bool_]
@@ -89,7 +91,7 @@ class Year:
 
 
 def year(dice: np.random.Generator) -> Year:
-    """Generate the households' wants, leftover items, browsing and requests for one year."""
+    """Generate the households' demand, leftover items, browsing and requests for one year."""
     by_sort = dice.gamma(0.25, 1.0, (SORTS, KINDS))
     preference = dice.gamma(0.5, 2.0, (HOMES, KINDS))
     initial_sort = dice.integers(SORTS, size=HOMES)
@@ -121,7 +123,7 @@ def year(dice: np.random.Generator) -> Year:
 
 
 class _YearSimulation:
-    """One simulation of a `Year`, with hints enabled (`advised`) or disabled."""
+    """One simulation of a `Year`, with offer recommendations enabled (`advised`) or disabled."""
 
     def __init__(self, happens: Year, dice: np.random.Generator, *, advised: bool) -> None:
         self._events = happens
@@ -163,7 +165,10 @@ class _YearSimulation:
             ]
 
     def _shop(self, day: int) -> None:
-        """Record a shop purchase for each want that expires today. The models learn from these."""
+        """Record a shop purchase for each product that a household can no longer wait for today.
+
+        The recommendation models learn from these purchases.
+        """
         for home, kind in np.argwhere(self._wanted_until == day).tolist():
             self._acquire(home, kind, day)
 
@@ -181,7 +186,7 @@ class _YearSimulation:
         return True
 
     def _offer(self, item: int, day: int) -> None:
-        """Publish a leftover item, offering it first to requesters and then through hints."""
+        """Publish a leftover item, offering it first to requesters, then by recommendation."""
         _, owner, kind, _ = self._events.left[item]
         for home in np.flatnonzero(
             self._requested[:, kind] & (self._wanted_until[:, kind] >= day)
@@ -206,7 +211,7 @@ class _YearSimulation:
 
 
 def most_in_a_week(hinted: list[tuple[int, int]]) -> int:
-    """Return the largest number of hints that any one household received within seven days."""
+    """Return the most offer recommendations that any one household received within seven days."""
     by_home: dict[int, list[int]] = {}
     for day, home in hinted:
         by_home.setdefault(home, []).append(day)
@@ -221,7 +226,7 @@ def most_in_a_week(hinted: list[tuple[int, int]]) -> int:
 
 
 def figures(seed: int) -> dict[str, Any]:
-    """Simulate one year with and without hints, and return how many leftovers found a taker."""
+    """Simulate a year with and without recommendations, and count the leftovers that were taken."""
     events = year(np.random.default_rng(seed))
     plain, advised = (
         _YearSimulation(events, np.random.default_rng(seed + 1), advised=advised)
@@ -257,7 +262,7 @@ _OPEN_DAYS: Final = 14
 
 
 def busy_figures(entries: int = ENTRIES) -> dict[str, Any]:
-    """Return the cost of training on a year of entries, and of updating after one more day.
+    """Return the cost of training the recommender on a year of entries, and of a day's update.
 
     Each cost consists of wall-clock seconds (`s`), CPU seconds (`core_s`) and peak memory (`mib`).
     """

@@ -100,7 +100,7 @@ def _play(folder: Path, *, stay: bool, as_json: bool, data: Path | None, track: 
 
 
 def _welcome(story: Story, newcomer: InteractiveTrade, tell: Tell) -> None:
-    """Start the user's node, have Bo propose a trade and open the web app in a browser."""
+    """Start the user's node, have the scripted buyer Bo propose a trade and open the web app."""
     story.start_beside(newcomer.nodes)
     newcomer.ask()
     robin = newcomer.robin
@@ -173,7 +173,7 @@ class InteractiveTrade:
         self._thread: threading.Thread | None = None
 
     def ask(self) -> str:
-        """List Robin's jam, have Bo propose a trade for it and return the trade ID.
+        """List jam for the user, have the scripted buyer Bo propose a trade and return its ID.
 
         Both nodes must have been started. A background thread completes the trade once the user
         accepts.
@@ -195,7 +195,10 @@ class InteractiveTrade:
         return trade
 
     def meet(self, street: LocalNode) -> None:
-        """Connect Robin's and Bo's nodes to the story's node `street`, so they see its offers."""
+        """Connect the user's and the scripted buyer's nodes to the demo node `street`.
+
+        They then see that node's offers.
+        """
         for node in self.nodes:
             node.post("/v1/join", {"address": street.get("/v1/invite")["link"]})
 
@@ -220,7 +223,7 @@ class InteractiveTrade:
             self._narrate("Your trade with Bo is settled: both of you have signed a receipt.")
 
     def _state(self, trade: str) -> str:
-        """Return the trade's state on Bo's node, or "" if the request fails (node stopped)."""
+        """Return the trade's state on the scripted buyer's node, or "" if that node has stopped."""
         with suppress(LocalError):
             return str(self.bo.get(f"/v1/trades/{trade}")["state"])
         return ""

@@ -100,10 +100,10 @@ class FraudRun(msgspec.Struct, kw_only=True):
 
     @property
     def holds(self) -> bool:
-        """Whether the run passed: all frauds were flagged, and honest offers were not.
+        """Whether the run passed: all fraudulent offers showed a warning, and honest ones did not.
 
-        The jar bought for cash must be flagged while it is disputed, and cleared in time
-        afterwards.
+        One honest seller bought a jar for cash and at first cannot prove ownership. That offer must
+        show a warning while it is disputed, and lose it in time afterwards.
         """
         return (
             not self.unwarned
@@ -150,7 +150,7 @@ async def _wait_until(condition: Callable[[], Any]) -> None:
 
 
 class _MarketNode:
-    """A simulated node with the item and maker features enabled."""
+    """A simulated node with the features for item histories and for makers (manufacturers)."""
 
     def __init__(self, villager: SimulatedNode, nursery: trio.Nursery) -> None:
         self.villager, self.node = villager, villager.participant
@@ -255,7 +255,7 @@ class _FraudScenario:
             await self._trade(seller, lots[seller], item, plain)
 
     async def _start_nodes(self, nursery: trio.Nursery) -> list[_MarketNode]:
-        """Start and connect all nodes, set `homes`, and return the three makers and four cheats."""
+        """Start and connect all nodes, set `homes`, and return the 3 makers and 4 fraudsters."""
         village = SimulatedCluster(
             MemoryWorld(self.found.seed, NetworkFaults((0.005, 0.05))), self.dice, 0
         )

@@ -71,7 +71,7 @@ class SimulatedNode:
         self.following = FollowedAuthors()
 
     async def start(self, nursery: trio.Nursery) -> None:
-        """Start or restart the node in `nursery`, with a new participant on the existing store."""
+        """Start or restart the node in `nursery`, with a new node object on the existing store."""
         root = SigningKey(sha256(b"root" + self.name.encode()).digest())
         certificate = Certificate.issue(root, self.key.public, EPOCH_MS)
         identity = Identity(self.key, self.name, certificate.raw, bytes(16), bytes(32))
@@ -144,7 +144,7 @@ class SimulatedNode:
         return record.entry.id
 
     def heads(self) -> dict[bytes, bytes]:
-        """Return the ID of each stored chain's head entry, by author key."""
+        """Return the ID of each stored chain's latest entry, by author key."""
         return {author: head.id for author, head in self.store.heads()}
 
 
@@ -187,7 +187,7 @@ class SimulatedCluster:
             await villager.join(self.villagers[number - 1], *others)
 
     def converged(self) -> bool:
-        """Return whether all nodes have the same head for every node that has a listing."""
+        """Return whether all nodes agree on the latest entry of every author that has a listing."""
         listers = {
             member.key.public for member in self.villagers if member.store.spoken(member.key.public)
         }
@@ -214,7 +214,7 @@ _NEAR_K = 5
 
 @cache
 def topic_cells(count: int) -> tuple[int, ...]:
-    """Return `count` topic cells, starting with that of `HOME` and moving outwards in rings."""
+    """Return `count` H3 cells that serve as gossip topics, in rings outwards from `HOME`."""
     centre, cells, seen = topic_cell(HOME), [], set()
     for ring_k in range(RING_K_MAX + 1):
         for cell in disk(centre, ring_k):
@@ -228,14 +228,14 @@ def topic_cells(count: int) -> tuple[int, ...]:
 
 
 def homes(nodes: int, cells: int, dice: random.Random) -> list[int]:
-    """Return a random H3 cell (resolution 8) for each node, spread evenly over `cells` topics."""
+    """Return a random H3 cell (resolution 8) per node, spread evenly over `cells` gossip topics."""
     near = [disk(cell_at(*centre_of(cell)), _NEAR_K) for cell in topic_cells(cells)]
     return [dice.choice(near[number % cells]) for number in range(nodes)]
 
 
 @cache
 def hears(home: int) -> frozenset[int]:
-    """Return the topic cells to which a node in the cell `home` subscribes."""
+    """Return the H3 cells whose gossip topics a node located in the cell `home` subscribes to."""
     return frozenset(topics_around(home))
 
 
@@ -319,7 +319,7 @@ def deterministic_patches(dice: random.Random) -> Iterator[None]:
 
 
 def simulate(seed: int, story: Callable[[random.Random], Awaitable[T]]) -> T:
-    """Run `story` on virtual time with a seeded random generator, and return its result.
+    """Run the async function `story` on virtual time with a seeded RNG, and return its result.
 
     The same seed gives the same run.
     """

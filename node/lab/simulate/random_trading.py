@@ -62,7 +62,10 @@ _SETTLE_S: Final = (2, 5, 10, 30, 60, 120)
 
 
 class VirtualTown:
-    """A `PeopleTown` of simulated nodes on virtual time, all connected to each other."""
+    """A group of simulated users whose nodes run on virtual time, all connected to each other.
+
+    Implements `PeopleTown`.
+    """
 
     def __init__(self, homes: Sequence[VirtualHome]) -> None:
         self._homes = {home.name: home for home in homes}
@@ -133,10 +136,10 @@ def live(
     count: int = MOVES,
     note: Callable[[str], None] = lambda _text: None,
 ) -> RandomRun:
-    """Run the random trading scenario with `seed` for about `count` moves, and return the run.
+    """Run the random trading scenario for about `count` user actions, and return the run.
 
-    If `again` is given, its moves are replayed instead, stopping once a failure of the same kind
-    occurs.
+    `seed` is the random seed. If `again` is given, its actions are replayed instead, stopping once
+    a failure of the same kind occurs.
     """
 
     async def story(dice: random.Random) -> RandomRun:
@@ -165,9 +168,9 @@ def live(
 def shortened(
     seed: int, found: Disagreement, *, people: int = PEOPLE, tries: int = TRIES_MAX
 ) -> Disagreement:
-    """Shrink a failure to a shorter sequence of moves that causes the same kind of failure.
+    """Shrink a failure to a shorter sequence of user actions that fails in the same way.
 
-    Removes ever smaller blocks of moves, using at most `tries` replays.
+    Removes ever smaller blocks of actions, using at most `tries` replays.
     """
     best, size = found, max(1, len(found.moves) // 2)
     while size:
@@ -340,7 +343,7 @@ class Move(NamedTuple):
 
 
 class Disagreement(NamedTuple):
-    """A failure in a random trading run: its description and the moves that led to it."""
+    """A failure in a random trading run: its description and the user actions that led to it."""
 
     what: str
     moves: tuple[Move, ...]
@@ -386,7 +389,7 @@ class PeopleTown(Protocol):
 
 
 class RandomRun:
-    """One random trading run. It continues after a failure, and records each kind only once."""
+    """One random trading run. It continues after a failure, and records each failure type once."""
 
     def __init__(self, town: PeopleTown, note: Callable[[str], None] = lambda _text: None) -> None:
         self.town = town
@@ -401,7 +404,7 @@ class RandomRun:
         """The last snapshot of each user, taken just before their node was stopped."""
 
     async def at_random(self, dice: random.Random, goes_on: Callable[[], bool]) -> None:
-        """Make bursts of random moves while `goes_on()` is true, then let all deadlines expire."""
+        """Run bursts of random user actions while `goes_on()`, then let all deadlines expire."""
         names = list(self.town.people)
         while goes_on():
             for _ in range(dice.randint(1, BURST_MAX)):
@@ -415,7 +418,10 @@ class RandomRun:
         await self._end()
 
     async def again(self, moves: Sequence[Move], kind: str = "") -> None:
-        """Replay `moves`, skipping impossible ones, and stop once a failure of `kind` is found."""
+        """Replay the user actions `moves` until a failure of type `kind` is found.
+
+        Impossible actions are skipped.
+        """
         for move in moves:
             await self._make(move)
             if move.pause:
@@ -528,7 +534,7 @@ class RandomRun:
         return self._new_failures(disagreements(snapshots))
 
     async def _end(self) -> None:
-        """Restart all stopped nodes and check them, then check again 40 days later."""
+        """Restart all stopped nodes and check their consistency, now and 40 simulated days later."""
         for name in self.town.people:
             if not self.town.is_up(name):
                 await self.town.come(name)

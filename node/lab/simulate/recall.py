@@ -82,9 +82,9 @@ class RecallRun(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def holds(self) -> bool:
-        """Whether the run passed: only owners were notified, in time, and nothing leaked.
+        """Whether the recall run passed: only owners were notified, in time, and no data leaked.
 
-        The one anonymous reply must also have reached the maker.
+        One owner's anonymous reply to the recall notice must also have reached the maker.
         """
         return (
             max(self.slowest_s, self.slowest_woken_s) <= HEARD_WITHIN_S
@@ -221,7 +221,7 @@ class _Recall:
         )
 
     def _leaks(self) -> Iterator[str]:
-        """Yield a description of each owner's key, address or cell found on the maker's node."""
+        """Yield a description of each item owner's key, address or location on the maker's node."""
         values = set(_reachable_values((self.maker.store, self.makers[self.maker.name])))
         all_bytes = b"\0".join(value for value in values if isinstance(value, bytes))
         all_text = "\0".join(value for value in values if isinstance(value, str))
