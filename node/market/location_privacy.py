@@ -57,7 +57,7 @@ class LocationPrivacy:
         return None if coarsened.cell == cell else coarsened
 
     def cell(self, cell: int) -> int:
-        """Return the H3 cell to publish for a listing in `cell`, coarsened if privacy requires it."""
+        """Return the H3 cell to publish for a listing: `cell`, or a coarser one for privacy."""
         coarsened = self.told(cell)
         return cell if coarsened is None else coarsened.cell
 

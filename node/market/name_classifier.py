@@ -79,7 +79,7 @@ _load_lock: Final = threading.Lock()
 
 
 def listed_names() -> Lexicon:
-    """Return the built-in product lexicon. A lock keeps two threads from loading separate copies."""
+    """Return the built-in product lexicon. A lock keeps two threads from loading two copies."""
     with _load_lock:
         return shipped_names()
 
@@ -97,7 +97,7 @@ class NameClassifier:
 
     @property
     def names(self) -> Lexicon:
-        """The product lexicon with the user's corrections. The first access takes up to a second."""
+        """The product lexicon with the user's corrections. First access takes up to a second."""
         return self._corrections.names
 
     @property

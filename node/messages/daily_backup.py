@@ -146,7 +146,7 @@ class DailyBackup:
 
     @property
     def is_on(self) -> bool:
-        """Whether this device uploads backups. False on a trip device (an anonymous travel node)."""
+        """Whether this device uploads backups. False on a trip device (anonymous travel node)."""
         return self._certificate is not None
 
     def places(self) -> tuple[BackupPlace, ...]:

@@ -279,7 +279,7 @@ class Messenger:
         return message
 
     def _awaits_chain(self, author: bytes) -> bool:
-        """Return whether `author` has messaged us but its first ledger entry has not arrived yet."""
+        """Return whether `author` has messaged us but its first ledger entry has not arrived."""
         return self._chains.reader.record_at(author, 1) is None and any(
             stored.message.author == author for stored in self._store
         )

@@ -40,7 +40,7 @@ class Takeover:
         self._nursery = None
 
     def see(self, peer: ID) -> None:
-        """Handle an additional connection to `peer` by scheduling its old relay circuits to close."""
+        """Handle an extra connection to `peer` by scheduling its old relay circuits to close."""
         if self._nursery is not None and any(
             map(is_relayed, self._swarm.connections.get(peer, []))
         ):

@@ -143,7 +143,7 @@ class ObservedAddresses:
         return connection is not None and not connection.is_closed
 
     async def of(self, peer: PeerId, relay: PeerId) -> SeenAddress | None:
-        """Ask `relay` for the external address it observes for `peer`. Returns None if undisclosed."""
+        """Ask `relay` for the external address it observes for `peer`; None if undisclosed."""
         return await _query_address(await self._open_stream(relay, SEEN_PROTOCOL), peer)
 
     async def own(self, relay: PeerId) -> SeenAddress | None:
@@ -363,7 +363,7 @@ class Puncher:
         raise RemoteError(Code.GONE, "it names no address where the relay sees it", penalty=0)
 
     async def _dial(self, target: SeenAddress, peer: PeerId, *, speaks_first: bool) -> None:
-        """Dial `target` repeatedly for up to PUNCH_S seconds, until there is a direct connection."""
+        """Dial `target` repeatedly for up to PUNCH_S seconds, until directly connected."""
         self.punched.add(peer)
         endpoint = (str(target.ip), target.port)
         if speaks_first:

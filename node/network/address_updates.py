@@ -152,7 +152,7 @@ class AddressUpdates:
         return has_news and now_s >= last_update.at_s + NEWS_AGAIN_S
 
     def _unsent_records_for(self, peer: PeerId) -> list[PeerRecord]:
-        """Return the unsent signed address records of the peers that `peer` has lost contact with."""
+        """Return the unsent signed address records of peers that `peer` has lost contact with."""
         missed, now_ms = self._missed_by.get(peer, {}), self._clock()
         return [
             record
@@ -222,7 +222,7 @@ class AddressUpdates:
         return AddressUpdate(str(peer_ip or ""), tuple(own_addresses), tuple(records), missed)
 
     def _sign(self, key: SigningKey, addresses: Sequence[str], now_ms: int) -> list[PeerRecord]:
-        """Return a signed peer record per address, all with one timestamp at most NEWS_EVERY_S old."""
+        """Return a signed peer record per address, with one timestamp at most NEWS_EVERY_S old."""
         at_ms = next((record.at_ms for record in self._own_records.values()), now_ms)
         if not now_ms - NEWS_EVERY_S * 1000 < at_ms <= now_ms:
             self._own_records.clear()

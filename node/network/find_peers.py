@@ -185,7 +185,7 @@ class PeerFinder:
         self._wakeup.set()
 
     async def run(self) -> None:
-        """Dial the saved long-standing peers (anchors), then run discovery rounds until cancelled."""
+        """Dial the saved long-standing peers (anchors), then discover peers until cancelled."""
         try:
             async with trio.open_nursery() as nursery:
                 for anchor in self._known.anchors:

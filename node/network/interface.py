@@ -256,7 +256,7 @@ class RelayingNetwork(Network, Protocol):
         """Start acting as a relay for the peers for which `serves` returns True."""
 
     def relay_use(self) -> RelayUse:
-        """Return the peers that hold a relay reservation on this node, and the total bytes relayed."""
+        """Return the peers with a relay reservation on this node, and the total bytes relayed."""
 
     async def turn_away(self) -> None:
         """Disconnect peers that hold a relay reservation but are no longer allowed one."""

@@ -467,7 +467,7 @@ class Node:
         return fold(deal.propose, deal.entries.values(), self._events.now_ms)
 
     def _advance(self, deal: Deal) -> None:
-        """Take our due steps in a trade, send our entries to the counterparty and re-check later."""
+        """Take our due trade steps, send our entries to the counterparty and re-check later."""
         if deal.is_over:
             return
         trade = self.trade(deal)

@@ -393,7 +393,7 @@ class Memory:
         self._good_partners.setdefault(other, set()).add(one)
 
     def did_not_answer(self, who: int, by: int) -> None:
-        """Record that buyer `who` ignored an invitation to trade from `by`. Only `by` knows this."""
+        """Record that buyer `who` ignored a trade invitation from `by`. Only `by` knows this."""
         self._silent.add((who, by))
 
     def is_doubted(self, who: int, by: int) -> bool:

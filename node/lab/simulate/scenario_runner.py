@@ -212,7 +212,7 @@ class _SimulatedTown:
         self.deliveries.said(entry_id, began_s, reach)
 
     def _reach(self, villager: SimulatedNode) -> list[str]:
-        """Return the names of the honest nodes that subscribe to the gossip topic of a node's area."""
+        """Return the names of the honest nodes subscribed to a node's local gossip topic."""
         cell = topic_cell(villager.home)
         if cell not in self._subscribers:
             self._subscribers[cell] = [
@@ -294,7 +294,7 @@ class _SimulatedTown:
     # --- Convergence and results -----------------------------------------------------------------
 
     async def _wait_for_convergence(self) -> float | None:
-        """Return the virtual seconds until all consistency checks pass, or None after `settle_s`."""
+        """Return the virtual seconds until consistency checks pass, or None after `settle_s`."""
         began_s = trio.current_time()
         with trio.move_on_after(self.scenario.settle_s):
             while True:
