@@ -515,7 +515,7 @@ class OwnOffers:
         return None if record is None or payload is None else (record.entry.author, payload.unit)
 
     def look(self) -> None:
-        """Schedule a re-check of offers replaced by an edit. Call this when a trade changes state."""
+        """Schedule a re-check of offers replaced by an edit. Call when a trade changes state."""
         if self._file.read().replaced:
             self._due.set()
 

@@ -484,7 +484,7 @@ class Relay:
             log.info("the circuit to %s ends, and there is no other: %r", target, error)
 
     async def keep_places(self) -> None:
-        """Maintain a reservation on each configured relay until cancelled. Deprecated: use `start`."""
+        """Maintain each configured relay reservation until cancelled. Deprecated: use `start`."""
         async with trio.open_nursery() as nursery:
             for address in self._relays:
                 nursery.start_soon(self._maintain_reservation, address)

@@ -260,7 +260,7 @@ class KnownPeers:
 
 
 def _protected_addresses(entry: KnownPeer, teller: str) -> tuple[str, ...]:
-    """Return a known peer's addresses that those reported by the peer `teller` must not displace."""
+    """Return a known peer's addresses that a report from the peer `teller` must not displace."""
     if entry.reached_ms:
         return entry.addresses[:1]
     return entry.addresses if entry.teller == entry.peer != teller else ()
@@ -459,7 +459,7 @@ class PastNeighbours:
 
 
 def _latest_records(records: Sequence[PeerRecord]) -> tuple[PeerRecord, ...]:
-    """Return the signed address records that share the latest timestamp, at most EXCHANGE_OWN_MAX."""
+    """Return the signed address records with the latest timestamp, at most EXCHANGE_OWN_MAX."""
     at_ms = max((record.at_ms for record in records), default=0)
     return tuple(record for record in records if record.at_ms == at_ms)[:EXCHANGE_OWN_MAX]
 

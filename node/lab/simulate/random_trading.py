@@ -534,7 +534,7 @@ class RandomRun:
         return self._new_failures(disagreements(snapshots))
 
     async def _end(self) -> None:
-        """Restart all stopped nodes and check their consistency, now and 40 simulated days later."""
+        """Restart all stopped nodes and check consistency, now and 40 simulated days later."""
         for name in self.town.people:
             if not self.town.is_up(name):
                 await self.town.come(name)
