@@ -225,12 +225,15 @@ class NotificationProducer:
                 return None  # pickup and payment details are part of the acceptance
 
     def _reports_offer_change(self, quote: Message) -> bool:
-        """Return whether a quote reports an offer change since the user's unaccepted proposal."""
+        """Return whether a price quote reports that an offer changed after the user proposed on it.
+
+        Only a proposal that has not been accepted counts.
+        """
         earlier_trade = self._node.quotes.asked_before(quote)
         return earlier_trade is not None and not any(leg.reserves for leg in earlier_trade.legs)
 
     def _confirms_new_deadline(self, message: Message, until_ms: int) -> bool:
-        """Return whether a message's new deadline was also requested by another party."""
+        """Return whether another party to the trade also requested the deadline in this message."""
         try:
             trade = self._node.desk.trade(message.about)
         except RefusedError:
@@ -282,9 +285,10 @@ class NotificationProducer:
 
 
 def _is_paid_last(leg: Leg) -> bool:
-    """Return whether the receipt for a non-zero payment is dated after the goods receipt.
+    """Return whether a trade leg's payment receipt is dated after its goods receipt.
 
-    In that case the trade was not yet settled when the buyer took their last step.
+    Only a non-zero payment counts. In that case the trade was not yet settled when the buyer
+    confirmed receiving the goods.
     """
     money, goods = leg.money_receipt, leg.goods_receipt
     return bool(money and goods and uint_fact(money, 1) and money.at_ms > goods.at_ms)
@@ -407,7 +411,11 @@ def _is_gone(node: Participant, lot: bytes) -> bool:
 
 
 def ends_soon(node: Participant) -> Iterator[Notice]:
-    """Yield notifications for the user's expiring listings, due answers and due loan returns."""
+    """Yield reminders of the user's approaching deadlines.
+
+    These are listings that expire soon, proposals that the user must answer soon, and borrowed
+    items that are due back soon.
+    """
     now_ms = node.clock()
     for lot in node.market.own(*Side):
         # Skip short-lived listings, whose expiry is no surprise.

@@ -79,7 +79,7 @@ def _format_price(lot: Json, now_ms: int) -> str:
 
 
 def moving_price(lot: Json) -> str:
-    """Format a listing's time-dependent price as text that `parse_terms` accepts.
+    """Format a listing's time-dependent price as text that `parse_terms` can parse back.
 
     Returns "" if the price is fixed or cannot be formatted.
     """

@@ -106,9 +106,10 @@ def one_change(said: str, about: BeforeChange) -> dict[str, Any] | None:
 
 
 def _named(name: str, context: BeforeChange) -> dict[str, Any]:
-    """Return the fields for a new name, splitting off a trailing price if it is unquoted.
+    """Parse an offer's new name into changed fields, splitting off a trailing price.
 
-    For example, "call it plum jam 2 euro" changes both the name and the price.
+    For example, "call it plum jam 2 euro" changes both the name and the price. A quoted name is not
+    split.
     """
     if QUOTED.fullmatch(name):
         return {"name": name[1:-1].strip()}
@@ -119,7 +120,10 @@ def _named(name: str, context: BeforeChange) -> dict[str, Any]:
 
 
 def _parse_limit_or_audience(clause: str, context: BeforeChange) -> dict[str, Any] | None:
-    """Parse a limit such as "max 2 a person", or an audience: "first for people I trust"."""
+    """Parse an offer edit that sets a per-person limit or restricts who can take the offer.
+
+    Examples are "max 2 a person" and "first for people I trust".
+    """
     rest, share = take_share(say_person(clause), context.measure)
     if share is not None and _is_filler(rest):
         return {"per_person": in_unit_of(context.lot.amount, share).value}
@@ -133,9 +137,9 @@ def _parse_limit_or_audience(clause: str, context: BeforeChange) -> dict[str, An
 
 
 def _parse_extension(clause: str, context: BeforeChange) -> dict[str, Any] | None:
-    """Parse an extension such as "a week longer" or "one more week".
+    """Parse an extension of an offer's expiry, such as "a week longer" or "one more week".
 
-    It counts from the offer's expiry, or from now if there is none or it has passed.
+    It counts from the current expiry, or from now if there is none or it has passed.
     """
     match = LONGER.fullmatch(clause)
     if not match:
@@ -163,7 +167,10 @@ def _parse_return_date(clause: str, context: BeforeChange) -> dict[str, Any] | N
 
 
 def _left(clause: str, context: BeforeChange) -> dict[str, Any] | None:
-    """Parse a new quantity: "only 4 jars left", "4 jars", "nur noch eins", "one is gone"."""
+    """Parse an offer's new quantity from a phrase such as "only 4 jars left" or "one is gone".
+
+    "4 jars" and the German "nur noch eins" (only one left) work too.
+    """
     gone, more = GONE.fullmatch(clause), MORE.fullmatch(clause)
     quantity_text, is_left = gone[1] if gone else clause, gone is not None or more is not None
     if more:
@@ -249,7 +256,7 @@ def _parse_discount(clause: str, context: BeforeChange) -> dict[str, Any] | None
 
 
 class NewPrice(NamedTuple):
-    """A new price, paired with the old one until the offer's new amount is known."""
+    """A new price from an offer edit, stored with the old price until the new amount is known."""
 
     said: TypedPrice
     before: Price | None
@@ -377,7 +384,7 @@ _TABLES: Final = tables(__file__)
 
 
 def _alternatives(text: str) -> str:
-    """Return a regex that matches any phrase of a table, trying the longest first."""
+    """Return a regex that matches any of the phrases in `text`, trying the longest first."""
     return "(?:" + "|".join(map(re.escape, sorted(phrases(text), key=len, reverse=True))) + ")"
 
 

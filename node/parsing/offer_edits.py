@@ -164,10 +164,11 @@ def _split_pieces(text: str) -> tuple[list[str], list[str]]:
 def _all(
     pieces: list[str], separators: list[str], collected: dict[str, Any], parse_clause: Reader
 ) -> dict[str, Any] | None:
-    """Parse all pieces into changed fields, or return None if no grouping of them works.
+    """Parse the fragments of an offer edit into changed fields, or return None if that fails.
 
-    Each field may change only once. The search backtracks, because a piece that means nothing alone
-    may belong to the previous one, as in "call it bread and butter".
+    Each field may change only once. The search backtracks over ways to group the fragments, because
+    one that means nothing alone may belong to the previous one, as "butter" does in "call it bread
+    and butter".
     """
     if not pieces:
         return collected

@@ -187,7 +187,10 @@ def _price_of(
     *,
     is_gift: bool,
 ) -> TypedPrice | None:
-    """Return the price with any falling schedule applied. A gift without a price costs 0."""
+    """Return a listing's price, including any scheduled reductions (`falling`).
+
+    A gift without a price costs 0.
+    """
     if price is None and is_gift:
         return TypedPrice(0, currency or "EUR")
     return price if falling is None else falling_price(price, falling, now_ms)
@@ -264,7 +267,7 @@ def _extract_amount(
 def _notes(
     sentence: Sentence, times: Times, haggling_word: str, *, is_fixed: bool, is_guess: bool
 ) -> Iterator[str]:
-    """Yield notes for the user about a guessed total and about words that were left out."""
+    """Yield notes that tell the user about a guessed total amount and about ignored words."""
     if sentence.per_person is not None and is_guess:
         yield _(
             "How many there are was not said: {amount} are enough for {people} people.",
@@ -283,7 +286,11 @@ def _notes(
 
 
 def _warnings(hours: TypedAmount | None, name: str) -> Iterator[str]:
-    """Yield notes about guessed bookable hours and about unparsed terms left in the name."""
+    """Yield warnings for the user about how a listing's description was parsed.
+
+    They concern a guessed number of bookable hours, and words left in the item's name that look
+    like a time, price or condition.
+    """
     if hours is not None:
         yield hours_said(hours)
     if rest := left_over(name):
@@ -479,7 +486,10 @@ def _is_money(match: re.Match[str]) -> bool:
 
 
 def _weekday_offsets(part: str) -> list[int]:
-    """Return the offsets of weekday names that look like a time, unlike "Friday night lights"."""
+    """Return the offsets of the weekday names in `part` that seem to state a time.
+
+    The "Friday" in a title such as "Friday night lights" does not.
+    """
     tokens = words_in(part)
     return [
         word.start

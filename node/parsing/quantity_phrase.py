@@ -185,7 +185,10 @@ _UNINFLECTED_CONTAINERS: Final = frozenset({"loaf", "Sack"})
 
 
 def _is_size(unit: SaidWord, words: list[SaidWord]) -> bool:
-    """Return whether `unit` gives the product's size, as in "backpack, 40 l" or "tree 2 m"."""
+    """Return whether `unit` gives the product's size rather than the quantity on offer.
+
+    It is a size in "backpack, 40 l" and "tree 2 m".
+    """
     other_words = {word.low for word in words if word is not unit}
     code = _unit_code(unit)
     return (
@@ -459,7 +462,7 @@ An example is "solo" in "solo hoy".
 
 
 def _trim_fragment(fragment: str, follows_gap: bool, precedes_gap: bool) -> str:  # noqa: FBT001 - one flag per side
-    """Strip dangling words and punctuation from the sides of `fragment` that border on a gap."""
+    """Strip dangling words and punctuation from `fragment` where a phrase was cut out next to it."""
     fragment, trimmed = "", fragment.strip(" ,;")
     while fragment != trimmed:
         fragment = trimmed

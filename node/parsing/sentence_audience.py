@@ -221,7 +221,10 @@ def take_trust(text: str, now: Now) -> TrustedFirst:
 
 
 def _restriction_end_ms(match: re.Match[str], now: Now) -> int | None:
-    """Return the end, in Unix milliseconds, of the time in a `_TIME_FIRST` match, or None."""
+    """Return when an offer's restriction to trusted people ends, in Unix milliseconds, or None.
+
+    `match` is a match of `_TIME_FIRST`.
+    """
     if match["until"]:
         return read_moment(f"until {match['until'].casefold()}", now)
     duration = match["long"].casefold()
@@ -229,7 +232,10 @@ def _restriction_end_ms(match: re.Match[str], now: Now) -> int | None:
 
 
 def _opening_ms(time_text: str, now: Now) -> int | None:
-    """Return when "friday" starts or "2 days" end, in Unix milliseconds, or None."""
+    """Return when a restricted offer opens to everyone, in Unix milliseconds, or None.
+
+    That is the start of a day such as "friday", or the end of a duration such as "2 days".
+    """
     when = read_when(time_text, now)
     return read_length(time_text, now) if when is None else span_of(when, now).from_ms
 

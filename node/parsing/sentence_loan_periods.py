@@ -19,11 +19,11 @@ MEETING_MS: Final = 30 * 60_000
 
 
 def with_times(found: Sentence, times: Times, now: Now, *, lend: bool | None) -> Sentence:
-    """Return the sentence with its parsed times applied as a window, loan length or amount.
+    """Apply the parsed times to a listing, as its pickup window, loan length or amount.
 
-    For a service such as dog sitting, a duration becomes the amount. If `lend` is None, the listing
-    is a loan if it is priced by the day (services excepted), has a duration, or is free for several
-    days and does not repeat.
+    Returns the updated `Sentence`. For a service such as dog sitting, a duration becomes the
+    amount. If `lend` is None, the listing is a loan if it is priced by the day (services excepted),
+    has a duration, or is free for several days and does not repeat.
     """
     span, lent_s = times.span, times.lent_s
     if span is not None and times.is_moment:

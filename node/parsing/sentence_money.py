@@ -260,7 +260,10 @@ def take_bare_price(
 
 
 def _without_gift_phrase(text: str) -> str | None:
-    """Return `text` without its "free" or "for nothing", or None if it does not mark a gift."""
+    """Return `text` without a "free" or "for nothing" that marks the item as a gift.
+
+    Returns None if the text has no such phrase.
+    """
     words = words_in(text)
     for index in range(len(words)):
         for size in range(min(5, len(words) - index), 0, -1):
@@ -280,9 +283,10 @@ def _without_gift_phrase(text: str) -> str | None:
 
 
 def _is_price(text: str, money: re.Match[str], currency: str | None) -> bool:
-    """Return whether a sum is the price, unlike "a 50 euro note" or "was 80 euro".
+    """Return whether a sum of money in `text` is the listing's price.
 
-    Deposits and weights such as "2 pounds of apples" are not prices either.
+    The sums in "a 50 euro note" and "was 80 euro" are not. Neither are deposits, or weights such as
+    "2 pounds of apples".
     """
     previous_word = text[: money.start()].rstrip(" :").rpartition(" ")[2].casefold().strip(",;\n")
     after = re.match(r"\s(gift \w+|[^\W\d_]+)", text[money.end() :], re.IGNORECASE)
@@ -337,9 +341,10 @@ def _price(
 
 
 def _is_count(part: list[SaidWord]) -> bool:
-    """Return whether a phrase ends with a count, as in "AA batteries 4" (for 2 euro).
+    """Return whether the phrase before a price ends with the number of items that it covers.
 
-    The number in a model name such as "Golf 4", or in a clothing size, is not a count.
+    It does in "AA batteries 4 for 2 euro". The number in a model name such as "Golf 4", or in a
+    clothing size, is not a count.
     """
     if len(part) < 2:
         return False

@@ -124,7 +124,10 @@ _ABBREVIATION_MAX: Final = 5
 
 
 def cut(text: str, start: int, end: int) -> str:
-    """Replace `text[start:end]` and the whitespace around it with a `GAP`."""
+    """Replace `text[start:end]` and the whitespace around it with the `GAP` marker.
+
+    The marker shows where a parsed phrase was removed.
+    """
     return f"{text[:start].rstrip()}{GAP}{text[end:].lstrip()}"
 
 

@@ -327,10 +327,11 @@ _HAGGLE: Final = re.compile(
 
 
 def take_haggling(text: str) -> tuple[str, str, bool]:
-    """Cut out a phrase about haggling, such as "VB", "negotiable" or "fixed price".
+    """Cut a phrase about haggling, such as "negotiable" or "fixed price", out of a sentence.
 
-    Returns the remaining text, the phrase, and whether it says that the price is fixed. The phrase
-    is "" if there is none, or if the text has no digit and so no price.
+    The German abbreviation "VB" (negotiable) counts too. Returns the remaining text, the phrase,
+    and whether it says that the price is fixed. The phrase is "" if there is none, or if the text
+    has no digit and so no price.
     """
     match = _HAGGLE.search(text)
     if match is None or not re.search("[0-9]", text):

@@ -164,7 +164,10 @@ def _next(so_far: Times, now: Now) -> Times | None:
 
 
 def _is_backpack(words: list[SaidWord], at: int) -> bool:
-    """Return whether a word is part of French "à dos" (as in "sac à dos"), not Spanish "at two"."""
+    """Return whether the word at index `at` is part of French "à dos", as in "sac à dos".
+
+    That means "backpack", and must not be mistaken for the Spanish time "at two".
+    """
     pairs = (words[first : first + 2] for first in (at - 1, at) if first >= 0)
     return any([word.low for word in pair] == ["à", "dos"] for pair in pairs)
 
@@ -336,7 +339,10 @@ _THE: Final = frozenset({"the", "den", "das", "die", "de", "het", "le", "la", "e
 
 
 def _is_open(low: list[str]) -> bool:
-    """Return whether the words end with a preposition such as "on". "5 am" does not."""
+    """Return whether the words end with a dangling preposition such as "on".
+
+    "am" is a German preposition, but the English time "5 am" does not count.
+    """
     is_am = low[-1] == "am" and low[-2:-1] != [] and low[-2][-1].isdecimal()
     return low[-1] in AT | FROM | TO | AFTER and not is_am
 
@@ -344,7 +350,7 @@ def _is_open(low: list[str]) -> bool:
 def _is_standalone(tokens: list[SaidWord], next_word: SaidWord | None) -> bool:
     """Return whether time words stand apart from the item's name, as in "soup, Friday".
 
-    They do not in "Friday night lights" or "Christmas tree".
+    In "Friday night lights" or "Christmas tree", they are part of the name instead.
     """
     if next_word is None or tokens[-1].is_last or next_word.low in LOOSE:
         return True
@@ -418,7 +424,8 @@ _DAYS: Final = frozenset().union(DAYS_ON, HOURS_TODAY, HOLIDAYS, WEEKENDS, HOURS
 def _is_hour(word: str, *, strict: bool) -> bool:
     """Return whether a word is a time of day or a range, like "18:00", "7pm", "19:00-23:00".
 
-    The size "3-6" is not. If `strict` is true, neither is a possible scale such as "1:18".
+    A size such as "3-6" is not. If `strict` is true, neither is a word such as "1:18", which could
+    be the scale of a model.
     """
     hours = [_HOUR.fullmatch(part) for part in re.split("[-–]", word)]
     if not all(hours) or len(hours) > 2:

@@ -59,9 +59,9 @@ def lot_name(said: Sentence, amount: TypedAmount) -> str:
 
 
 def name_for_all(said: Sentence, amount: TypedAmount) -> str:
-    """Return `lot_name` plus the package word, such as "crates", if the amount counts packages.
+    """Return a listing's name, with the package word ("crates") if the amount counts packages.
 
-    Other people would otherwise see only a number of pieces.
+    Other people would otherwise see only a number of pieces. The name is normalised by `lot_name`.
 
     Raises:
         UsageError: the name is empty or too long.

@@ -13,7 +13,7 @@ from passby.protocol import text_folding
 
 
 def tables(module_file: str) -> dict[str, str]:
-    """Read the `.txt` file next to a module and return the text of each table by name.
+    """Read the word lists in the `.txt` file next to a module, and return each one's text by name.
 
     Args:
         module_file: the module's `__file__`.

@@ -152,8 +152,8 @@ class Pictures:
     async def add(self, data: bytes) -> bytes:
         """Resize an image file, strip its metadata, store it, and return its photo reference.
 
-        The reference is the hash and colour sketch that an offer contains. Unless it is used, the
-        photo expires after `PICTURE_UNUSED_S`.
+        The reference, which an offer contains, is the photo's hash and a four-colour placeholder.
+        Unless it is used, the photo expires after `PICTURE_UNUSED_S`.
 
         Raises:
             UsageError: the file is too large or cannot be read as an image.
@@ -385,7 +385,7 @@ class Photo(NamedTuple):
 
     @property
     def named(self) -> bytes:
-        """The reference to this photo that an offer contains: its hash followed by its sketch."""
+        """The reference to this photo in an offer: its hash, then its four-colour placeholder."""
         return picture_hash(self.small, self.large) + self.sketch
 
 
