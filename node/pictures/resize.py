@@ -27,7 +27,9 @@ _WHITE: Final = (255, 255, 255)
 
 
 def shrink(data: bytes) -> bytes:
-    """Convert an image file into a colour sketch and two JPEGs, in this module's output format.
+    """Convert an image file into a four-colour placeholder and JPEGs in two sizes.
+
+    The result is in this module's output format.
 
     Raises:
         ValueError, OSError: the data is not a supported image, or the image has too many pixels.
@@ -55,7 +57,7 @@ def shrink(data: bytes) -> bytes:
 
 
 def _encode_jpeg(picture: Image.Image, side: int, max_bytes: int) -> bytes:
-    """Encode a JPEG of at most `side` pixels per side and `most` bytes.
+    """Encode a JPEG of at most `side` pixels per side and at most `max_bytes` bytes.
 
     The quality is lowered first, and the dimensions only if that is not enough.
     """

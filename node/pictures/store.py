@@ -156,7 +156,7 @@ class PictureStore:
         _set_expiry(file, stored.until_ms)
 
     def _eviction_candidates(self, needed_bytes: int, *, is_own: bool) -> list[_Key]:
-        """Return the photos to evict so that `more` additional bytes fit in the store."""
+        """Return the photos to evict so that `needed_bytes` additional bytes fit in the store."""
         free, victims = PICTURES_BYTES_MAX - self._total_bytes, list[_Key]()
         pinned = self.stay() if free < needed_bytes else ()
         for key, stored in self._stored_files.items():

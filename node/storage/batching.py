@@ -71,7 +71,7 @@ class BatchPace:
 
     @property
     def heads_s(self) -> float:
-        """Seconds to delay non-urgent head announcements (see `HEADS_EVERY_S`)."""
+        """Seconds to delay non-urgent announcements of chains' newest entries (`HEADS_EVERY_S`)."""
         return max(HEADS_EVERY_S, _TICKS_TO_HEADS * self.tick_s)
 
     def began(self) -> None:
@@ -79,7 +79,7 @@ class BatchPace:
         self._tick_s, self._last_write_s = self.tick_s, math.inf
 
     def woke(self, late_s: float) -> None:
-        """Adjust the tick after a transaction, given how long the next batch has waited."""
+        """Adjust the batching interval after a transaction, given how long the next batch waited."""
         current_tick_s, self._last_write_s = self.tick_s, trio.current_time()
         if late_s > _LATE * current_tick_s:
             self._tick_s = min(TICK_MAX_S, _GROWS * current_tick_s)
@@ -90,7 +90,7 @@ class BatchPace:
 
 
 class Wakeup:
-    """Wakes the task that writes to one peer, either immediately or at the next tick.
+    """Wakes the task that writes to one peer, immediately or after the batching interval.
 
     The task loops: call `clear`, write whatever is pending, then await `wait`.
     """
@@ -108,7 +108,7 @@ class Wakeup:
         self._woken.set()
 
     def wake_for_news(self) -> None:
-        """Wake the writing task once a tick has passed since it last woke, to batch updates."""
+        """Wake the writing task once a batching interval has passed since it last woke."""
         self._woken.set()
 
     def clear(self) -> None:
@@ -141,12 +141,12 @@ class _WriteBatch:
 
 
 class WriteBatches:
-    """Groups the write requests that arrive within one tick into one transaction.
+    """Groups the write requests that arrive within one batching interval into one transaction.
 
     Args:
         write: writes a group of requests. It returns once each has its outcome and the callbacks
             have run.
-        pace: provides the length of a tick.
+        pace: provides the length of the interval, called a tick.
     """
 
     def __init__(

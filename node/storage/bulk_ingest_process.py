@@ -60,7 +60,7 @@ log = logging.getLogger(__name__)
 
 
 class Trouble(msgspec.Struct, frozen=True):
-    """The fields of a `LocalError`, for sending it from the helper to the daemon."""
+    """The fields of a `LocalError`, for sending it from the bulk ingest process to the daemon."""
 
     message: str
     hint: str
@@ -74,7 +74,9 @@ _decode_response = msgspec.msgpack.Decoder(_BulkResponse).decode
 
 
 class BulkProcess:
-    """The writer thread's handle on the helper process, which is started on first use.
+    """A handle on the helper process that stores large sync transfers in the ledger.
+
+    It is used by the ledger's writer thread. The process is started on first use.
 
     Args:
         path: the ledger file, which must already exist and be open.
@@ -141,7 +143,7 @@ class BulkProcess:
         return self._process.stdout  # type: ignore[return-value]  # unbuffered, so a RawIOBase
 
     def take(self, frames: Sequence[bytes]) -> tuple[IngestSummary, AffectedRecords]:
-        """Have the helper validate and commit `frames`. Blocks until it has responded.
+        """Have the helper process validate and commit sync frames. Blocks until it has responded.
 
         Raises:
             BulkWriterGoneError: the helper crashed or timed out, and has been killed.

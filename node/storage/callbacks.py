@@ -124,8 +124,8 @@ class RecentRecords:
     def packed(self, author: bytes, from_seq: int, to_seq: int, max_bytes: int) -> list[bytes]:
         """Return the wire encodings of records `from_seq` to `to_seq`, or [] on a cache miss.
 
-        `to_seq` must be the last appended record, because a run has to end in a verified signature.
-        The result is also empty if the records exceed `max_bytes`.
+        `to_seq` must be the last appended record, because a sequence of records sent to a peer has
+        to end in a verified signature. The result is also empty if the records exceed `max_bytes`.
         """
         run = self._runs.get(author)
         if run is None or run[-1].entry.seq != to_seq or run[0].entry.seq > from_seq:

@@ -226,9 +226,10 @@ def choose(
 def _uncovered_chains(
     reader: SqliteReader, exempt: Collection[bytes], before_ms: int
 ) -> Iterator[tuple[bytes, int]]:
-    """Yield (author, seq) for chains with old blocks that their checkpoint does not cover.
+    """Yield (author, seq) for chains with old entries that need a newer checkpoint for pruning.
 
-    `seq` is the end of the last such block. At most `PRUNE_ASKS_MAX` chains are yielded.
+    `seq` is the end of the last block of old entries that the stored checkpoint does not cover. At
+    most `PRUNE_ASKS_MAX` chains are yielded.
     """
     count = 0
     for author, head in list(reader.heads()):

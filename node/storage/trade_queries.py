@@ -92,10 +92,11 @@ def _other_devices(chains: Chains, party: bytes) -> list[bytes]:
 
 
 def _voided_by_revocation(chains: Chains, entries: Iterable[Entry]) -> set[bytes]:
-    """Return the ids of trade entries that are void because they follow a revocation.
+    """Return the ids of trade entries that are void because their device was revoked earlier.
 
-    If another person has relied on one step after the revocation, the device's later steps in that
-    trade stay valid too. A party who has a commit must not lose it to a revocation.
+    If another person has relied on one entry written after the revocation, the device's later
+    entries in that trade stay valid too. A party who has received a commit entry must not lose it
+    to a revocation.
     """
     reader = chains.reader
     after_revocation: dict[bytes, list[Entry]] = {}
@@ -130,10 +131,10 @@ def _last_binding_seq(chains: Chains, author: bytes, lowest: int) -> int:
 
 
 def _adjusts(chains: Chains, offer: Entry, known: dict[bytes, Entry]) -> Iterator[Entry]:
-    """Yield an offer's adjust entries that may answer a return or complaint, newest first.
+    """Yield an offer's stock adjustments that may follow up a return or complaint, newest first.
 
-    Adjusts refer neither to the trade nor to each other, so they are found by following the offer's
-    stock links backwards.
+    These `adjust` entries refer neither to the trade nor to each other, so they are found by
+    walking backwards through the entries that changed the offer's stock.
     """
     seller_entries = [entry for entry in known.values() if entry.author == offer.author]
     reserves = [
@@ -155,7 +156,7 @@ def _adjusts(chains: Chains, offer: Entry, known: dict[bytes, Entry]) -> Iterato
 
 
 def _may_be_answered_by_adjust(entry: Entry) -> bool:
-    """Return whether an adjust may answer this entry: a return, or any receipt for goods."""
+    """Return whether a stock adjustment may follow up this entry: a return or a goods receipt."""
     if entry.body.type == EntryType.HANDOVER:
         return not entry.body.stock
     return entry.body.type == EntryType.RECEIPT and entry.body.facts[0] == Receipted.GOODS
@@ -222,12 +223,18 @@ def offer_of(record: Record) -> Offer:
 
 
 def is_lent(chains: Chains, leg: Leg) -> bool:
-    """Return whether a trade leg is a loan. False if its offer cannot be read."""
+    """Return whether a trade leg (the part of a trade for one offer) is a loan.
+
+    Returns False if the offer cannot be read.
+    """
     return lent_s(chains, leg) is not None
 
 
 def lent_s(chains: Chains, leg: Leg) -> int | None:
-    """Return a leg's loan period in seconds, or None unless its offer is a readable loan."""
+    """Return the loan period in seconds of a trade leg (the part of a trade for one offer).
+
+    Returns None if the offer is not a loan or cannot be read.
+    """
     record = chains.reader.record(leg.lot)
     try:
         return None if record is None else offer_of(record).lent_s
@@ -236,9 +243,10 @@ def lent_s(chains: Chains, leg: Leg) -> int | None:
 
 
 def back_by_ms(chains: Chains, leg: Leg) -> int | None:
-    """Return when a leg's lent goods are due back, in Unix milliseconds.
+    """Return when the goods lent in one leg of a trade are due back, in Unix milliseconds.
 
-    Returns None if the goods are not currently out on loan, or if the offer cannot be read.
+    A leg is the part of a trade for one offer. Returns None if the goods are not currently out on
+    loan, or if the offer cannot be read.
     """
     if leg.handover is None or leg.returned is not None:
         return None
@@ -254,10 +262,11 @@ def back_by_ms(chains: Chains, leg: Leg) -> int | None:
 
 
 def marks_in(chains: Chains, trade: Trade, later_ms: int | None) -> tuple[Mark, ...]:
-    """Return a trade's late returns, no-shows and short deliveries, including future ones.
+    """Return the late returns, no-shows and short deliveries that count against a trade's parties.
 
-    `later_ms` is the postponed deadline on which the parties have agreed, if this device knows of
-    one. See `passby.protocol.trade_marks.marks`.
+    The result includes those that take effect only in the future. `later_ms` is the postponed
+    deadline on which the parties have agreed, if this device knows of one. See
+    `passby.protocol.trade_marks.marks`.
     """
     return marks(trade, lent_in(trade, chains.reader.record), later_ms)
 
@@ -265,8 +274,8 @@ def marks_in(chains: Chains, trade: Trade, later_ms: int | None) -> tuple[Mark, 
 def fees(chains: Chains, trade: Trade) -> list[Step]:
     """Return the payment receipts still due for loans that were returned with the fee unpaid.
 
-    `turns` lists no step for returned goods, because the entries alone do not show that the trade
-    was a loan.
+    `turns`, which lists the next actions in a trade, has none for returned goods, because the
+    entries alone do not show that the trade was a loan.
     """
     return [
         Step(leg.lister, EntryType.RECEIPT, leg.number, None)
@@ -291,12 +300,18 @@ def terms_in(chains: Chains, trade: Trade) -> Terms | None:
 
 
 def priced_in(terms: Terms | None, leg: Leg) -> LotTerms | None:
-    """Return the terms for one leg, or None if `terms` is None or does not list that leg."""
+    """Return the agreed terms for one leg of a trade, that is, for one of its offers.
+
+    Returns None if `terms` is None or does not list that leg.
+    """
     return terms.lots[leg.number - 1] if terms and len(terms.lots) >= leg.number else None
 
 
 def owed_minor(chains: Chains, trade: Trade, leg: Leg) -> int:
-    """Return a leg's agreed price in minor currency units, or 0 if the terms are unreadable."""
+    """Return the agreed price of one leg (offer) of a trade, in minor currency units.
+
+    Returns 0 if the terms are unreadable.
+    """
     leg_terms = priced_in(terms_in(chains, trade), leg)
     return leg_terms.total_minor if leg_terms else 0
 
@@ -308,9 +323,9 @@ def owed_minor(chains: Chains, trade: Trade, leg: Leg) -> int:
 
 
 def speaks_for(chains: Chains, author: bytes, parties: Collection[bytes]) -> bool:
-    """Return whether `author` is one of `parties` or another device of a party's owner.
+    """Return whether `author` is one of a trade's `parties`, or a device with the same owner.
 
-    A revoked or frozen device can act only for itself.
+    A device that is revoked, or whose chain is frozen for misbehaviour, can act only for itself.
     """
     if author in parties:
         return True
@@ -321,11 +336,11 @@ def speaks_for(chains: Chains, author: bytes, parties: Collection[bytes]) -> boo
 
 
 def receipts_for(chains: Chains, parties: Collection[bytes]) -> bytes:
-    """Return the party for which this device issues receipts: itself, or a revoked device.
+    """Return the trade party for which this device signs receipts: itself, or a revoked device.
 
     A receipt moves no stock and reveals no secret, so any of the owner's devices can sign it once
-    the device that took part is revoked. That device also offers returned goods again. If this
-    device can act for no party, its own key is returned.
+    the device that took part is revoked. The signing device also offers returned goods again. If
+    this device can act for no party, its own key is returned.
     """
     own_author = chains.author
     if own_author in parties:

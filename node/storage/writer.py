@@ -55,7 +55,7 @@ class AppendGuard(Protocol):
         """Raise `RefusedError` if appending after `head` could fork this device's chain."""
 
     def came(self, head: Head) -> None:
-        """Check a head of our own chain that was received from a peer.
+        """Check a newest entry of this device's own chain that was received from a peer.
 
         Raises:
             RefusedError: only a copy of this device can have signed that entry.
@@ -119,10 +119,10 @@ class OwnAppends:
                 self.recheck_rollback_guard()
 
     def recheck_rollback_guard(self) -> None:
-        """Re-check the rollback guard, and allow appends if our chain has caught up with it.
+        """Allow appends again if our chain has caught up with the head in the rollback guard.
 
-        A guard that is missing, copied or from another machine cannot confirm the newest entry, so
-        appends stay refused.
+        The guard is a file that records this device's newest entry. One that is missing, copied or
+        from another machine cannot confirm that entry, so appends stay refused.
         """
         try:
             self._guard.check(self._store.head(self._own_author), self._own_id)
@@ -364,7 +364,10 @@ class Writer:
         return validated
 
     def _update_guard(self, head: Head | None, tasks: Sequence[ValidatedTask[Any]]) -> None:
-        """Record our committed head in the guard. If that fails, fail the append tasks."""
+        """Record this device's newest committed entry in the rollback guard.
+
+        If that fails, the tasks that appended entries fail too.
+        """
         try:
             self._own_appends.wrote(head)
         except LocalError as error:

@@ -174,7 +174,7 @@ class Admission(ValidatedTask[Sequence[Outcome]]):
 
 
 class EvidenceTask(ValidatedTask[bool]):
-    """A task that stores a verified proof's evidence and so freezes its author.
+    """A task that stores a verified misbehaviour proof, and so freezes the accused author's chain.
 
     Its result is whether the evidence was stored. See `passby.ledger.ingest.accuse` for when it is
     skipped.
@@ -239,7 +239,7 @@ class Intake(ValidatedTask[IngestSummary]):
 
     @property
     def is_void(self) -> bool:
-        """Whether the session has a refused frame, so that further frames are ignored."""
+        """Whether a frame of this sync session was refused, so that further frames are ignored."""
         return self._session.refused
 
     def settle(self, value: IngestSummary) -> None:

@@ -125,10 +125,10 @@ class Storage(ABC):
         return await self._execute(Admission(records, check))
 
     async def accuse(self, evidence: Evidence) -> bool:
-        """Store a verified proof's evidence and freeze its author. Return whether it was stored.
+        """Store a verified misbehaviour proof and freeze the accused author's chain.
 
-        It is skipped if the author's chain is not stored or is already frozen from the same or an
-        earlier seq, or if it shows only a resolved fork.
+        Returns whether the evidence was stored. It is skipped if the author's chain is not stored
+        or is already frozen from the same or an earlier seq, or if it shows only a resolved fork.
         """
         return await self._execute(EvidenceTask(evidence))
 

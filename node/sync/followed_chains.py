@@ -43,11 +43,13 @@ PARTIES_MAX = SCOPE_AUTHORS_MAX - FOLLOWED_MAX
 
 
 class FollowedChains:
-    """Maintains the set of chains that this node replicates, and the scope sent to peers.
+    """Maintains the set of chains that this node replicates, and the sync scope sent to peers.
+
+    The scope lists the map cells and authors whose chains peers should announce to this node.
 
     Args:
         chains: the ledger, whose callbacks report new entries.
-        cells: the topic cells around the user's home.
+        cells: the H3 cells of the gossip topics around the user's home.
         following: the authors whom the user follows.
         circle: the web of trust, including the user's other devices.
     """
@@ -85,11 +87,11 @@ class FollowedChains:
     # --- queries -----------------------------------------------------------------------
 
     def scope(self) -> Scope:
-        """Return the current scope: the cells and authors that peers are asked to announce."""
+        """Return the sync scope: the H3 cells and authors whose chains peers should announce."""
         return self._scope
 
     def spoken(self, author: bytes) -> Collection[int]:
-        """Return the topic cells in which an author is active."""
+        """Return the H3 cells, at gossip topic resolution, in which an author is active."""
         return self._spoken.get(author, ())
 
     def wanted_to(self, author: bytes) -> int:
@@ -103,9 +105,10 @@ class FollowedChains:
     # --- updates -----------------------------------------------------------------------
 
     def travel(self, cells: Iterable[int]) -> None:
-        """Set the topic cells along the user's routes, replacing the previous route cells.
+        """Also replicate the H3 cells along the user's routes, replacing the previous route cells.
 
-        The home cells stay in scope. Cells beyond a total of `SCOPE_CELLS_MAX` are ignored.
+        The cells around the user's home are still replicated. Cells beyond a total of
+        `SCOPE_CELLS_MAX` are ignored.
         """
         self._route_cells = frozenset(islice(cells, SCOPE_CELLS_MAX - len(self._home_cells)))
         self._update_scope()
@@ -123,10 +126,11 @@ class FollowedChains:
         self._notify_wants(changed)
 
     def see_trade(self, trade: Trade) -> None:
-        """Add the other parties of one of this device's trades to the scope.
+        """Start following the chains of the other parties in one of this device's trades.
 
-        This happens only once this device has proposed or reserved. Anyone can send a proposal, and
-        each one would otherwise change the scope that is sent to every peer.
+        This happens only once this device has proposed the trade or reserved stock for it. Anyone
+        can send a proposal, and each one would otherwise change the sync scope (the wanted cells
+        and authors) that is sent to every peer.
         """
         own_author = self._chains.author
         if trade.taker != own_author and not any(
@@ -202,7 +206,11 @@ class FollowedChains:
             callback(unmoved)
 
     def _read_activity(self) -> dict[bytes, bool]:
-        """Read new cell activity. Map each affected author to whether it just came into scope."""
+        """Read the new H3 cells in which authors have become active.
+
+        Maps each affected author to whether its chain has just entered the set that this node
+        syncs.
+        """
         was_wanted: dict[bytes, bool] = {}
         for number, author, cell in self._chains.reader.spoken_since(self._last_row):
             self._last_row = number

@@ -239,7 +239,10 @@ class SyncNeighbour:
     ring = wake_writer  # alias
 
     def _handle_stored(self, digest: IngestSummary, size: int) -> None:
-        """Update the session after frames were stored: return credit and handle bad ranges."""
+        """Update the sync session after frames were stored.
+
+        Grants the peer new flow-control credit, and handles invalid ranges of entries.
+        """
         session = self.session
         session.consumed(size)
         for author, from_seq in digest.astray.items():
@@ -306,10 +309,10 @@ def _send_next_proof(link: SyncNeighbour, chains: Chains) -> None:
 
 
 def _trim_run(wanted: Wanted, packed: list[bytes]) -> list[bytes]:
-    """Trim a run to the requested range. Return [] if its new last signature is invalid.
+    """Trim consecutive records to the requested range. Return [] if the last signature is invalid.
 
-    A trimmed run ends in a signature that has not been verified. The peer that delivered it may
-    have replaced it with garbage, and the receiving peer would blame us.
+    After trimming, the records end in a signature that has not been verified. The peer that
+    delivered it may have replaced it with garbage, and the receiving peer would blame us.
     """
     count = wanted.to_seq - wanted.from_seq + 1
     if len(packed) <= count:

@@ -89,7 +89,11 @@ ELSEWHERE: Final = 0
 
 
 class Member(msgspec.Struct, frozen=True, gc=False):
-    """An unvouched author's stored bytes, pool, and time first stored in Unix milliseconds."""
+    """The storage record of an author whom nobody vouches for.
+
+    It has the stored bytes, the shared storage pool that they count towards, and the time at which
+    the chain was first stored, in Unix milliseconds.
+    """
 
     size: int
     room: int
@@ -97,12 +101,15 @@ class Member(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def weight(self) -> int:
-        """The number of bytes that the chain counts for in its pool."""
+        """The number of bytes that this author's chain counts towards its shared storage quota."""
         return max(self.size, CHAIN_WEIGHT_MIN)
 
 
 class StrangerPools:
-    """Tracks the storage that unvouched authors use in each topic cell's pool ("room")."""
+    """Tracks the storage used by authors whom nobody vouches for, in one pool per map area.
+
+    Each area is the H3 cell of a gossip topic. The code also calls a pool a "room".
+    """
 
     def __init__(self, cells: Iterable[int]) -> None:
         self._cells = frozenset(cells)
@@ -127,14 +134,14 @@ class StrangerPools:
         return sum(member.size for members in self._rooms.values() for member in members.values())
 
     def held(self, cell: int | None) -> int:
-        """Return the total weight in bytes of the pool that `cell` belongs to."""
+        """Return the bytes counted towards the storage pool that unvouched authors in `cell` share."""
         return self._pool_weights.get(self._room(cell), 0)
 
     def _room(self, cell: int | None) -> int:
         return cell if cell is not None and cell in self._cells else ELSEWHERE
 
     def weigh(self, author: bytes, found: Footprint, since_ms: int) -> int:
-        """Add or update an author's usage, and return the new total weight of its pool."""
+        """Add or update an author's storage usage, and return the new total of its pool in bytes."""
         member = Member(found.size, self._room(found.cell), since_ms)
         previous = self.get(author)
         if previous is not None and previous.room != member.room:
@@ -147,7 +154,7 @@ class StrangerPools:
         return self._pool_weights[member.room]
 
     def leave(self, author: bytes) -> None:
-        """Remove an author from its pool. Does nothing if it is in none."""
+        """Remove an author from its shared storage pool. Does nothing if it is in none."""
         room = self._room_of.pop(author, None)
         if room is not None:
             self._pool_weights[room] -= self._rooms[room].pop(author).weight
@@ -196,7 +203,10 @@ log = logging.getLogger(__name__)
 
 
 class Quotas:
-    """Enforces the storage quota of each author, and evicts strangers when a pool overflows."""
+    """Enforces each author's storage quota, and evicts strangers' chains when they use too much.
+
+    Strangers are authors whom nobody vouches for. Those in one topic cell share a storage pool.
+    """
 
     def __init__(self, chains: Chains, circle: WebOfTrust, cells: Iterable[int]) -> None:
         self._chains = chains
@@ -240,7 +250,8 @@ class Quotas:
     def share(self, author: bytes) -> int:
         """Return how many entries of an author's chain may be stored today. `SEQ_MAX` means all.
 
-        An author with a small share from a vouch gets at least as much as a stranger.
+        An author who gets only a small quota through a vouch still gets at least as much as an
+        author whom nobody vouches for.
         """
         share = self._web_of_trust.share(author)
         if not UNVOUCHED_ENTRIES <= share < UNVOUCHED_ENTRIES_MAX:
@@ -273,7 +284,10 @@ class Quotas:
         return accepted
 
     def _accepts_stranger(self, author: bytes) -> bool:
-        """Return whether to accept new entries from a stranger. May use up an admission token."""
+        """Return whether to accept new entries from an author whom nobody vouches for.
+
+        May use up a token of the rate limit for admitting such authors.
+        """
         now_s = trio.current_time()
         until_s = self._forgotten.get(author)
         if until_s is not None:
@@ -314,7 +328,7 @@ class Quotas:
     # --- pools and eviction ------------------------------------------------------------
 
     def held(self, cell: int) -> int:
-        """Return the total weight in bytes of the unvouched authors in a topic cell's pool."""
+        """Return the bytes counted towards the storage pool that unvouched authors in `cell` share."""
         return self._crowd.held(cell)
 
     @property
@@ -350,7 +364,7 @@ class Quotas:
                 callback(authors)
 
     def _update_usage(self, author: bytes) -> None:
-        """Update a stranger's usage in its pool, and trigger eviction if the pool overflows."""
+        """Update an unvouched author's storage usage, and trigger eviction if its pool overflows."""
         head = self._chains.head_seq(author)
         if head == 0:
             self._untrack(author)
@@ -384,7 +398,7 @@ class Quotas:
                     await self._forget(evicted)
 
     async def _watch_allowances(self) -> None:
-        """Periodically report the authors whose used-up allowance has grown, to resume sync."""
+        """Periodically report the authors whose exhausted storage quota has grown, to resume sync."""
         while True:
             await trio.sleep(ALLOWANCE_LOOK_S)
             head_seq = self._chains.head_seq

@@ -39,11 +39,14 @@ class FormerSessions:
         """For each peer in `_resume_state`, the frozen authors whose proofs it may lack."""
 
     def heard(self, peer: PeerId) -> ResumeState | None:
-        """Return the state for resuming sync with a peer, or None if it must list all its heads."""
+        """Return the saved state for resuming sync with a peer.
+
+        Returns None if the peer must instead list the heads of all its chains.
+        """
         return self._resume_state.get(peer)
 
     def to_prove(self, peer: PeerId) -> Collection[bytes]:
-        """Return the frozen authors whose misbehaviour proofs the peer may lack."""
+        """Return the authors with a frozen chain whose misbehaviour proofs the peer may lack."""
         return self._to_prove.get(peer, ())
 
     def keep(self, peer: PeerId, heard: ResumeState | None, proven: Mapping[bytes, float]) -> None:
@@ -78,5 +81,5 @@ class FormerSessions:
             self._to_prove.setdefault(peer, set()).add(author)
 
     def forget_heard(self) -> None:
-        """Discard the saved heads, so that every peer lists all its heads when it reconnects."""
+        """Discard the saved chain heads, so that every peer lists all of them when it reconnects."""
         self._resume_state.clear()

@@ -48,13 +48,14 @@ At the limit, no subscription is moved.
 
 
 class ShortestPaths:
-    """Tracks the hop count to each author, and moves subscriptions to nearer peers.
+    """Tracks the hop count to each author, and moves chain subscriptions to nearer peers.
 
     Args:
         links: a live view of the current sessions.
         sources: records at which peer each chain is subscribed, and moves subscriptions.
         chains: the ledger.
-        scope: returns the scope. Only the authors that it lists explicitly are considered.
+        scope: returns the cells and authors that this node syncs. Only the authors that it lists
+            explicitly are considered.
     """
 
     def __init__(
@@ -96,9 +97,10 @@ class ShortestPaths:
                 link.wake_writer()
 
     def _shorten(self, author: bytes) -> int | None:
-        """Move a subscription to a nearer peer if possible.
+        """Move the subscription to an author's chain to a peer nearer to the author, if possible.
 
-        Returns the hop count from the author to the resulting source, or None if it is unknown.
+        Returns the hop count from the author to the peer that then supplies the chain, or None if
+        it is unknown.
         """
         source = self._links.get(self._sources.at.get(author, ""))
         if source is None:

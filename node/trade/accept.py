@@ -39,7 +39,7 @@ class ProposalAcceptor:
 
     Args:
         codes: this device's handover codes, for receiving goods in a swap or a return.
-        goods: supplies the trade steps that this device may currently take.
+        goods: supplies the actions that this device may currently take in a trade.
         is_vouched: returns whether an author is in the user's web of trust.
         open_with: returns the open trades that an author has proposed to this device.
     """

@@ -53,7 +53,10 @@ class LoweredPriceError(RefusedError):
 
 
 class LoweredPriceAcceptor:
-    """Implements both the seller's and the buyer's side of accepting at a lowered price.
+    """Handles proposals for an offer whose price was lowered after the buyer proposed.
+
+    The seller's node sends a quote at the lower price, and the buyer's node proposes again at that
+    price. This class implements both sides.
 
     Args:
         quoting: sends the quote at the current price.
@@ -214,7 +217,7 @@ class LoweredPriceAcceptor:
             await self._trade_service.cancel(old_trade.id)
 
     def _on_records(self, _records: Sequence[Record]) -> None:
-        """Re-check the quotes when new entries arrive, if one was waiting for its offer."""
+        """Re-check received price quotes when new entries arrive, if one awaits its offer entry."""
         if self._is_awaiting_offer:
             self._is_awaiting_offer = False
             self._wakeup.set()

@@ -268,7 +268,7 @@ class Rules:
         self._rules, self._error = rules, error
 
     def accepts(self, trade: Trade) -> bool:
-        """Return whether each of our lots in a proposal matches some `[[accept]]` rule.
+        """Return whether each of our offers in a proposal matches some `[[accept]]` rule.
 
         Swaps and buyers outside the web of trust are never accepted.
         """

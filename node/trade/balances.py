@@ -49,9 +49,10 @@ class Debt(NamedTuple):
 
 
 def kept_money(trade: Trade, refunds: Mapping[bytes, int]) -> dict[int, int]:
-    """Return, by leg number, the money that the seller has received and not refunded.
+    """Return the money that the seller has received and not refunded, for each leg of a trade.
 
-    `refunds` maps each seller to their total refunds in this trade. All amounts are in minor units.
+    A leg is the part of a trade for one offer, and the result is keyed by leg number. `refunds`
+    maps each seller to their total refunds in this trade. All amounts are in minor units.
     """
     unallocated, retained = dict(refunds), {}
     for leg in trade.legs:
@@ -110,7 +111,7 @@ def debts_in(
 
 
 def payer_of(trade: Trade, leg: Leg) -> bytes | None:
-    """Return the key of the party who pays for a leg and finally receives its goods.
+    """Return the key of the party who pays for one leg (offer) of a trade and gets its goods.
 
     This is the buyer, except for goods that the buyer gives in a swap, where it is their receiver.
     """
@@ -118,7 +119,7 @@ def payer_of(trade: Trade, leg: Leg) -> bytes | None:
 
 
 def is_lent(leg: Leg, record: GetRecord) -> bool:
-    """Return whether the leg's offer is a loan rather than a sale or gift."""
+    """Return whether the offer in this leg of a trade is a loan rather than a sale or gift."""
     listing = said_in(record(leg.lot))
     return isinstance(listing, Offer) and listing.lent_s is not None
 
