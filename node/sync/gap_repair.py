@@ -130,7 +130,7 @@ class GapFiller:
         self._ask_next_peer(links)
 
     async def _restore_set_aside(self) -> None:
-        """Restore entries that were set aside after damage, once peers have filled the gap."""
+        """Restore entries quarantined after ledger damage, once peers have filled the gap."""
         records = await self._chains.call(lambda store: store.restorable_records(RUN_MAX))
         if records:
             # Validate them like a peer's records, because they come from a damaged file.
@@ -168,7 +168,10 @@ class GapFiller:
         return [entry.id for entry in incomplete if entry.id not in progress.had_not]
 
     async def heard(self, link: GapNeighbour, links: Sequence[GapNeighbour], event: Copied) -> None:
-        """Store the payload or signature in one response. After the last response, ask for more."""
+        """Store the missing payload or signature that a peer sent for one entry.
+
+        After the last response to a request, asks for more.
+        """
         progress, stored = link.asked, self._chains.reader.record(event.copy.id)
         if stored is not None:
             entry, full_record = repairs_from_copy(stored, event.copy.signature, event.copy.carried)

@@ -85,7 +85,10 @@ class HeadClaims:
         """The time at which an append was last allowed."""
 
     def note(self, peer: PeerId, held: int, now_s: float) -> bool:
-        """Record that `peer` claims a head above `held`. Return False if its time has run out."""
+        """Record that `peer` claims to have entries of this device beyond our newest seq, `held`.
+
+        Returns False if the peer's time to deliver them has run out.
+        """
         return now_s - self._of(peer, held, now_s).since_s <= OWN_HEAD_GIVEN_WITHIN_S
 
     def has_lied(self, peer: PeerId) -> bool:
@@ -94,7 +97,10 @@ class HeadClaims:
         return claim is not None and claim.has_lied
 
     def disbelieve(self, peer: PeerId, held: int, now_s: float) -> bool:
-        """Mark a peer's claim as false. Return False if it was already marked."""
+        """Mark a peer's claim to have newer entries of this device as false.
+
+        Returns False if it was already marked.
+        """
         claim = self._of(peer, held, now_s)
         if claim.has_lied:
             return False
@@ -113,9 +119,9 @@ class HeadClaims:
         return claim
 
     def note_caller(self, held: int, now_s: float) -> bool:
-        """Record an inbound peer's claim to a head above `held`.
+        """Record an inbound peer's claim to have entries of this device beyond seq `held`.
 
-        Returns False if the time shared by all inbound peers has run out.
+        Returns False if the time to deliver them, which all inbound peers share, has run out.
         """
         callers = self._inbound_claim
         if callers is None or now_s - callers.since_s > OWN_HEAD_DOUBTED_S:
@@ -126,10 +132,10 @@ class HeadClaims:
         return self.are_callers_believed(now_s)
 
     def are_callers_believed(self, now_s: float) -> bool:
-        """Return whether claims by inbound peers are currently believed, and so can block appends.
+        """Return whether to believe inbound peers that claim newer entries of this device.
 
-        False once their shared time to deliver has run out, until `OWN_HEAD_DOUBTED_S` after their
-        claim began.
+        While they are believed, their claims can block appends. False once their shared time to
+        deliver the entries has run out, until `OWN_HEAD_DOUBTED_S` after their claim began.
         """
         if self._inbound_claim is None:
             return True
@@ -279,7 +285,10 @@ class RollbackCheck:
                     await self._changed.wait()
 
     def _awaited_until_s(self, *, callers: bool) -> float | None:
-        """Return the trio time until which to wait for new peers' answers, or None not to wait.
+        """Return the trio time until which appends wait for newly connected peers, or None.
+
+        These peers have yet to say whether they have newer entries of this device. None means not
+        to wait.
 
         Args:
             callers: whether to wait for inbound peers too.
@@ -303,7 +312,10 @@ class RollbackCheck:
     # --- judging claims ----------------------------------------------------------------
 
     def _credible_claim(self, link: OwnHeadNeighbour, own_seq: int) -> int:
-        """Return the seq that a peer claims for our head if it is higher and credible, else 0."""
+        """Return the newest seq that a peer claims to have of this device's chain.
+
+        Returns 0 unless the claim is credible and higher than `own_seq`.
+        """
         claimed_seq, now_s = link.session.named_seq(self._chains.author), trio.current_time()
         if claimed_seq <= own_seq or self._is_forked():
             return 0

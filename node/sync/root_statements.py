@@ -60,11 +60,13 @@ class DeviceStatements:
         chains.on_bulk(self._on_bulk)
 
     def known(self) -> list[bytes]:
-        """Return the statements to send to a peer at the start of a session, in wire format."""
+        """Return the encoded revocations and fork resolutions to send at the start of a session."""
         return list(self._read_known())[-STATEMENTS_TOLD_MAX:]
 
     async def heard(self, raws: Sequence[bytes], waiting: dict[bytes, bytes]) -> None:
-        """Store the statements that a peer sent, or defer those whose chain is not stored.
+        """Store the revocations and fork resolutions that a peer sent.
+
+        Those about a device whose chain is not stored are deferred.
 
         Args:
             raws: the statements in wire format.
@@ -83,9 +85,10 @@ class DeviceStatements:
                 waiting[raw] = statement.device
 
     async def look_again(self, waiting: dict[bytes, bytes]) -> None:
-        """Store the deferred statements that now apply, and remove them from `waiting`.
+        """Store the deferred revocations and fork resolutions that now apply.
 
-        A revocation applies once its chain is stored, and a fork resolution once that is frozen.
+        They are removed from `waiting`. A revocation applies once the device's chain is stored, and
+        a fork resolution once that chain is frozen.
         """
         for raw in [raw for raw, device in waiting.items() if self._chains.head_seq(device)]:
             statement = parse_statement(raw)
@@ -99,7 +102,7 @@ class DeviceStatements:
         await self.publish(statement)
 
     async def publish(self, statement: SealOrHeal) -> None:
-        """Store a statement signed by the user's root key, and send it to every peer.
+        """Store a revocation or fork resolution by the user's root key, and send it to every peer.
 
         Raises:
             RefusedError: the device belongs to someone else or its chain is not stored, or the
@@ -124,7 +127,10 @@ class DeviceStatements:
         return added
 
     def _remember(self, statement: SealOrHeal) -> bool:
-        """Add a statement to the known set. Return False if it is known or need not be sent."""
+        """Add a revocation or fork resolution to the known set.
+
+        Returns False if it is already known or need not be sent to peers.
+        """
         known, key = self._read_known(), (statement.device, type(statement))
         if statement.raw in known or self._count_by_device[key] >= _PER_DEVICE_MAX:
             return False
@@ -135,10 +141,11 @@ class DeviceStatements:
         return True
 
     def _has_authority(self, statement: SealOrHeal) -> bool:
-        """Return whether the device's chain is stored and the signer has authority over it.
+        """Return whether a revocation or fork resolution has an authorised signer.
 
-        Anyone can write a statement about any device into a chain. Such statements must not crowd
-        out those by the device's own root key.
+        The device's chain must be stored, and the signer must have authority over it. Anyone can
+        write such a statement about any device into a chain. Those must not crowd out the ones by
+        the device's own root key.
         """
         device, reader = statement.device, self._chains.reader
         if not self._chains.head_seq(device):
@@ -153,7 +160,10 @@ class DeviceStatements:
         return self._known
 
     def _remember_all(self, statements: Iterable[Statement]) -> list[bytes]:
-        """Add stored statements to the known set, and return the new ones in wire format."""
+        """Add stored revocations and fork resolutions to the known set.
+
+        Returns the new ones in wire format.
+        """
         relevant = (statement for statement in statements if isinstance(statement, SealOrHeal))
         return [statement.raw for statement in relevant if self._remember(statement)]
 

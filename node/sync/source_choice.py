@@ -99,7 +99,7 @@ class SourceNeighbour(Protocol):
 
 @dataclass(slots=True)
 class _ChainEnd:
-    """The seq of a chain's local head at a given trio time."""
+    """The seq of a chain's newest locally stored entry at a given trio time."""
 
     at_s: float
     seq: int
@@ -107,7 +107,7 @@ class _ChainEnd:
 
 @dataclass(slots=True)
 class _EarlyAnnouncement:
-    """A head that a peer other than the source announced before the entry arrived."""
+    """An entry that another peer announced before the chain's current supplier delivered it."""
 
     peer: PeerId
     seq: int
@@ -117,7 +117,7 @@ class _EarlyAnnouncement:
 
 @dataclass(slots=True)
 class _LaggingChain:
-    """Tracks a chain for which peers other than its source have announced a higher head."""
+    """Tracks a chain whose supplying peer lags behind the entries that other peers announce."""
 
     named_by: dict[PeerId, None]
     """The peers that announced a higher head, in the order in which they will be tried."""
@@ -217,9 +217,10 @@ class SourceChoice:
             self.look_at(author)
 
     def look_at(self, author: bytes, *, is_forgotten: bool = False) -> None:
-        """Cancel the AWAIT subscription to an author who is closed, out of scope or evicted.
+        """Cancel the subscription (AWAIT) to a chain that this node should no longer follow.
 
-        Closed means frozen or revoked. Pass `is_forgotten` if the chain was evicted.
+        This applies if the chain is frozen, its device is revoked, or it is outside the sync scope
+        or evicted. Pass `is_forgotten` if the chain was evicted.
         """
         source = self._links.get(self.at.get(author, ""))
         is_open = source is not None and source.session.awaits(author)
@@ -243,15 +244,16 @@ class SourceChoice:
             self._last_switch_s = now_s
 
     def introduced(self, link: SourceNeighbour) -> None:
-        """Try to make a peer the source of the chain that it claims as its own.
+        """Try to fetch the chain that a peer claims as its own directly from that peer.
 
         No other peer gets those entries earlier. A peer that claims someone else's chain and
-        withholds it is exposed by other peers' announcements, like any other source.
+        withholds it is exposed by other peers' announcements, like any other peer that supplies a
+        chain.
         """
         self.move(link.author, link)
 
     def ended(self, link: SourceNeighbour, author: bytes, *, complete: bool) -> None:
-        """Handle the end of a request to a peer, and find a new source if one is needed.
+        """Handle the end of a request for a chain, and choose another peer to fetch from if needed.
 
         Args:
             link: the peer to which the request was sent.
@@ -282,7 +284,7 @@ class SourceChoice:
         self.fetch_healed(author)
 
     def gone(self, peer: PeerId) -> None:
-        """Find new sources for the chains whose source was the disconnected `peer`."""
+        """Find other peers for the chains that were being fetched from the disconnected `peer`."""
         for author in [author for author, source in self.at.items() if source == peer]:
             self._set_source(author, None)
             self._find_source(author)
@@ -308,7 +310,7 @@ class SourceChoice:
             self._fetch_from_any(author)
 
     def look_for_debts(self, records: Iterable[Record]) -> None:
-        """Request the revoked chains again if a trade record refers to an entry that we lack.
+        """Request revoked devices' chains again if a trade record refers to an entry that we lack.
 
         The entry may come after a revocation, where only entries that others rely on are accepted.
         """
@@ -351,7 +353,7 @@ class SourceChoice:
     # --- stalled and slow sources ------------------------------------------------------
 
     def look_after_all(self) -> None:
-        """Replace stalled or slow sources, and retry the chains whose fork was resolved."""
+        """Switch chains away from stalled or slow peers, and retry those whose fork was resolved."""
         for author in list(self._lagging):
             self._check_source(author, trio.current_time())
         for author in list(self._resolved_forks):
@@ -386,14 +388,18 @@ class SourceChoice:
             self._replace_source(author, self._links[peer])
 
     def _is_mutual_subscription(self, author: bytes) -> bool:
-        """Return whether the source also subscribes to this chain from us, so that both wait."""
+        """Return whether the peer that supplies this chain also subscribes to it from us.
+
+        In that case each side waits for the other.
+        """
         source = self._links.get(self.at.get(author, ""))
         return source is not None and source.session.is_sending(author)
 
     def _fetch_in_parallel(self, author: bytes, lagging: _LaggingChain) -> None:
-        """Request the missing entries from another peer too. It becomes the source if it delivers.
+        """Request a lagging chain's missing entries from a second peer as well.
 
-        The current source continues meanwhile, so a false announcement changes nothing.
+        That peer becomes the chain's supplier if it delivers. The current peer continues meanwhile,
+        so a false announcement changes nothing.
         """
         peer = next(iter(lagging.named_by))
         del lagging.named_by[peer]
@@ -405,7 +411,7 @@ class SourceChoice:
             link.wake_writer()
 
     def _replace_source(self, author: bytes, link: SourceNeighbour) -> None:
-        """Cancel the request to the current source, and fetch from `link` or another peer."""
+        """Stop fetching a chain from its current peer, and fetch from `link` or another peer."""
         old_source = self.at.pop(author, None)
         if old_source is not None and old_source in self._links:
             # A request that is cancelled early does not show that the peer has nothing to send.
@@ -422,7 +428,10 @@ class SourceChoice:
                 return
 
     def _fetch(self, link: SourceNeighbour, author: bytes) -> bool:
-        """Request a peer's extra entries and make it the source. Return whether it was asked."""
+        """Request the entries of a chain that a peer has and we lack, and make it the supplier.
+
+        Returns whether a request was sent.
+        """
         session, requests = link.session, link.chains_asked
         # A replaced session may still be processing buffered frames, but must not become a source.
         if self._links.get(link.peer) is not link:
@@ -485,7 +494,7 @@ class SourceChoice:
         return self._is_open(author) and self._takes_in(author)
 
     def _find_source(self, author: bytes, *last: SourceNeighbour) -> None:
-        """Find a source for a chain: a peer with more entries, or else one with as many.
+        """Choose a peer to fetch a chain from: one with more entries than us, or else as many.
 
         Among peers with as many entries, those in `last` are tried first.
         """
@@ -520,7 +529,7 @@ class SourceChoice:
         return True
 
     def move(self, author: bytes, link: SourceNeighbour) -> bool:
-        """Try to make this peer the chain's only source. Return whether the source changed."""
+        """Try to fetch the author's chain only from this peer. Return whether that is a change."""
         old_source = self._links.get(self.at.get(author, ""))
         if old_source is link or not self._subscribe(link, author):
             return False
