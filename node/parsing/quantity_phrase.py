@@ -462,7 +462,7 @@ An example is "solo" in "solo hoy".
 
 
 def _trim_fragment(fragment: str, follows_gap: bool, precedes_gap: bool) -> str:  # noqa: FBT001 - one flag per side
-    """Strip dangling words and punctuation from `fragment` where a phrase was cut out next to it."""
+    """Strip dangling words and punctuation from `fragment` next to a removed phrase."""
     fragment, trimmed = "", fragment.strip(" ,;")
     while fragment != trimmed:
         fragment = trimmed

@@ -79,7 +79,7 @@ class BatchPace:
         self._tick_s, self._last_write_s = self.tick_s, math.inf
 
     def woke(self, late_s: float) -> None:
-        """Adjust the batching interval after a transaction, given how long the next batch waited."""
+        """Adjust the batching interval after a transaction, given the next batch's wait."""
         current_tick_s, self._last_write_s = self.tick_s, trio.current_time()
         if late_s > _LATE * current_tick_s:
             self._tick_s = min(TICK_MAX_S, _GROWS * current_tick_s)

@@ -134,14 +134,14 @@ class StrangerPools:
         return sum(member.size for members in self._rooms.values() for member in members.values())
 
     def held(self, cell: int | None) -> int:
-        """Return the bytes counted towards the storage pool that unvouched authors in `cell` share."""
+        """Return the bytes counted in the storage pool of the unvouched authors in `cell`."""
         return self._pool_weights.get(self._room(cell), 0)
 
     def _room(self, cell: int | None) -> int:
         return cell if cell is not None and cell in self._cells else ELSEWHERE
 
     def weigh(self, author: bytes, found: Footprint, since_ms: int) -> int:
-        """Add or update an author's storage usage, and return the new total of its pool in bytes."""
+        """Add or update an author's storage usage, and return its pool's new total in bytes."""
         member = Member(found.size, self._room(found.cell), since_ms)
         previous = self.get(author)
         if previous is not None and previous.room != member.room:
@@ -328,7 +328,7 @@ class Quotas:
     # --- pools and eviction ------------------------------------------------------------
 
     def held(self, cell: int) -> int:
-        """Return the bytes counted towards the storage pool that unvouched authors in `cell` share."""
+        """Return the bytes counted in the storage pool of the unvouched authors in `cell`."""
         return self._crowd.held(cell)
 
     @property
@@ -364,7 +364,7 @@ class Quotas:
                 callback(authors)
 
     def _update_usage(self, author: bytes) -> None:
-        """Update an unvouched author's storage usage, and trigger eviction if its pool overflows."""
+        """Update an unvouched author's storage usage. Trigger eviction if its pool overflows."""
         head = self._chains.head_seq(author)
         if head == 0:
             self._untrack(author)
@@ -398,7 +398,7 @@ class Quotas:
                     await self._forget(evicted)
 
     async def _watch_allowances(self) -> None:
-        """Periodically report the authors whose exhausted storage quota has grown, to resume sync."""
+        """Periodically report authors whose used-up storage quota has grown, to resume sync."""
         while True:
             await trio.sleep(ALLOWANCE_LOOK_S)
             head_seq = self._chains.head_seq

@@ -81,5 +81,5 @@ class FormerSessions:
             self._to_prove.setdefault(peer, set()).add(author)
 
     def forget_heard(self) -> None:
-        """Discard the saved chain heads, so that every peer lists all of them when it reconnects."""
+        """Discard the saved chain heads, so that each peer lists them all when it reconnects."""
         self._resume_state.clear()
