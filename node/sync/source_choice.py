@@ -353,7 +353,7 @@ class SourceChoice:
     # --- stalled and slow sources ------------------------------------------------------
 
     def look_after_all(self) -> None:
-        """Switch chains away from stalled or slow peers, and retry those whose fork was resolved."""
+        """Switch chains away from stalled or slow peers, and retry those with a resolved fork."""
         for author in list(self._lagging):
             self._check_source(author, trio.current_time())
         for author in list(self._resolved_forks):
