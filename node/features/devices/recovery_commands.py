@@ -122,11 +122,12 @@ def own_root_key(session: Session, mine: Certificate, words_file: Path | None) -
 
 
 def publish_statement(session: Session, statement: bytes, *, must: bool = False) -> str | None:
-    """Have the running node publish a revocation or fork resolution, and return its entry id.
+    """Have the running node append a root statement to its chain, and return the entry's id.
 
-    `statement` is signed by a root key, and is appended to the node's chain. A revocation of this
-    very device is sent to peers without an entry, so the result is None. If the node is not
-    running, this prints a note and returns None, or raises `NotRunningError` if `must` is true.
+    `statement` is a device certificate, revocation or fork resolution, signed by a root key. A
+    revocation of this very device is sent to peers without an entry, so the result is None. If the
+    node is not running, this prints a note and returns None, or raises `NotRunningError` if `must`
+    is true.
     """
     try:
         response = session.post("/v1/statements", {"statement": statement.hex()})

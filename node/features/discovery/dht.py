@@ -116,9 +116,9 @@ def nearest(peers: Iterable[PeerId], key: bytes, most: int) -> list[PeerId]:
 
 
 def _most_crowded(networks_by_key: Mapping[K, Sequence[str | None]]) -> K:
-    """Choose the DHT key to evict: the oldest that appears only in the most crowded networks.
+    """Choose the contact or DHT key to evict: the oldest seen only in the most crowded networks.
 
-    A flood of provider records from one IP network therefore evicts only its own records.
+    A flood from one IP network therefore evicts only its own contacts or provider records.
     """
     counts = Counter(network for networks in networks_by_key.values() for network in set(networks))
     return max(

@@ -394,7 +394,7 @@ def _delivered_at_ms(trade: Trade, leg: Leg) -> int | None:
 
 
 def _savings(leg: Leg, priced: LotTerms, record: GetRecord) -> int | None:
-    """Return how far below the original asking price the goods of one trade leg were bought.
+    """Return how much less the goods of one trade leg cost than their original asking price.
 
     A leg is one transfer of goods within a trade. Returns None if the saving is unknown.
     Underpaying for a complete delivery does not count as a saving.

@@ -391,7 +391,7 @@ async def offer_thing(
 
 
 def _history_summary(visit: RequestContext, item: dict[str, Any]) -> str:
-    """Return a summary of when an item was opened and repaired, for the text of its offer.
+    """Return when an item was opened and what was repaired, for the text of its offer.
 
     It is meant for readers who do not have the item's history.
     """

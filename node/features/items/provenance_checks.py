@@ -123,7 +123,8 @@ class ProvenanceChecker:
     async def of_own(self, thing: OwnThing) -> Json:
         """Return an inventory item's provenance report, with its recalls and duplicate offers.
 
-        The report's level says which parts of the item's history are signed, and by whom.
+        The report's level is "maker" if the handovers lead back to the maker, "owners" if the item
+        has otherwise had several owners, and "told" if there is only the owner's own account.
         """
         life, steps = thing.life, await self._things.steps(thing)
         evidence = EvidenceIndex(

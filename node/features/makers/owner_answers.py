@@ -254,8 +254,9 @@ class Answers:
     def _decrypt(self, sealed: bytes, thing: bytes) -> OwnerMessage | None:
         """Decrypt a message between owner and maker, or return None if that fails.
 
-        Uses the key for the item `thing`. Callers still acknowledge an unreadable message. The peer
-        that delivered it cannot see its content, and would resend it for ever if it were refused.
+        Uses the key for the item `thing`, or this node's key as a maker if `thing` is `_MAKER`.
+        Callers still acknowledge an unreadable message. The peer that delivered it cannot see its
+        content, and would resend it for ever if it were refused.
         """
         try:
             return unseal_words(sealed, [self._box_key(thing)])

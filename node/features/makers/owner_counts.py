@@ -97,7 +97,7 @@ def noise(draw: Callable[[int], bytes], epsilon: float = COUNT_EPSILON) -> int:
 
 
 class OwnerCounter:
-    """Sums noisy counts of the owners affected by a notice, and forwards them to its maker."""
+    """Sums noisy counts of the owners affected by a notice, and relays them towards its maker."""
 
     def __init__(
         self, notices: NoticeSet, kept: PersistentMaps, draw: Callable[[int], bytes]

@@ -39,7 +39,7 @@ class PublicOffersFeature(NodeFeature):
 
     @route("GET /v1/shared")
     def all(self) -> Json:
-        """Return the user's open offers that have a public link, most recently shared first."""
+        """Return the open offers that the user has shared by link, most recently shared first."""
         listings = (
             (lot_id, self._open_listing(lot_id)) for lot_id in reversed(self._shared.read())
         )
