@@ -243,10 +243,12 @@ def _lot(
     """Return the offer that best matches `words`, and print a note if others match too.
 
     If `is_sure` is true (`--yes`), the best of several matches is never chosen automatically. If
-    `is_lent` is true, search results that are not loans are dropped.
+    `is_lent` is true, results of the text search that are not loans are dropped. An offer that is
+    given by id or found by a fallback lookup need not be a loan.
 
     Raises:
-        RefusedError: nothing matches, or `is_lent` is true and every search result is for sale.
+        RefusedError: nothing matches, or `is_lent` is true and the text search finds only offers
+            that are not loans.
     """
     offers: list[dict[str, Any]] = []
     if (is_lent or not is_sure) and not is_id(words[0]):

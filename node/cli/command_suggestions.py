@@ -31,9 +31,10 @@ VAGUE: Final = frozenset({"want", "my", "no", "change", "stop", "start", "get"})
 INFORMING: Final = frozenset({"totals", "news", "messages", "owed"})
 """Read-only commands that can replace a `book` search when a sentence matches their intent."""
 SENTENCE_MIN: Final = 3
-"""Minimum number of words, including the command, for input to count as a sentence.
+"""Minimum number of words, including the command, for a command to be read as a sentence.
 
-Shorter input is treated as a command followed by a name.
+Shorter input is treated as a command followed by a name. Input without a command needs only two
+words.
 """
 TOLD_MIN: Final = 2
 """Minimum number of required keywords in an intent for it to be suggested after an error."""
@@ -86,7 +87,7 @@ def words_end(args: Sequence[str]) -> int:
 
 
 def or_list(args: list[str]) -> list[str]:
-    """Return a command group's arguments, prepending "list" if they name no subcommand.
+    """Prepend "list" to a group's arguments if they are empty or start with an option.
 
     Arguments that contain `-h` or `--help` are returned unchanged.
     """
@@ -119,8 +120,10 @@ _LIST_WORDS: Final = frozenset(
 def better_hint(error: LocalError, args: Sequence[str], command: str | None) -> LocalError:
     """Replace a command's error with a suggestion if the sentence clearly means another command.
 
-    An error that is already a suggestion gets the typed `--home` option appended. In all other
-    cases `error` is returned unchanged.
+    Only a usage error or a refusal is replaced, and only if the sentence has more than
+    `SENTENCE_MIN` words, the command is not `rule` and the hint does not already start with a
+    `passby` command. An error that is already a suggestion gets the typed `--home` option appended.
+    In all other cases `error` is returned unchanged.
 
     Args:
         error: the error that the command raised.

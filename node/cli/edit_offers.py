@@ -552,7 +552,11 @@ def is_ad(session: Session, words: Sequence[str]) -> bool:
 
 
 def _is_mistyped(words: tuple[str, ...]) -> bool:
-    """Return whether the first word is one typo away from a command, and a name follows it."""
+    """Return whether the first word looks like a misspelt command, and a name follows it.
+
+    Only commands and aliases with the same first letter and more than `_SHORT_COMMAND_MAX` letters
+    are compared. A command's plural does not count as a typo of that command.
+    """
     from passby.node.cli import COMMANDS
 
     first, *rest = " ".join(words).casefold().split()

@@ -180,7 +180,8 @@ def chosen_thread(
 ) -> str:
     """Select one of several chat threads and return its id.
 
-    If all candidates are with the same person, this picks the latest thread, preferring those whose
+    If `words` are exactly a person's name, only that person's threads are candidates. If all
+    candidates are with the same person, this picks the latest thread, preferring those whose
     listing is mentioned in the message `text`. Otherwise the user is asked `question`.
     """
     query = folded(" ".join(words))

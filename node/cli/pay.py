@@ -84,8 +84,9 @@ def paid_trade(
 ) -> tuple[str, bool]:
     """Resolve the trade that a payment refers to. Return its id and whether the user is the payee.
 
-    If `price` is given and exactly one matching trade has that sum outstanding to the user, that
-    trade is chosen.
+    If `words` is an id, the user is assumed to be the payee without a check. Otherwise, if `price`
+    is given and exactly one matching trade has that sum outstanding to the user, that trade is
+    chosen.
     """
     if len(words) == 1 and is_id(words[0]):
         # An explicit id is taken as it is. The node rejects the step if it is not possible.

@@ -138,10 +138,12 @@ def chosen(session: Session, answer: dict[str, Any], words: Sequence[str]) -> di
     """Ask the user which listing, trade or other object they meant, and return that candidate.
 
     `answer` is the `GET /v1/which` response with the candidates, and `words` are the typed words
-    that were ambiguous. A single candidate only needs confirming.
+    that were ambiguous. Only the first `_SHOWN_MAX` candidates are offered. A single candidate only
+    needs confirming.
 
     Raises:
-        UsageError: the session is not interactive. The hint has a command line for each candidate.
+        UsageError: the session is not interactive. The hint has a command line for each offered
+            candidate.
         Abort: the user chooses none.
     """
     candidates: list[dict[str, Any]] = answer["found"][:_SHOWN_MAX]
@@ -186,6 +188,8 @@ def chosen_line(
     session: Session, question: str, found: Sequence[tuple[str, list[str]]]
 ) -> list[str]:
     """Ask the user to choose among `(description, command line)` pairs, and return the line.
+
+    Only the first `_SHOWN_MAX` pairs are offered.
 
     Raises:
         UsageError: the session is not interactive. The hint lists the command lines.
@@ -312,11 +316,12 @@ def spoken_of(session: Session, purpose: str, typed: Sequence[str]) -> SpokenOf:
 def _question_subject(session: Session, purpose: str, words: Sequence[str]) -> str:
     """Return the id of the listing or trade that a typed question is about.
 
-    Each word is looked up separately, last word first. This also matches by meaning, so the German
-    "Leiter" finds a listing named "ladder".
+    Words longer than `_SHORT_WORD_MAX` characters are looked up separately, last word first, until
+    one matches. This also matches by meaning, so the German "Leiter" finds a listing named
+    "ladder".
 
     Raises:
-        UsageError: no word of the question matches a candidate.
+        UsageError: none of those words matches a candidate.
     """
     for word in reversed(words):  # the subject usually comes last
         name = word.strip(" ,.;:!?")
@@ -330,7 +335,7 @@ def _question_subject(session: Session, purpose: str, words: Sequence[str]) -> s
 
 
 _SHORT_WORD_MAX: Final = 3
-"""Maximum length of words such as "in", "the" and "can", which are never tried as a name."""
+"""Maximum length of words such as "the" that are skipped when finding a question's subject."""
 
 
 def _all(session: Session, purpose: str) -> list[dict[str, Any]]:

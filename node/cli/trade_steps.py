@@ -559,6 +559,10 @@ def _with_moment(typed: tuple[str, ...]) -> tuple[list[str], str, str]:
     """Split the arguments of `passby later` into the trade's name, a new time, and a reason.
 
     The reason is the text after the time. Both are "" if no time is found.
+
+    Raises:
+        UsageError: the words after a leading id contain no time, or a word next to the time is a
+            misspelt weekday.
     """
     words = " ".join(typed).split()
     starts_with_id = bool(words) and is_id(words[0])
