@@ -43,8 +43,9 @@ _spared: Final[set[int]] = set()
 def cleanup_on_signal(directory: Path, signals: Iterable[int] = _TERMINATION) -> Iterator[None]:
     """Within the block, make these signals stop all descendants, remove `directory` and exit.
 
-    No `finally` block runs in that case. Signals that are already ignored, as SIGHUP is under
-    `nohup`, stay ignored. Outside the main thread this does nothing.
+    No `finally` block runs in that case. Processes exempted with `spare_new_children` keep running.
+    Signals that are already ignored, as SIGHUP is under `nohup`, stay ignored. Outside the main
+    thread this does nothing.
     """
     pid = os.getpid()
 
@@ -146,7 +147,10 @@ def _parents_from_ps() -> dict[int, int]:
 
 
 def _stop_descendants(spared: set[int]) -> None:
-    """Send SIGTERM to all descendants and wait. Kill those that outlast the grace period."""
+    """Send SIGTERM to descendants and wait. Kill those that outlast the grace period.
+
+    The processes in `spared` and their descendants are left running.
+    """
     kill_at_s = time.monotonic() + _GRACE_S
     # Remembered between rounds, because a process is re-parented when its parent exits.
     running: set[int] = set()

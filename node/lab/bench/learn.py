@@ -120,8 +120,9 @@ def _noise() -> int:
 def _recommendation_recall(people: NDArray[np.int64], films: NDArray[np.int64]) -> dict[str, float]:
     """Return the recall of the top `TOLD` recommendations on each person's latest ratings.
 
-    The result also has the recall of a popularity baseline, and the fraction of recommendations
-    that come with an explanation.
+    A person's hits are divided by the number of their test ratings, or by `TOLD` if that is
+    smaller. The result also has the recall of a popularity baseline, and the fraction of
+    recommendations that come with an explanation.
     """
     position = np.zeros(len(people), np.int64)
     rating_counts: Counter[int] = Counter()

@@ -68,6 +68,9 @@ def figures(data: Path) -> dict[str, Any]:
 
     A welfare ratio is the gain from trade that the nodes reach, as a fraction of an upper bound on
     the optimum. `data` is the directory that contains `products.csv` and `tracks.csv.gz`.
+
+    Raises:
+        LocalError: the first-come-first-served ratio is above `FCFS_MOST`.
     """
     kinds = kinds_with_liars(PEOPLE_SEED, market_efficiency_town.PEOPLE)
     memory = Memory()

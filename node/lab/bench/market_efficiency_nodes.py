@@ -244,7 +244,12 @@ class Node:
             self._dispatch(selling, selling.counter.left(who, self._events.now_ms))
 
     def _dispatch(self, selling: _SellerState, messages: Iterable[QueueAnswer]) -> None:
-        """Deliver an auction's messages to the bidders, and schedule its next deadline check."""
+        """Act on an auction's messages, and schedule its next deadline check.
+
+        Invitations are sent with retries, and outbid bidders are notified unless they are
+        distrusted. A lapsed invitation is only noted in the reputation record. The status of a
+        winning bid is not sent.
+        """
         for message in messages:
             bidder, node = message.who, selling.bidders[message.who]
             match message:
@@ -467,7 +472,11 @@ class Node:
         return fold(deal.propose, deal.entries.values(), self._events.now_ms)
 
     def _advance(self, deal: Deal) -> None:
-        """Take our due trade steps, send our entries to the counterparty and re-check later."""
+        """Take our due trade steps and send our entries to the counterparty.
+
+        A pending trade is then scheduled for another check, and a failed one is closed. Does
+        nothing if the trade is already over.
+        """
         if deal.is_over:
             return
         trade = self.trade(deal)

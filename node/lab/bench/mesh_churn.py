@@ -163,7 +163,13 @@ class _ChurnedMesh:
             self._acknowledged.append(bytes.fromhex(listed["id"]))
 
     def settle(self) -> dict[str, Any]:
-        """Bring all nodes back, wait for their ledgers to converge and return the results."""
+        """Bring all nodes back, wait for their ledgers to converge and return the results.
+
+        Stops waiting after `CONVERGED_WITHIN_S` seconds, in which case `converged` is false.
+
+        Raises:
+            LocalError: a killed node failed to restart.
+        """
         self._progress("waiting until all hold the same")
         ended_s = time.monotonic()
         self._revive_due(float("inf"))

@@ -164,7 +164,7 @@ async def _measure_delivery(
 
     Returns:
         The CPU seconds that this process used, and the seconds from sending the last message until
-        all were processed.
+        all were processed or `_TIMEOUT_S` ran out.
     """
     context = multiprocessing.get_context("spawn")
     parent_end, child_end = context.Pipe()

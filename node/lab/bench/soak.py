@@ -111,9 +111,10 @@ class _Soak:
         self.feeder.stop()
 
     def round(self, count: int) -> dict[str, Any]:
-        """Add `count` entries to the feeder daemon, and have the tested node sync and prune them.
+        """Add entries to the feeder daemon, and have the tested node sync and prune them.
 
-        Returns the tested node's resource usage.
+        `count` is the number of entries, rounded down to a multiple of `AUTHORS`. Returns the
+        round's timings, the number of pruned entries and the tested node's resource usage.
         """
         self._grow(count)
         self.feeder.start()
@@ -150,7 +151,11 @@ class _Soak:
         }
 
     def _grow(self, count: int) -> None:
-        """Append `count` entries to the feeder (source) daemon's ledger. It must be stopped."""
+        """Append `count // AUTHORS` entries and a checkpoint to each chain in the feeder's ledger.
+
+        The total is therefore `count` rounded down to a multiple of `AUTHORS`. `count` must be at
+        least `AUTHORS`, and the feeder daemon must be stopped.
+        """
         store = SqliteStore(self.feeder.home.database_path)
         try:
             for lister in self._listers:

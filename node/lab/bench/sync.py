@@ -260,7 +260,11 @@ def _offer_latency_ms(cluster: _SyncCluster) -> float:
 
 
 def _resume(cluster: _SyncCluster, side: str, progress: Progress) -> dict[str, Any]:
-    """Kill and restart one side during a sync, and return how many entries were sent twice."""
+    """Kill and restart one side during a sync, and return the receiver's entry counts.
+
+    The counts are the entries stored at the kill, received since the receiver last started, and
+    received although already stored.
+    """
     progress(f"killing the {side} in the middle")
     receiver = cluster.new_receiver()
     receiver.post("/v1/join", {"address": cluster.sender.address})

@@ -186,7 +186,7 @@ class _YearSimulation:
         return True
 
     def _offer(self, item: int, day: int) -> None:
-        """Publish a leftover item, offering it first to requesters, then by recommendation."""
+        """Offer a leftover item to requesters, then by recommendation if that is enabled."""
         _, owner, kind, _ = self._events.left[item]
         for home in np.flatnonzero(
             self._requested[:, kind] & (self._wanted_until[:, kind] >= day)

@@ -70,7 +70,7 @@ def run(progress: Callable[[str], None]) -> dict[str, Any]:
 
 
 def everyday_names() -> list[str]:
-    """Return the first English name of each product in the built-in lexicon."""
+    """Return the first English name of each product in the built-in lexicon that has one."""
     resources = files("passby.geo.lexicon").joinpath("things").iterdir()
     lines = (
         line

@@ -447,8 +447,8 @@ class MemoryNetwork:
     ) -> None:
         """Receive a gossip message, validate it and forward it if it is accepted.
 
-        Duplicates and messages from muted peers are dropped. A rejected message lowers the sender's
-        score.
+        Duplicates are dropped, as are messages from muted peers, on a cut connection or on a topic
+        that this node does not subscribe to. A rejected message lowers the sender's score.
         """
         if not link.is_up or topic not in self.topics or self.gate.is_muted(sender):
             return

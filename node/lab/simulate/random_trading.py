@@ -85,7 +85,8 @@ class VirtualTown:
             await self.people[name].look()
         first, *others = self._homes.values()
         for number, home in enumerate(others, 1):
-            # The last user joins by address instead of by invite, so nobody vouches for them.
+            # With three or more users, the last joins by address instead of by invite, so nobody
+            # vouches for them.
             is_stranger = number > 1 and home is others[-1]
             for other in (first, *others[: number - 1]):
                 path, key = ("/v1/id", "addresses") if is_stranger else ("/v1/invite", "link")

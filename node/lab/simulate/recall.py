@@ -4,8 +4,8 @@ Households in several towns own items from one maker. The maker is on another co
 connected to a few households that own nothing of the affected batch. Some owners are offline when
 the batch is recalled.
 
-The run checks that every owner, and nobody else, is notified. It then searches all the data on the
-maker's node for anything that identifies an owner.
+The run checks that every owner, and nobody else, is notified. It then searches the maker's store,
+and the data reachable from its `MakerContact`, for the key, address or cell of any owner.
 """
 
 from __future__ import annotations

@@ -68,9 +68,10 @@ SHIPPED: Final = {
 
 
 def drawn(scenario: Scenario, dice: random.Random) -> Scenario:
-    """Return the scenario with each fault level drawn at random, up to its configured value.
+    """Return the scenario with its fault levels drawn at random, up to their configured values.
 
-    A scenario without `draw` is returned unchanged.
+    `away_s`, `spam_per_s` and the minimum delay are not drawn. A scenario without `draw` is
+    returned unchanged.
     """
     if not scenario.draw:
         return scenario

@@ -242,7 +242,10 @@ class _SimulatedTown:
             self._dial_known(villager, nursery)
 
     async def _split_network(self) -> None:
-        """Cause `partitions` two-way splits at random moments, each lasting `partition_s`."""
+        """Cause up to `partitions` two-way splits at random moments, each lasting `partition_s`.
+
+        The splits run one after another, so the load phase may end before all have happened.
+        """
         began_s, slot_s = (
             trio.current_time(),
             self.scenario.duration_s / max(1, self.scenario.partitions),
