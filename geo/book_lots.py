@@ -127,9 +127,9 @@ def to_book_lot(
 
 
 def _check_ranges(at_ms: int, until_ms: int, remaining: int) -> None:
-    """Reject times and quantities too large for the order book's signed 64-bit columns.
+    """Reject times and quantities too large for the order book's floating-point columns.
 
-    A ledger entry can state values of up to 64 bits, but the columns fit only 63.
+    A ledger entry can state values of up to 64 bits, but the columns are exact only below 2**53.
     """
     if not (0 <= at_ms <= AMOUNT_MAX and 0 <= until_ms <= AMOUNT_MAX):
         raise RemoteError(Code.BAD_FIELD, "a time beyond all calendars")

@@ -212,7 +212,7 @@ def triples(name: str) -> set[str]:
 
 
 def alike(one: str, other: str) -> bool:
-    """Return whether two product names outside the lexicon are spelt similarly enough to match."""
+    """Return whether two product types outside the lexicon are spelt similarly enough to match."""
     first, second = letters_of(one), letters_of(other)
     shared = sum((a & b).bit_count() for a, b in zip(first, second, strict=True))
     fewest = min(sum(map(int.bit_count, letters)) for letters in (first, second))
@@ -220,7 +220,7 @@ def alike(one: str, other: str) -> bool:
 
 
 def is_spelt_alike(one: str, other: str) -> bool:
-    """Return whether two product names outside the lexicon are within the allowed edit distance.
+    """Return whether two product types outside the lexicon are within the allowed edit distance.
 
     This is the test that `Lexicon.same` applies to unrecognised names, without classifying them
     again. Callers first check that the trigram signatures overlap by half. Rides are compared by

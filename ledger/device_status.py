@@ -69,7 +69,7 @@ class Device(msgspec.Struct, frozen=True):
 
 
 def statement_in(record: Record) -> Statement | None:
-    """Return the valid revocation or fork resolution in a record's payload, or None."""
+    """Return the valid certificate, revocation or fork resolution in a record, or None."""
     if record.entry.body.type != EntryType.STATEMENT or record.payload is None:
         return None
     try:
@@ -129,7 +129,8 @@ def has_say(statement: Statement, genesis: Record | None, person: bytes) -> bool
     """Return whether the root key that signed `statement` has authority over the device.
 
     Args:
-        statement: a revocation or fork resolution. It may itself reveal the device's certificate.
+        statement: a certificate, revocation or fork resolution. A revocation may itself reveal the
+            device's certificate.
         genesis: the first record of the device's chain.
         person: the device's root key as known before this statement, or the device key if unknown.
     """
@@ -268,10 +269,12 @@ def stand_ins(
 
 
 class RootStatementIndex:
-    """An in-memory index of revocations and fork resolutions that caches each device's status.
+    """An in-memory index of root statements that computes and caches each device's status.
+
+    Root statements are certificates, revocations and fork resolutions signed by a root key.
 
     Args:
-        statements: the revocations and fork resolutions already stored.
+        statements: the root statements already stored.
         genesis: returns the first record of an author's chain.
         evidence: returns the misbehaviour proof against an author, or None.
         held_from: yields an author's stored entries from a given seq onwards.
@@ -293,7 +296,7 @@ class RootStatementIndex:
             self.add(statement)
 
     def add(self, statement: Statement) -> bool:
-        """Add a revocation or fork resolution. Return False if it was already present."""
+        """Add a certificate, revocation or fork resolution. Return False if already present."""
         by_raw = self._statements_by_device.setdefault(statement.device, {})
         if statement.raw in by_raw:
             return False
@@ -302,7 +305,7 @@ class RootStatementIndex:
         return True
 
     def remove(self, statements: Iterable[Statement]) -> None:
-        """Remove revocations and fork resolutions, and invalidate their devices' cached status."""
+        """Remove root statements, such as revocations, and clear their devices' cached status."""
         for statement in statements:
             by_raw = self._statements_by_device.get(statement.device, {})
             by_raw.pop(statement.raw, None)
@@ -311,11 +314,11 @@ class RootStatementIndex:
             self.invalidate(statement.device)
 
     def __len__(self) -> int:
-        """Return the total number of revocations and fork resolutions."""
+        """Return the total number of certificates, revocations and fork resolutions."""
         return sum(map(len, self._statements_by_device.values()))
 
     def about(self, device: bytes | None) -> list[Statement]:
-        """Return a device's revocations and fork resolutions, sorted by their raw bytes.
+        """Return a device's certificates, revocations and fork resolutions, sorted by raw bytes.
 
         If `device` is None, returns those of all devices.
         """
@@ -330,7 +333,7 @@ class RootStatementIndex:
         )
 
     def concerns(self, author: bytes) -> bool:
-        """Return whether there is any revocation or fork resolution for this author."""
+        """Return whether this author has any certificate, revocation or fork resolution here."""
         return author in self._statements_by_device
 
     def invalidate(self, author: bytes) -> None:

@@ -2,7 +2,7 @@
 
 The code that transports the frames does not have to parse them. An `IngestSummary` reports how many
 records were accepted, where each chain now ends, and any protocol error. If the frames are ingested
-in another process, the digest is sent back through a pipe.
+in another process, the summary is sent back through a pipe.
 """
 
 from __future__ import annotations
@@ -91,22 +91,22 @@ class Frames:
         signatures in parallel, as in `admit`.
         """
         overlay = Overlay(view)
-        combined, digest = Batch(), IngestSummary(fault=self._decode_error)
+        combined, summary = Batch(), IngestSummary(fault=self._decode_error)
         for records in self._decoded:
             try:
                 batch = admit(overlay, records, SignatureCheck.RUNS, spread)
             except RemoteError as error:
-                digest.fault = _frame_fault(error)
+                summary.fault = _frame_fault(error)
                 break
             overlay.absorb(batch)
             _add(combined, batch)
             for record, outcome in zip(records, batch.outcomes, strict=True):
-                _record_outcome(digest, record, outcome)
+                _record_outcome(summary, record, outcome)
         for author in {record.entry.author: None for record in self.records}:
             head = overlay.head(author)
             if head is not None:
-                digest.heads[author] = head
-        return combined, digest
+                summary.heads[author] = head
+        return combined, summary
 
 
 def _frame_fault(error: RemoteError) -> FrameFault:
@@ -124,21 +124,21 @@ def _add(whole: Batch, batch: Batch) -> None:
     whole.statements += batch.statements
 
 
-def _record_outcome(digest: IngestSummary, record: Record, outcome: Outcome) -> None:
+def _record_outcome(summary: IngestSummary, record: Record, outcome: Outcome) -> None:
     match outcome:
         case Append():
-            digest.appended += 1
+            summary.appended += 1
         case Duplicate():
-            digest.repeated += 1
+            summary.repeated += 1
         case Missing(author=author, from_seq=from_seq):
-            digest.astray.setdefault(author, from_seq)
+            summary.astray.setdefault(author, from_seq)
         case Fork(author=author) | Breach(author=author):
-            digest.proven.append((author, record.entry.seq))
+            summary.proven.append((author, record.entry.seq))
             if isinstance(outcome, Fork):
-                digest.stopped.append(author)
+                summary.stopped.append(author)
         case Frozen(author=author):
-            if author not in digest.stopped:
-                digest.stopped.append(author)
+            if author not in summary.stopped:
+                summary.stopped.append(author)
         case _:
             pass
 
@@ -151,7 +151,7 @@ def news_in(batch: Batch) -> list[Record]:
 def places_in(batch: Batch) -> AffectedRecords:
     """Return the listings, trades and authors affected by a batch's new records.
 
-    The result also covers revocations and fork resolutions.
+    The result also covers certificates, revocations and fork resolutions.
     """
     lots = dict.fromkeys(batch.lots)
     requests: list[tuple[bytes, int]] = []

@@ -448,8 +448,8 @@ def cut_chain(db: Connection, number: int, after_seq: int, why: str) -> None:
 def forget_chain(db: Connection, number: int) -> None:
     """Delete an author's chain with its derived rows, checkpoints and misbehaviour proof.
 
-    The author's database number, the ids of erased payloads, revocations, fork resolutions and
-    witness state remain.
+    The author's database number, the ids of erased payloads, root statements (certificates,
+    revocations and fork resolutions) and witness state remain.
     """
     chain = (number << SEQ_BITS, number << SEQ_BITS | SEQ_MASK)
     for table in ("entries", "blocks", "quarantine"):

@@ -193,7 +193,7 @@ def m003_loss(db: Database) -> None:
 
 @migrations()
 def m004_statements(db: Database) -> None:
-    """Create the table of revocations and fork resolutions.
+    """Create the table of certificates, revocations and fork resolutions.
 
     Also adds a column for the seq at which a device is revoked.
     """

@@ -191,7 +191,7 @@ def prefix_bytes(prefix: str) -> tuple[bytes, bytes]:
 
 
 def bounded_run(found: Iterable[tuple[T, int, int, bool]], to_seq: int, max_bytes: int) -> list[T]:
-    """Select consecutive records to send to a peer, from (record, seq, size, checked) tuples.
+    """Select a run of consecutive records from (record, seq, size, checked) tuples.
 
     The selection ends in a record whose signature has been verified, and respects the limits
     described in `SqliteReader.run`.
@@ -293,7 +293,7 @@ def authors_concerned(batch: Batch, roots: RootStatementIndex) -> list[bytes]:
 def statements_to_drop(
     carried: Iterable[Statement | None], roots: RootStatementIndex, is_held: Callable[[bytes], bool]
 ) -> list[Statement]:
-    """Select the revocations and fork resolutions to delete with the chains that carried them.
+    """Select the root statements, such as revocations, to delete with the chains carrying them.
 
     Only the excess over `STATEMENTS_MAX` is deleted, because the revocation of a stolen device is
     worth keeping in case its chain arrives later. Those about devices whose chains are stored are

@@ -90,7 +90,7 @@ class Diverged(msgspec.Struct, frozen=True):
 
 
 class StatementsTold(msgspec.Struct, frozen=True):
-    """Event: the peer sent revocations or fork resolutions, which are not yet verified."""
+    """Event: the peer sent certificates, revocations or fork resolutions, not yet verified."""
 
     raws: tuple[bytes, ...]
 

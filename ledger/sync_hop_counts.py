@@ -16,7 +16,8 @@ from passby.protocol.sync_messages import Hops
 class SessionHops:
     """The hop counts exchanged in one sync session, for authors that both sides list.
 
-    A hop count is the number of nodes that an author's new entries pass to reach one side.
+    A hop count is the number of network hops that an author's new entries take to reach one side.
+    It is 1 if they come directly from the author.
 
     Args:
         scopes: provides the authors that both sides list.

@@ -151,8 +151,9 @@ class Batch:
     """The ledger changes from validating records with `admit`, to commit in one transaction.
 
     `outcomes` has one item per input record, in order. `payloads` are records that supply the
-    missing payload of a stored entry. `statements` are the revocations and fork resolutions that
-    the records carry. `notes` are private records to write along with this device's own entries.
+    missing payload of a stored entry. `statements` are the certificates, revocations and fork
+    resolutions that the records carry. `notes` are private records to write along with this
+    device's own entries.
     """
 
     outcomes: list[Outcome] = field(default_factory=list)

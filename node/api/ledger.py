@@ -72,7 +72,7 @@ class LedgerApi(RunningApiComponent):
 
     @route("POST /v1/statements")
     async def state(self, statement: str) -> Json:
-        """Publish a device revocation or fork resolution by appending it to our chain.
+        """Publish a device certificate, revocation or fork resolution by appending it to our chain.
 
         `statement` is hex-encoded, is signed by its owner's root key, and may concern any device. A
         fork resolution is also sent directly to every peer, because our own chain may be the forked

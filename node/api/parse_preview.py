@@ -338,8 +338,8 @@ class SentenceApi(RunningApiComponent):
             words: the sentence as the user typed it.
             commands: the caller's command names. At the start of `words`, these count as commands
                 and not as part of the sentence.
-            steps: also work out which of the user's open listings and trades the sentence refers
-                to, and return the resulting actions.
+            steps: also work out which trades, bids, quotes, threads and listings (anyone's) the
+                sentence refers to, and return the resulting actions.
         """
         config, (people, lot_names) = self._running.config(), self._names()
         habits = habits_of(config.language, config.currency)

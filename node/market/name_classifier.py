@@ -134,7 +134,7 @@ class NameClassifier:
         return listed_names().meaning(name).thing is None
 
     def asked(self, category: str) -> CategoryFilter:
-        """Return the product type filter for a search by category alone, without a product name."""
+        """Return the listing filter for a category that is given without a product name."""
         return CategoryFilter(category, _product_of_category(category) or category + SEPARATOR)
 
     def prepare(self) -> None:

@@ -384,5 +384,5 @@ class Lister(Protocol):
     ) -> list[Record]:
         """Sign the entries `drafts`, append them to this device's chain and publish them.
 
-        `note` is stored locally.
+        `note` takes the new records and returns the private notes to store with them.
         """

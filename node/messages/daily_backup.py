@@ -146,7 +146,7 @@ class DailyBackup:
 
     @property
     def is_on(self) -> bool:
-        """Whether this device uploads backups. False on a trip device (anonymous travel node)."""
+        """Whether this device uploads backups. False on a trip device (a pseudonymous device)."""
         return self._certificate is not None
 
     def places(self) -> tuple[BackupPlace, ...]:
@@ -162,7 +162,7 @@ class DailyBackup:
     async def run(self) -> None:
         """Upload backups when due, until cancelled.
 
-        Returns at once on a trip device (an anonymous travel node). Nothing is uploaded while this
+        Returns at once on a trip device (a pseudonymous device). Nothing is uploaded while this
         device is revoked or its chain is frozen.
         """
         if self._certificate is None:
