@@ -47,9 +47,11 @@ async def take_things(
         export: the content of the file, or of a ZIP archive of related files, in chunks.
         name: the file name.
         is_dry: parse and summarise the file without adding any items.
-        currency: the currency of prices that do not state one. None uses the configured currency.
-        dates: "day" or "month", whichever comes first in dates such as 03/04/2024. None infers the
-            order from the file, or failing that from the configured language.
+        currency: the currency of prices for which the file states none. None uses the configured
+            currency, or else EUR.
+        dates: "day" or "month", whichever comes first in dates such as 03/04/2024. Used only if a
+            table's own dates do not reveal the order. None falls back to the order implied by the
+            configured language or currency.
     """
     data = await whole_body(export, IMPORT_FILE_MAX)
     reading = _read_options(node, currency, dates)

@@ -426,7 +426,11 @@ class StockFiles:
         return RowPlan("same", updated, (), tracked, left, left)
 
     def _plan_replacement(self, old: ListedRow, row: Json, draft: Draft, new: ListedRow) -> RowPlan:
-        """Plan to replace the listing of an imported row that changed, deducting reserved stock."""
+        """Plan to replace the listing of an imported row that changed, deducting reserved stock.
+
+        If reservations cover the row's whole amount, the old listing is kept for now, with its
+        available stock set to 0.
+        """
         left, promised = self.left(old.lot), self._reserved_total(old.lot)
         if promised and promised >= new.amount:
             # Keep the old digest, so that the listing is replaced once some stock is free.
@@ -461,7 +465,11 @@ class StockFiles:
     ) -> ListedRow | None:
         """Return a record that links a newly imported row to an existing listing, or None.
 
-        The listing is the one that the row was exported from, or else one with the same content.
+        The listing is the one that the row was exported from, unless that is a closed offer.
+        Otherwise it is an open listing with the same content.
+
+        Raises:
+            RefusedError: another of the user's devices still offers the listing.
         """
         if (record := self._exported_listing(row)) is not None:
             self._check_device(record)

@@ -112,9 +112,10 @@ class Upload:
     ) -> None:
         """Send the rows from line `first` onwards to the node.
 
-        `advance` is called after each batch with the number of lines processed. Unless most rows
-        were imported before, `agree` is called first with the listings and with the line number and
-        error of each bad row. It can raise an exception to cancel the import.
+        `advance` is called after each batch with the number of lines processed since its previous
+        call. `agree` is called before any row is published, with the listings and with the line
+        number and error of each bad row. It can raise an exception to cancel the import. It is
+        skipped if `source` is set and most rows were imported before.
 
         If the node is to track the rows (`source` is set) and there are more than it can track, an
         error is raised before any is published.

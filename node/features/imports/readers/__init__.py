@@ -65,7 +65,8 @@ def read_file(
 def written_ms(path: Path, now_ms: int) -> int:
     """Return a file's modification time in Unix milliseconds, but no later than `now_ms`.
 
-    Relative times in the file, such as "5 weeks", count from this time whenever the file is read.
+    Relative times in the file, such as "5 weeks", count from this time, except with `passby import
+    --again`.
     """
     return min(path.stat().st_mtime_ns // 1_000_000, now_ms)
 

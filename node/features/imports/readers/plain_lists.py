@@ -181,7 +181,10 @@ def _has_digits(line: str) -> bool:
 
 
 def _ends_in_prices(lines: Sequence[str]) -> bool:
-    """Return whether most lines end in a bare number, which is then read as a price."""
+    """Return whether at least half of the non-blank lines end in a bare number.
+
+    Such numbers are then read as prices, provided that there is a default currency.
+    """
     return _holds_for_half(lambda line: _TRAILING_NUMBER.search(line) is not None, lines)
 
 

@@ -144,7 +144,7 @@ class ExportTable(msgspec.Struct, frozen=True, dict=True):
     def month_first(self) -> bool | None:
         """Whether the table's dates put the month first, as in 12/24/2026.
 
-        None if all its dates are ambiguous.
+        None if no date reveals the order, or if the dates contradict each other.
         """
         return month_first_of({cell for row in self.rows for cell in row.cells.values()})
 
