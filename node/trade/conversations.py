@@ -130,8 +130,9 @@ class Threads:
     def _lot_of(self, subject: bytes, other: bytes) -> bytes:
         """Return the id of the listing that a conversation with `other` about `subject` concerns.
 
-        If `subject` is a trade, this is its first lot that either of the two people offers, so that
-        both sides choose the same listing. Otherwise it is `subject` itself.
+        `subject` is a listing id or a trade id. For a trade, the result is its first listing that
+        either of the two people offers, so that both sides choose the same listing. Otherwise it is
+        `subject` itself.
         """
         propose = self._propose_entry(subject)
         if propose is None:

@@ -109,7 +109,7 @@ class DeviceTakeover:
             listed: the replacements for the lost device's listings, by their old ids.
 
         Returns:
-            False if the trade cannot be replaced, for example because it has several lots.
+            False if the trade cannot be replaced, for example because it has several offers.
         """
         terms = _single_lot_terms(self._chains, trade)
         record = self._chains.reader.record(trade.id)
@@ -144,10 +144,10 @@ class DeviceTakeover:
     # --- for the other party -------------------------------------------------------------
 
     def quoted(self, trade: Trade) -> Mapping[bytes, int]:
-        """Return the promised total price for each of our lots in a trade, by offer id.
+        """Return the promised total price for each of our offers in a trade, by offer id.
 
-        This covers quotes, and the price agreed with the buyer's lost device in a trade that this
-        one replaces.
+        This covers prices that we quoted to the buyer, and the price agreed with the buyer's lost
+        device in a trade that this one replaces.
         """
         terms = _single_lot_terms(self._chains, trade) if self._replaced_trade(trade) else None
         carried_over = {} if terms is None else {terms.lot: terms.total_minor}
@@ -208,7 +208,10 @@ class DeviceTakeover:
             await self._trade_service.cancel(old_trade.id)
 
     def _takeover_quotes(self) -> Iterator[tuple[Quote, Trade]]:
-        """Yield each received quote that repeats a trade with a revoked seller, and that trade."""
+        """Yield `(quote, old trade)` for each price quote that renews a lost device's trade.
+
+        The seller sends such a quote from another device after the one in the trade was revoked.
+        """
         now_ms = self._clock()
         for message in self._messenger.heard(MessageKind.QUOTE):
             quote = message.body
@@ -322,6 +325,6 @@ class DeviceTakeover:
 
 
 def _single_lot_terms(chains: Chains, trade: Trade) -> LotTerms | None:
-    """Return the terms of a single-lot trade, or None if it has several lots or no terms."""
+    """Return the terms of a trade for one offer, or None if it has several or no terms."""
     terms = terms_in(chains, trade)
     return terms.lots[0] if terms is not None and len(trade.legs) == len(terms.lots) == 1 else None

@@ -28,7 +28,7 @@ CONFIRM_WITHIN_S: Final = 24 * 3600
 def reserve_entries(
     trade: Trade, legs: Sequence[Leg], hashes: Mapping[int, Sequence[bytes]], at_ms: int
 ) -> list[Draft]:
-    """Draft a reserve entry for each of `legs`, which must be this device's own offers.
+    """Build an unsigned reserve entry for each of `legs`, this device's offers in a trade.
 
     `hashes` maps each leg number to the hashes of its handover codes.
     """
@@ -44,13 +44,13 @@ def reserve_entries(
 
 
 def confirm_entry(trade: Trade, hashes: Sequence[bytes]) -> Draft:
-    """Draft the buyer's confirm entry, which references all the reserves of the trade."""
+    """Build the buyer's unsigned confirm entry, which references all sellers' reserve entries."""
     reserves = (leg.reserve.id for leg in trade.legs if leg.reserve)
     return Draft(EntryType.CONFIRM, (trade.id, *reserves), (trade.commit_by_ms or 0, *hashes))
 
 
 def commit_entry(trade: Trade, leg: Leg) -> Draft:
-    """Draft the seller's commit entry for a leg that has been reserved and confirmed."""
+    """Build the seller's unsigned commit entry for a reserved and confirmed offer (`leg`)."""
     assert trade.confirm is not None
     assert leg.reserve is not None
     return Draft(EntryType.COMMIT, (trade.id, trade.confirm.id, leg.reserve.id))
@@ -63,10 +63,11 @@ def ending_entries(
     payload: bytes | None,
     because: tuple[bytes, ...] | None = None,
 ) -> list[Draft]:
-    """Draft the entries with which this device leaves a trade: a cancel, or one release per lot.
+    """Build the unsigned entries that leave a trade: a cancel, or one release per offer.
 
-    The entries reference the causes that justify them, so that they are not breaches. If `because`
-    is given, it replaces the causes of a release and is added to those of a cancel.
+    The entries reference the earlier entries that justify them (their causes), so that they do not
+    break the trade rules. If `because` is given, it replaces the causes of a release and is added
+    to those of a cancel.
     """
     for step in steps:
         if step.type == EntryType.CANCEL:

@@ -301,7 +301,7 @@ class FailedTrades:
         self._moved.set()
 
     def _unavailable_ending(self, trade: Trade) -> TradeFailure | None:
-        """Return a "gone" failure if a seller no longer has the requested amount, or else None.
+        """Return a "gone" trade failure if a seller now lacks the proposed amount, or None.
 
         Our own offers, and offers that were replaced by an edited version, are skipped.
         """
@@ -319,7 +319,7 @@ class FailedTrades:
         return None
 
     def _was_replaced(self, leg: Leg, stock: LotStock) -> bool:
-        """Return whether the leg's offer was replaced by an edited version, rather than ended."""
+        """Return whether an offer in a trade (`leg`) was replaced by an edit, not ended."""
         if newest_id(self._chains, self._market, leg.lot) != leg.lot:
             return True
         # The order book may lag behind the ledger. In the seller's chain, the replacement offer

@@ -58,7 +58,7 @@ class FulfilledRequests:
         self._wakeup = trio.Event()
 
     def see_trade(self, trade: Trade) -> None:
-        """Schedule a check whether a trade with a goods receipt has completed its request.
+        """Schedule a check of whether the goods received in a trade fulfil the user's request.
 
         This also recovers from a crash after the receipt was written but before the request was
         closed.
@@ -124,7 +124,7 @@ class FulfilledRequests:
         return None if link is None else bytes.fromhex(link[0])
 
     def note(self, request: bytes, trade: bytes, lots: int) -> None:
-        """Record that the first `lots` lots of `trade` count towards the user's `request`."""
+        """Record that the first `lots` offers in `trade` count towards the user's `request`."""
         links = [*self._file.read().items(), (trade.hex(), (request.hex(), lots))]
         self._file.write(dict(links[-FULFILLED_MAX:]))
 

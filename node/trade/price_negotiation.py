@@ -40,14 +40,14 @@ log = logging.getLogger(__name__)
 
 
 class MeetingPlace(NamedTuple):
-    """An offer's exact coordinates in degrees and its pickup window, from a private quote."""
+    """An offer's exact coordinates in degrees and pickup window, from a seller's price quote."""
 
     at: tuple[float, float]
     window: Window | None
 
 
 class Quotes:
-    """Sends quotes and bids, and queries those that this device has sent and received."""
+    """Sends sellers' price quotes and buyers' bids, and queries those sent and received."""
 
     def __init__(self, talk: Messenger, chains: Chains, clock: Clock) -> None:
         self._messenger = talk
@@ -175,7 +175,7 @@ class Quotes:
         """After an offer is edited, quote its `new` version to buyers with proposals for `old`.
 
         Up to `ASKED_TOLD_MAX` unanswered proposals are quoted their amount at the current price. A
-        proposal is skipped if it has several lots, or if the new version has another unit, is
+        proposal is skipped if it has several offers, or if the new version has another unit, is
         swap-only, excludes that buyer or does not allow the amount.
         """
         lot, now_ms = self._chains.reader.record(new), self._clock()
@@ -215,7 +215,7 @@ class Quotes:
         return trade if any(leg.lister == quote.author for leg in trade.legs) else None
 
     def _is_answered(self, quote: Message) -> bool:
-        """Return whether the seller has accepted or declined the proposal behind a quote."""
+        """Return whether the seller has accepted or declined the proposal that a quote is for."""
         earlier_trade = self.asked_before(quote)
         return earlier_trade is not None and any(
             leg.reserves or leg.declined for leg in earlier_trade.legs
@@ -289,7 +289,7 @@ class Quotes:
         }
 
     def unanswered(self) -> list[Message]:
-        """Return those of `bids` that were neither rejected nor answered by a later quote."""
+        """Return the received bids that the user has not rejected or answered with a quote."""
         last_quote_ms: dict[tuple[bytes, bytes], int] = {}
         for message in self._messenger.said(MessageKind.QUOTE):
             if isinstance(message.body, Quote):
@@ -315,7 +315,7 @@ class Quotes:
     # --- callbacks for the trade service ---------------------------------------------
 
     def quoted(self, trade: Trade) -> Mapping[bytes, int]:
-        """Return the quoted total price for each of our lots that a trade takes under a quote.
+        """Return the total price that we quoted the buyer for each of our offers in a trade.
 
         The result is keyed by offer id. A quote is valid for one trade, but can be used again if
         that trade's stock was released without the trade being cancelled.
@@ -348,7 +348,7 @@ class Quotes:
     def _buyer_reservations(
         self, lots: set[bytes], since_ms: int, taker: bytes, besides: bytes | None = None
     ) -> list[tuple[Trade, Leg]]:
-        """Return the buyer's standing, completed and cancelled reservations of `lots`.
+        """Return the buyer's open, completed and cancelled reservations of the offers `lots`.
 
         The trade with the id `besides` is excluded.
         """
@@ -376,7 +376,7 @@ class Quotes:
         )
 
     def accepts(self, trade: Trade) -> bool:
-        """Return whether valid quotes cover all of our lots in a trade, so it can be accepted."""
+        """Return whether to accept a trade because valid price quotes cover all our offers."""
         own_lots = {leg.lot for leg in trade.legs if leg.lister == self._chains.author}
         return bool(own_lots) and own_lots <= self.quoted(trade).keys()
 

@@ -52,7 +52,7 @@ An amount of None means the capacity that the goods need.
 
 
 class ProposalPart(NamedTuple):
-    """One lot of a proposal, with its amount, receiver and deadline.
+    """One offer in a trade proposal, with its amount, receiver and deadline.
 
     Attributes:
         lot: the id of the offer.
@@ -158,7 +158,7 @@ def proposal_entry(
     seal: Callable[[bytes], Sealed | None],
     check: Callable[[Terms], None] = lambda _terms: None,
 ) -> Draft:
-    """Draft the propose entry for `parts`.
+    """Build the unsigned ledger entry that proposes a trade for the offers in `parts`.
 
     Args:
         parts: the result of `parts_of`.
@@ -210,7 +210,7 @@ def _check_carriers(sources: Sequence[_Source], carrier_sources: Sequence[_Sourc
 
 
 def _amounts(sources: Sequence[_Source], asked: ProposedLots) -> list[int]:
-    """Return the amount for each lot: the requested one, or as much as one person may take."""
+    """Return each offer's amount to propose: as requested, or the most one person may take."""
     return [
         share_of(source.offer, source.left) if amount is None else amount
         for source, (_, amount) in zip(sources, asked, strict=True)
@@ -218,10 +218,11 @@ def _amounts(sources: Sequence[_Source], asked: ProposedLots) -> list[int]:
 
 
 def _receivers(goods: int, carriers: int, given: int) -> list[int]:
-    """Return the party number of the next receiver for each lot, given the counts of lots.
+    """Return, for each offer in a proposal, the number of the party that receives its goods.
 
-    The goods go to the first carrier, each carrier passes them to the next, and the last carrier
-    delivers them to the buyer. Goods given in a swap go to the seller of the first lot.
+    The arguments count the offers of each type. The goods go to the first carrier, each carrier
+    passes them to the next, and the last carrier delivers them to the buyer. Goods given in a swap
+    go to the seller of the first offer.
     """
     if not carriers:
         return [TAKER] * goods + [1] * given
@@ -305,7 +306,7 @@ def _capacity_needed(
 def _handover_deadlines(
     sources: Sequence[_Source], receivers: Sequence[int], final_deadline_ms: int | None, now_ms: int
 ) -> list[int]:
-    """Return the handover deadline for each lot, in Unix milliseconds.
+    """Return the handover deadline for each offer in a proposal, in Unix milliseconds.
 
     A handover to a carrier is due no later than that carrier's own handover.
     """
@@ -333,7 +334,7 @@ def _handover_deadlines(
 
 
 def _hops_to_buyer(receivers: Sequence[int], index: int) -> int:
-    """Return the number of intermediate parties between the lot at `index` and the buyer."""
+    """Return how many parties handle the goods of the offer at `index` before the buyer."""
     hops = 0
     while receivers[index] != TAKER:
         index, hops = receivers[index] - 1, hops + 1

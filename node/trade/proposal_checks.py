@@ -113,7 +113,7 @@ def check_terms(
 ) -> None:
     """Check that a proposal's terms match our offers as priced at the time of the proposal.
 
-    The prices of other sellers' lots are not checked, because those sellers may have quoted the
+    The prices of other sellers' offers are not checked, because those sellers may have quoted the
     buyer a different price.
 
     Args:
@@ -126,7 +126,7 @@ def check_terms(
 
     Raises:
         RefusedError: the terms differ or have not arrived, an amount is not allowed, a time is
-            invalid, or a party is frozen.
+            invalid, or a party's chain is frozen for cheating.
     """
     _check_times_and_parties(chains, trade, now_ms)
     terms = terms_in(chains, trade)
@@ -148,10 +148,10 @@ def check_terms(
 
 
 def check_left(chains: Chains, trade: Trade, free: Callable[[bytes], int]) -> None:
-    """Apply `check_amount` to each unreserved lot of a trade, whoever its seller is.
+    """Check that the amount of each unreserved offer in a trade can be taken (`check_amount`).
 
-    `free` returns the available quantity of an offer. Offers that have not been synced yet are
-    skipped.
+    This applies to every seller's offers. `free` returns the available quantity of an offer. Offers
+    that have not been synced yet are skipped.
     """
     for leg in trade.legs:
         record = chains.reader.record(leg.lot)
@@ -190,7 +190,7 @@ def _checked_offer(
     promised: Mapping[bytes, int],
     free: Callable[[bytes], int],
 ) -> Offer:
-    """Load a leg's offer, and raise `RefusedError` if the trade uses it in a way it forbids."""
+    """Load an offer in a trade (`leg`), raising `RefusedError` if the trade breaks its terms."""
     record = chains.reader.record(leg.lot)
     if record is None:
         raise RefusedError("An offer of this trade has not arrived yet.", "Try again.")
@@ -220,7 +220,7 @@ def _checked_offer(
 
 
 def _terms_match(trade: Trade, me: bytes, terms: Terms, expected: Terms) -> bool:
-    """Return whether `terms` equal `asked`, ignoring the prices of other sellers' lots."""
+    """Return whether `terms` equal `expected`, ignoring the prices of other sellers' offers."""
     if len(terms.lots) != len(expected.lots):
         return False
     return all(
@@ -236,7 +236,7 @@ def _terms_match(trade: Trade, me: bytes, terms: Terms, expected: Terms) -> bool
 
 
 def check_stranger(trade: Trade, others: Iterable[Trade], lister: bytes) -> None:
-    """Limit a buyer outside the web of trust to one reserved lot at a time.
+    """Limit a buyer outside the web of trust to one reserved offer at a time.
 
     Anyone can create keys at no cost, whereas reserved goods are unavailable to other buyers.
 
@@ -246,7 +246,8 @@ def check_stranger(trade: Trade, others: Iterable[Trade], lister: bytes) -> None
         lister: the key of the seller.
 
     Raises:
-        RefusedError: the buyer already has a reservation, or asks for several of the seller's lots.
+        RefusedError: the buyer already has a reservation, or asks for several of the seller's
+            offers.
     """
     reserved_legs = [
         leg
@@ -339,7 +340,7 @@ def reservations_of(
     *,
     called_off: bool = False,
 ) -> Iterator[tuple[Trade, Leg]]:
-    """Yield `(trade, leg)` for each reservation of `lots` that still stands or was handed over.
+    """Yield `(trade, leg)` for each open or handed-over reservation of the offers `lots`.
 
     Args:
         chains: the local ledger.
@@ -387,9 +388,10 @@ def latest_ms(now_ms: int) -> int:
 
 
 def binds_too_long(trade: Trade, step: Step) -> bool:
-    """Return whether `step` is a confirm whose commit deadline is after a handover deadline.
+    """Return whether `step` confirms a trade that would bind the buyer for too long.
 
-    An honest seller never asks for this, and it would let the seller bind the buyer indefinitely.
+    That is the case if the sellers' deadline to commit is after a handover deadline. An honest
+    seller never asks for this, and it would let the seller bind the buyer indefinitely.
     """
     first_handover_ms = min(leg.handover_until_ms for leg in trade.legs)
     return step.type == EntryType.CONFIRM and (trade.commit_by_ms or 0) > first_handover_ms

@@ -88,7 +88,7 @@ class Rescheduler:
         return any(self._lent_until_ms(leg) is not None for leg in trade.legs)
 
     def back_by_ms(self, trade: Trade, leg: Leg) -> int | None:
-        """Return when a leg's loaned goods are due back (Unix ms), or None if none are on loan.
+        """Return when one offer's goods (`leg`) are due back (Unix ms), or None if not lent.
 
         A later deadline that all parties have agreed on overrides the one in the ledger.
         """

@@ -39,7 +39,7 @@ class Given(NamedTuple):
 
 
 def wanted_of(offer: Offer, given: Offer, amount: int) -> Swapped | None:
-    """Return the element of `offer.swap` that `amount` of `given` satisfies, or None.
+    """Return which of the goods that `offer` wants in a swap `amount` of `given` is, or None.
 
     Only the declared category of `given` is compared, not its name. Both sides must compute the
     same terms, and their product name lists may differ (see "Swaps" in
@@ -56,18 +56,21 @@ def wanted_of(offer: Offer, given: Offer, amount: int) -> Swapped | None:
 
 
 def exchanged(trade: Trade) -> Iterator[tuple[Leg, Leg]]:
-    """Yield `(given leg, taken leg)` for each of the buyer's own lots in a swap."""
+    """Yield `(given leg, received leg)` for each offer that the buyer gives in a swap.
+
+    A leg is one offer within a trade.
+    """
     for leg in trade.legs:
         if leg.lister == trade.taker and leg.to != TAKER:
             yield leg, trade.legs[leg.to - 1]
 
 
 def swap_totals(chains: Chains, trade: Trade) -> dict[bytes, int]:
-    """Return a total price of 0, by offer id, for the lots that are swapped without payment.
+    """Return a total price of 0, by offer id, for the offers that are swapped without payment.
 
     This applies if the given goods satisfy the other offer's `swap` list, or if the buyer proposed
-    both lots at 0, which the seller is then free to accept. Other lots keep their normal prices and
-    are omitted.
+    both offers at 0, which the seller is then free to accept. Other offers keep their normal prices
+    and are omitted.
     """
     totals: dict[bytes, int] = {}
     terms = terms_in(chains, trade)
@@ -107,7 +110,7 @@ def swaps(chains: Chains, market: Market, limit: int) -> list[Swap]:
 
 
 def each_swaps(chains: Chains, market: Market) -> Iterator[list[Swap]]:
-    """Yield the possible swaps in batches, one per `swap` element of this device's offers.
+    """Yield possible swaps in batches, one per product that our offers want in exchange.
 
     At most `SWAPS_LOOKED_AT` of the user's offers are examined. Pass the batches to `nearest_swaps`
     to merge and rank them.

@@ -113,7 +113,7 @@ def _is_total_only(seen: Sequence[DisplayedTerms]) -> bool:
 
 
 def _combine(paid: Sequence[DisplayedTerms]) -> DisplayedTerms | None:
-    """Combine lots into one snapshot with their total price, or None if currencies differ."""
+    """Merge several offers' displayed terms into one total, or None if currencies differ."""
     currencies = {lot.currency for lot in paid if lot.total_minor}
     if len(currencies) > 1:
         return None

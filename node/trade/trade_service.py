@@ -106,7 +106,7 @@ class TradeService:
         return self._chains.author
 
     def on_terms(self, quoted: Callable[[Trade], Mapping[bytes, int]]) -> None:
-        """Set the callback that returns the quoted total prices for our lots in a trade."""
+        """Set the callback that returns the total prices we quoted for our offers in a trade."""
         self.yes.quoted = quoted
 
     def on_time_over(self, put_off: Callable[[Trade], int | None]) -> None:
@@ -119,7 +119,7 @@ class TradeService:
     def on_yes(self, prepare: Callable[[Trade], Awaitable[None]], free: AvailableStock) -> None:
         """Set a hook that runs just before a proposal is accepted, under the trade write lock.
 
-        `free` must return how much of a lot can be reserved once `prepare` has run.
+        `free` must return how much of an offer can be reserved once `prepare` has run.
         """
         self.yes.prepare, self.yes.free = prepare, free
 
@@ -150,7 +150,7 @@ class TradeService:
         return fold_of(self._chains, trade_id, self._clock())
 
     def steps(self, trade: Trade) -> list[Step]:
-        """Return the steps that the parties to a trade may take now."""
+        """Return the actions, such as reserve or confirm, that a trade's parties may take now."""
         return self._steps.of(trade)
 
     def trades(self) -> list[Trade]:
@@ -193,7 +193,7 @@ class TradeService:
         )
 
     def code_for(self, trade: Trade, leg: Leg) -> str | None:
-        """Return the handover code for the giver of `leg`, or None if it cannot be received now."""
+        """Return the handover code for one offer's goods (`leg`), or None if not receivable."""
         return self._handovers_for_codes(trade).code_for(trade, leg)
 
     def return_code(self, trade: Trade, *, also_kept: bool = False) -> str | None:
@@ -212,7 +212,7 @@ class TradeService:
         self._other_device_code_keys = codes
 
     def _handovers_for_codes(self, trade: Trade) -> Handovers:
-        """Return the `Handovers` that has the codes of the user's device that is in `trade`."""
+        """Return the `Handovers` helper for whichever of the user's devices is in `trade`."""
         if self.me not in trade.parties():
             for device, key in self._other_device_code_keys().items():
                 if device in trade.parties():
@@ -348,7 +348,7 @@ class TradeService:
         return self.trade(trade_id)
 
     async def accept(self, trade_id: bytes, check: TradeCheck | None = None) -> Trade:
-        """Accept a proposal by reserving all our lots in it, or accept a disputed smaller amount.
+        """Accept a proposal by reserving all our offers in it, or accept a short delivery.
 
         Accepting is idempotent, because the node may have accepted automatically while the user was
         reading the proposal.
@@ -419,7 +419,7 @@ class TradeService:
     async def receive(
         self, trade_id: bytes, amount: int | None, check: TradeCheck | None = None
     ) -> Trade:
-        """Write goods receipts for everything handed over, or for `amount` of the first lot."""
+        """Write receipts for all goods handed over, or for `amount` of the first offer."""
         return await self._run_step(
             trade_id,
             lambda trade: self._handovers_for_receipts(trade).receive(trade, amount),
@@ -429,7 +429,7 @@ class TradeService:
     async def paid(
         self, trade_id: bytes, amount_minor: int | None, check: TradeCheck | None = None
     ) -> Trade:
-        """Write money receipts for the full price, or for `amount_minor` on the first lot."""
+        """Write payment receipts for the full price, or for `amount_minor` on the first offer."""
         return await self._run_step(
             trade_id,
             lambda trade: self._handovers_for_receipts(trade).paid(trade, amount_minor),
@@ -441,9 +441,8 @@ class TradeService:
     ) -> Trade:
         """Leave a trade by withdrawing, declining, releasing the stock or calling it off.
 
-        Calling off a trade after committing to it is not a breach, but it leaves a public mark.
-        Does nothing if this device has already written a cancel entry and has nothing left to
-        release.
+        Calling off a trade after committing to it breaks no rule, but it is recorded publicly. Does
+        nothing if this device has already written a cancel entry and has nothing left to release.
 
         Raises:
             RefusedError: the trade has otherwise ended, or the goods have been handed over or may
@@ -459,10 +458,10 @@ class TradeService:
     def _exit_steps(
         self, trade: Trade, party: bytes
     ) -> tuple[list[Step], tuple[bytes, ...] | None]:
-        """Return the steps with which `party` can leave a trade, and the causes to reference.
+        """Return the actions with which `party` can leave a trade, and the reason to cite.
 
-        The causes are None for an ordinary cancel or release, and otherwise contain the call-off
-        tag.
+        The reason is None for an ordinary cancel or release. Otherwise it contains the tag which
+        declares that the party is backing out after committing.
         """
         own_steps = [step for step in self.steps(trade) if step.party == party]
         for kind in (EntryType.CANCEL, EntryType.RELEASE):
@@ -524,7 +523,7 @@ class TradeService:
         self._open.schedule_next_check(trade, self._held_until_ms(trade))
 
     async def _take_automatic_step(self, trade: Trade) -> bool:
-        """Take the first step that needs no user decision, and return whether there was one."""
+        """Take the first trade action that needs no user decision. Return False if none."""
         for step in self.steps(trade):
             if step.party != self.me or self._must_wait(trade, step):
                 continue
@@ -568,7 +567,11 @@ class TradeService:
         return True
 
     def _must_wait(self, trade: Trade, step: Step) -> bool:
-        """Return whether a step that the protocol allows must be postponed or never taken."""
+        """Return whether to hold back a trade action (`step`) that the protocol would allow.
+
+        For example, the buyer's confirm entry waits for witnesses, and the release of reserved
+        stock waits for a rescheduled handover.
+        """
         if step.type in _BINDING_TYPES and any(map(self._chains.is_frozen, trade.parties())):
             return True
         match step.type:
@@ -585,7 +588,7 @@ class TradeService:
         return self._clock() <= (self._held_until_ms(trade) or 0)
 
     def _held_until_ms(self, trade: Trade) -> int | None:
-        """Return until when stock stays reserved for a rescheduled handover, including the grace.
+        """Return when the reservation for a rescheduled handover ends, with a grace period.
 
         Returns None if the handover was not rescheduled, or if a party has left the trade.
         """

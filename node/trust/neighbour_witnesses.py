@@ -68,7 +68,7 @@ class SeenChain(msgspec.Struct, frozen=True):
 
 
 class _CachedResult(msgspec.Struct, frozen=True):
-    """A cached result, with the minimum chain length requested, the peers asked and its expiry."""
+    """A cached check of a chain by neighbours: result, minimum length, peers asked and expiry."""
 
     seen: SeenChain
     least: int
@@ -114,7 +114,7 @@ class NeighbourWitnesses:
                 self._nursery = None
 
     async def seen(self, author: bytes, least: int) -> SeenChain:
-        """Return the neighbours who confirm at least the first `least` entries of our copy.
+        """Return the neighbours who confirm our copy of `author`'s chain up to entry `least`.
 
         The query runs in the background. If the caller is cancelled, the result is still cached for
         the next call. The result is empty if `run` is not running or `SEEN_CHAINS_MAX` queries are

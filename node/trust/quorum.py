@@ -153,13 +153,16 @@ class Quorum:
         return covered
 
     def cover(self, trade: Trade) -> QuorumStatus | None:
-        """Return how well all sellers' reserves are covered, or None if no quorum is required."""
+        """Return how far witnesses have cosigned all sellers' reserve entries in a trade.
+
+        Returns None if the witness policy requires no quorum.
+        """
         return self._cover_all([_reserve(leg) for leg in trade.legs], 0)
 
     def _cover_all(
         self, promises: list[CheckpointPlace | None], since_s: int
     ) -> QuorumStatus | None:
-        """Combine the coverage of all sellers. A witness counts only if it cosigned for each."""
+        """Combine all sellers' witness quorums. A witness counts only if it cosigned for each."""
         policy = self.policy
         if policy.quorum == NONE:
             return None
@@ -179,10 +182,10 @@ class Quorum:
         )
 
     async def renew(self, trade: Trade, since_s: int) -> QuorumStatus | None:
-        """Ask the witnesses again about each seller's commit, or its reserve if it has no commit.
+        """Request fresh cosignatures for each seller's commit entry, or else reserve entry.
 
         Cosignatures dated before `since_s` (Unix seconds) do not count. Returns the resulting
-        coverage, or None if the policy requires no quorum.
+        quorum status, or None if the policy requires no quorum.
         """
         places = [newest_promise(leg) for leg in trade.legs]
         if self.policy.quorum != NONE:
@@ -192,7 +195,7 @@ class Quorum:
         return self._cover_all(places, since_s)
 
     async def cover_chain(self, author: bytes, seq: int) -> bool:
-        """Request cosignatures once for a chain up to `seq`. Return whether it is covered."""
+        """Ask witnesses once to cosign a chain up to `seq`. Return whether a quorum has."""
         record = self._chains.reader.record_at(author, seq)
         return record is not None and await self._gather(author, seq, record.entry.id)
 
@@ -274,7 +277,7 @@ class Quorum:
             wanted.seq, wanted.until_ms = max(seq, wanted.seq), until_ms
 
     async def _collect_until_covered(self, author: bytes) -> None:
-        """Collect a chain's cosignatures, with backoff, until it is covered or not wanted."""
+        """Collect a chain's cosignatures, with backoff, until it has a quorum or time is up."""
         pause_s = QUORUM_RETRY_FIRST_S
         while (wanted := self._wanted[author]).until_ms >= self._chains.now_ms():
             seq = wanted.seq
@@ -289,7 +292,7 @@ class Quorum:
             callback()
 
     async def _gather(self, author: bytes, seq: int, entry_id: bytes, since_s: int = 0) -> bool:
-        """Run one round of requests to all peers, and return whether the entry is then covered."""
+        """Ask all peers once for cosignatures, and return whether the entry then has a quorum."""
         if self._cover(author, seq, entry_id, since_s).reached:
             return True
         checkpoint = self._notes.get(author) or self._chains.reader.checkpoint(author)
@@ -359,7 +362,7 @@ class Quorum:
         return matches[0] if matches else None
 
     async def _report_fork(self, author: bytes, signed: SignedCheckpoint) -> None:
-        """Submit a fork proof if we have a checkpoint of the same size as the conflicting one."""
+        """Submit a fork proof if `signed` conflicts with a local checkpoint of the same size."""
         for local in (self._notes.get(author), self._chains.reader.checkpoint(author)):
             if local is not None and local.head.size == signed.head.size:
                 key = chain_key(author)
@@ -421,14 +424,17 @@ def _not_covered(policy: Policy, why: str) -> QuorumStatus:
 
 
 def _reserve(leg: Leg) -> CheckpointPlace | None:
-    """Return the position of a leg's reserve entry, or None if there is none yet."""
+    """Return the chain position of the reserve entry for an offer in a trade, or None."""
     if leg.lister is None or leg.reserve is None:
         return None
     return leg.lister, leg.reserve.seq, leg.reserve.id
 
 
 def newest_promise(leg: Leg) -> CheckpointPlace | None:
-    """Return the position of the seller's commit for a leg, else of its reserve, else None."""
+    """Return the chain position of a seller's commit entry, else its reserve entry, else None.
+
+    `leg` is the seller's offer within the trade.
+    """
     if leg.lister is None or leg.commit is None:
         return _reserve(leg)
     return leg.lister, leg.commit.seq, leg.commit.id

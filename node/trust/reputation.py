@@ -74,7 +74,7 @@ class Rating(NamedTuple):
 
 
 class _Marked(NamedTuple):
-    """A trade with deviations from the agreement ("marks"), whether present or still to come.
+    """A trade with late returns, no-shows or short deliveries ("marks"), actual or pending.
 
     `at_ms` is the time of the proposal, and `is_own` is whether this device is a party.
     """
@@ -246,7 +246,7 @@ class Reputations:
         ]
 
     def _active_devices(self, author: bytes) -> list[bytes]:
-        """Return the devices of `author`'s owner that are neither revoked nor frozen."""
+        """Return the devices of `author`'s owner that are not revoked or frozen for cheating."""
         return [device for device in self._devices_of(author) if not self._chains.is_closed(device)]
 
     def called_off_by(self, author: bytes) -> list[CalledOff]:
