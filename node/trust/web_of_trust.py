@@ -93,8 +93,8 @@ class WebOfTrust:
     def has(self, author: bytes) -> bool:
         """Return whether an author is trusted.
 
-        That means one of the user's devices, followed, a partner in a settled trade or vouched for,
-        and neither frozen nor blocked.
+        A trusted author is one of the user's devices, is followed or vouched for, or is a partner
+        in a settled trade. It must not be blocked or have its chain frozen for cheating.
         """
         is_member = author in self._own or author in self._followed or author in self._shares
         return is_member and not self._is_excluded(author)
@@ -133,7 +133,7 @@ class WebOfTrust:
 
     @property
     def shares(self) -> Mapping[bytes, int]:
-        """Maps each vouched author to its share, the number of its entries that may be stored."""
+        """Maps each vouched author to the number of its chain's entries that may be stored."""
         return self._shares
 
     # --- updates ---------------------------------------------------------------------
@@ -202,7 +202,10 @@ class WebOfTrust:
         self._wakeup.set()
 
     async def run(self) -> None:
-        """Recompute the web after changes, at most every `TRUST_AGAIN_S`, until cancelled."""
+        """Recompute the web of trust after changes, until cancelled.
+
+        Runs at most once every `TRUST_AGAIN_S`.
+        """
         while True:
             await self._wakeup.wait()
             self._wakeup = trio.Event()

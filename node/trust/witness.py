@@ -168,7 +168,8 @@ class OwnWitness:
     async def add(self, request: AddCheckpoint) -> Reply:
         """Validate a cosigning request, and return the cosignature or a refusal.
 
-        The cosigned tree is stored durably before a cosignature is returned.
+        The cosigned state of the chain's Merkle tree is stored durably before a cosignature is
+        returned.
         """
         origin = request.signed.head.origin
         for _ in range(WITNESS_TRIES_MAX):
@@ -317,7 +318,8 @@ class Checkpoints:
     def newest(self, author: bytes, least: int) -> SignedCheckpoint | None:
         """Return the newest checkpoint of a chain, or None if none covers `least` entries.
 
-        For this device's own chain, a checkpoint is signed now. For a frozen chain, returns None.
+        For this device's own chain, a checkpoint is signed now. For a chain that is frozen because
+        its author cheated, returns None.
         """
         if self._chains.is_frozen(author):
             return None

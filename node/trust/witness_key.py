@@ -36,7 +36,7 @@ def derived_witness_seed(secret: bytes) -> bytes:
 
 
 def witness_seed(home: Home) -> bytes:
-    """Return the seed of the data directory's witness key, creating the key and guard if needed."""
+    """Return the seed of the witness key, creating the key and its rollback guard if needed."""
     seed = read_or_begin(home.witness_key_path, lambda: home.witness_seed)
     if seed is not None:
         return seed
@@ -80,10 +80,10 @@ class WitnessGuard:
         return Head(self._cosigned_total, self._public, 0)
 
     def note(self, gained: int) -> None:
-        """Durably record that the cosigned trees have grown by `gained` entries.
+        """Durably record that this witness has cosigned `gained` more chain entries.
 
         Raises:
-            LocalError: the guard cannot be written. The cosignature must not be sent.
+            LocalError: the rollback guard file cannot be written. The cosignature must not be sent.
         """
         self._cosigned_total += gained
         if gained:

@@ -161,7 +161,7 @@ def _hint(field: str) -> str:
 
 
 def seen_by_others(lot: dict[str, Any], now_ms: int) -> dict[str, Any]:
-    """Add defaults to a draft listing so that it looks like a neighbour's listing in the API."""
+    """Add defaults to an unpublished listing, so that it looks like a neighbour's in the API."""
     zero_price = {"minor": 0, "per_amount": lot["amount"] or 1, "currency": "EUR"}
     return {
         **UNSAID,

@@ -154,7 +154,10 @@ class _TradeLeg(NamedTuple):
 def _legs_in_states(
     trades: Sequence[dict[str, Any]], lot: str, states: frozenset[str]
 ) -> list[_TradeLeg]:
-    """Return the user's trade legs for the listing `lot` in the given states, oldest first."""
+    """Return the parts (legs) of the user's trades that concern the listing `lot`.
+
+    Only those in the given states are returned, oldest first.
+    """
     legs = [
         _TradeLeg(trade, leg)
         for trade in trades

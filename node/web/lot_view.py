@@ -56,7 +56,10 @@ class Fact(NamedTuple):
 
 
 class House(NamedTuple):
-    """A person on a trust path, with a label (`joined`) for their link to the previous person."""
+    """One person in the chain of trust from the user to someone else.
+
+    `joined` is a label that describes their link to the previous person.
+    """
 
     author: str
     name: str
@@ -64,7 +67,7 @@ class House(NamedTuple):
 
 
 class Left(NamedTuple):
-    """An offer's remaining stock as text and, if small, one availability flag per piece."""
+    """An offer's remaining stock as text and, for small counts, whether each piece is left."""
 
     text: str
     drawn: tuple[bool, ...]
@@ -220,9 +223,10 @@ def where_of(lot: dict[str, Any]) -> str:
 
 
 def trust_of(known: dict[str, Any], me: str) -> tuple[House, ...]:
-    """Return the trust path from the user to the person in `known`, a `/v1/reputation` result.
+    """Return the chain of people through whom the user trusts the person in `known`.
 
-    The last person's `joined` label is empty if there is no trust path to them.
+    `known` is a `/v1/reputation` result. The last person's `joined` label is empty if there is no
+    trust path to them.
     """
     you = House(me, _("You"), "")
     target = House(known["author"], known["name"] or _("a neighbour"), "")

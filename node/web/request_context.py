@@ -280,11 +280,14 @@ class RequestContext:
         return Markup(self._templates.get_template(f"{template}.html").render(**values))  # noqa: S704
 
     async def render_slot(self, place: Slot, **told: Any) -> Markup:
-        """Return the HTML that features add at this place of the page, concatenated."""
+        """Return the concatenated HTML that features add to the page's extension slot `place`."""
         return Markup("").join(await self.collect_slot(place, **told))
 
     async def collect_slot(self, place: Slot, **told: Any) -> list[Any]:
-        """Call each feature's function for this slot with the keywords, and return the results."""
+        """Call each feature's hook for the page's extension slot `place`; return the results.
+
+        Keyword arguments are passed on to the hooks.
+        """
         fillers = [ui.slots[place] for ui in web_uis() if ui.slots and place in ui.slots]
         return [await fill(self, **told) for fill in fillers]
 

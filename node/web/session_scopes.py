@@ -94,7 +94,7 @@ _PRIVATE_FIELDS: Final = frozenset({"blocked", "fits_yours", "keep"})
 
 @cache
 def rights(scope: Scope, table: str) -> frozenset[str]:
-    """Return one allowlist of a scope.
+    """Return one allowlist, such as the pages or forms, for a session's access level (scope).
 
     Args:
         scope: the session's scope. "whole" gets the union of all scopes.

@@ -49,9 +49,10 @@ class ShownLot(msgspec.Struct, frozen=True):
         return lot_json
 
     def seen(self, typed: str) -> list[Json]:
-        """Return the API's `seen` terms for the quantity that the user `typed`.
+        """Return the terms that the page displayed, for the quantity that the user `typed`.
 
-        If `typed` is not a number, the whole remaining quantity is used.
+        The result is the API's `seen` argument. If `typed` is not a number, the whole remaining
+        quantity is used.
         """
         is_number = typed.isascii() and typed.isdigit() and len(typed) <= _DIGITS_MAX
         return seen_in_lot(self.lot(), int(typed) if is_number else self.remaining, self.at_ms)
@@ -68,14 +69,20 @@ def lot_in(form: Mapping[str, str]) -> ShownLot | None:
 
 
 def shown_trade(trade: Json) -> dict[str, str]:
-    """Return the hidden `seen` value for each form on a trade's page, keyed by API step name."""
+    """Serialise a trade's displayed terms for the hidden `seen` field of each of its forms.
+
+    The result is keyed by the API's name for the form's action.
+    """
     if trade["other_device"]:
         return {}  # the other device performs the step, and may be too old to compare terms
     return {step: msgspec.json.encode(seen_in_trade(trade, step)).decode() for step in COMPARED}
 
 
 def trade_in(form: Mapping[str, str]) -> dict[str, Any]:
-    """Return the `seen` argument for a trade step from a submitted form, or {} if absent."""
+    """Return the trade terms that a submitted form displayed, as the API's `seen` argument.
+
+    Returns {} if the form has no `seen` field.
+    """
     return {"seen": _decode_seen(form, list[dict[str, Any]])} if form.get("seen") else {}
 
 

@@ -26,7 +26,7 @@ Way = Literal["", "done", "next", "ahead"]
 
 
 class CustodyParty(NamedTuple):
-    """One party in the custody diagram of a trade with carriers.
+    """One party in the diagram that shows who has the goods in a trade with carriers.
 
     Attributes:
         author, name: the party's key and display name.
@@ -64,7 +64,7 @@ class Party(NamedTuple):
 
 
 def hops_of(trade: dict[str, Any]) -> list[dict[str, Any]]:
-    """Return the trade legs along which the goods reach the buyer, in order.
+    """Return the trade's legs (seller's and carriers' offers) in the order the goods travel.
 
     There is only one leg if the trade has no carrier.
     """
@@ -224,7 +224,10 @@ class Turn(NamedTuple):
 
 
 class Settling(NamedTuple):
-    """A possible payment after a short delivery (pro rata or full), in minor units and as text."""
+    """A sum that may be paid when less arrived than was handed over: pro rata or in full.
+
+    It is given in minor currency units and as display text.
+    """
 
     minor: int
     text: str
@@ -372,7 +375,7 @@ def _sums(leg: dict[str, Any]) -> tuple[Settling, ...]:
 
 
 def _is_on_loan(trade: dict[str, Any], leg: dict[str, Any]) -> bool:
-    """Return whether the goods of a leg are currently on loan."""
+    """Return whether the goods of one offer in a trade (`leg`) are currently on loan."""
     is_handed_over = trade["state"] in {"IN_CUSTODY", "DELIVERED", "SETTLED"}
     return is_handed_over and bool(leg["lent_s"]) and not leg["returned"]
 

@@ -63,7 +63,7 @@ async def _render_ended(visit: RequestContext, error: LocalError) -> Response:
 
 
 async def _fraud_warning(visit: RequestContext) -> WitnessIndicator | None:
-    """Return the witness indicator for an ended listing if its author is proven to have cheated."""
+    """Return the warning to show on an ended listing if its author is proven to have cheated."""
     try:
         entry = visit.node.entries.entry(visit.part("id"))
     except LocalError:

@@ -141,7 +141,8 @@ async def _related_offers(
 ) -> list[dict[str, Any]]:
     """Return nearby offers of the product in `text` or a related one.
 
-    For example, "Fahrrad" also finds racing bikes. The result is empty if the product is unknown.
+    For example, "Fahrrad" (German for bicycle) also finds racing bikes. The result is empty if the
+    product is unknown.
     """
     names = listed_names()
     if (product_type := names.meaning(text).thing) is None:

@@ -118,7 +118,7 @@ async def _parse_form(
 
 
 async def _quote_to_requester(visit: RequestContext, request: str, lot_id: str) -> None:
-    """Send a quote for the new offer to the author of the request that it responds to."""
+    """Send a price quote for a new offer to the author of the request that it responds to."""
     lot = visit.node.lots.lot(lot_id)
     quote = {
         "about": request,
@@ -132,8 +132,8 @@ async def _quote_to_requester(visit: RequestContext, request: str, lot_id: str) 
 async def _nearby_price_range(visit: RequestContext, preview: FormPreview) -> str:
     """Return the per-piece price range of similar offers nearby, such as "€ 2 to € 4".
 
-    Returns "" if there are no such offers, if their currencies differ, or if the draft is not
-    counted in pieces.
+    Returns "" if there are no such offers, if their currencies differ, or if the offer in the form
+    is not counted in pieces.
     """
     if (lot := preview.lot) is None:
         return ""

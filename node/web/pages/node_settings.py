@@ -30,10 +30,10 @@ After that, the page is rendered without the results and fetches them separately
 
 
 async def leave(visit: RequestContext) -> Response:
-    """Render the page on which a guest saves a backup, moves elsewhere and revokes this device.
+    """Render the page for leaving a host: save a backup, move elsewhere, revoke this device.
 
-    If the query names another `device` that the guest has already left, only the revocation is
-    offered.
+    The page is for a guest, whose node runs on someone else's community node. If the query names
+    another `device` that the guest has already left, only the revocation is offered.
     """
     device = visit.query.get("device") or None
     (last,) = visit.node.entries.log(author=device, limit=1)["entries"]
@@ -43,7 +43,10 @@ async def leave(visit: RequestContext) -> Response:
 
 
 async def left(visit: RequestContext) -> Response:
-    """Return the chain head of another of the user's devices as JSON, for the revocation script."""
+    """Return the newest chain position of another of the user's devices as JSON.
+
+    The browser script that revokes the device needs it.
+    """
     device = visit.part("device")
     remains = visit.node.losses.left(device)
     (last,) = visit.node.entries.log(author=device, limit=1)["entries"]
@@ -158,7 +161,10 @@ def _invalid_setting_message(key: str, typed: str) -> str:
 
 
 async def step(visit: RequestContext) -> Response:
-    """Run a node page action: restart, accept the clock, toggle phone access or end a session."""
+    """Handle a button on the "This node" page.
+
+    The actions are to restart, accept the system clock, toggle phone access or end a session.
+    """
     match visit.part("step"):
         case "again":
             return await _restart_node(visit, "/node")

@@ -324,7 +324,7 @@ def _trust_reason(reputation: dict[str, Any]) -> str:
 
 
 def _describe_mark(mark: dict[str, Any]) -> str:
-    """Describe a mark on a person's trades, such as late returns, with how often it occurred."""
+    """Describe how often a person's trades had a late return, a no-show or a short delivery."""
     match mark["kind"]:
         case "late":
             description = gettext_plural(

@@ -63,7 +63,7 @@ async def restore(visit: RequestContext) -> Response:
 
 
 def _takes_over_this_device(visit: RequestContext, uploaded: UploadedBackup) -> bool:
-    """Return whether the offers and trades to take over are on this device, not the backup's."""
+    """Return whether a restore takes over this device's offers and trades, not the backup's."""
     node, backup_device = visit.node.participant, uploaded.backup.device
     if uploaded.root.public.hex() != visit.node.health.identity()["root"]:
         return False

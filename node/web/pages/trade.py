@@ -116,7 +116,7 @@ async def words_page(visit: RequestContext) -> Response:
 
 
 async def step(visit: RequestContext) -> Response:
-    """Perform the trade step that a form submits, then redirect to the trade's page."""
+    """Perform the trade action that a form submits, then redirect to the trade's page."""
     if visit.part("step") not in _FORM_STEPS:
         raise UsageError(_("There is no such page here."))
     api_step, fields = _FORM_STEPS[visit.part("step")]
@@ -234,7 +234,10 @@ def _addresses(trade_json: dict[str, Any], places: list[dict[str, Any]]) -> list
 async def _witness_indicator(
     visit: RequestContext, trade_json: dict[str, Any], view: TradeView
 ) -> WitnessIndicator | None:
-    """Return the witness indicator for a buyer who has yet to pay or has been warned, or None."""
+    """Return the indicator that shows whether neighbours have verified the seller's chain.
+
+    Returns None unless the user is a buyer who has yet to pay or has been warned.
+    """
     goods = trade_json["legs"][0]
     is_unpaid = bool(goods["total_minor"]) and not goods["paid"]
     if (
