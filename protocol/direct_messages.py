@@ -167,7 +167,7 @@ class Bid(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Seek(msgspec.Struct, frozen=True):
-    """A node's bid for a place in the queue for an offer. An amount of 0 withdraws the bid."""
+    """A bid for a place in the queue of buyers for an offer. An amount of 0 withdraws it."""
 
     amount: Total
     total_minor: Total

@@ -115,7 +115,7 @@ Facts = tuple[int | bytes, ...]
 
 
 class Shape(msgspec.Struct, frozen=True):
-    """Constraints on the refs, stock and facts of one entry type.
+    """Constraints on the `refs`, `stock` and `facts` fields of one type of ledger entry.
 
     `stock` is the set of allowed lengths of the stock field. `facts` is a predicate that takes the
     facts and the number of refs.
@@ -156,7 +156,7 @@ def _valid_listing_facts(facts: Facts, _refs: int) -> bool:
 
 
 def _propose(facts: Facts, refs: int) -> bool:
-    """Return whether `facts` are valid for a proposal that references `refs` offers.
+    """Return whether the `facts` field is valid for a proposal that references `refs` offers.
 
     The facts are terms_hash, respond_by, and then (amount, to, handover_until) for each offer.
     Following `to` from any offer must reach the buyer, party 0, without a cycle.
@@ -350,7 +350,7 @@ def trade_of(entry: Entry) -> bytes:
 def noted_key(kind: int, subject: bytes) -> bytes:
     """Return the index key for entries of the type `kind` that annotate the entry `subject`.
 
-    `kind` is one of NOTED_TYPES, such as a rating or a flag.
+    `kind` is one of NOTED_TYPES, such as a rating or a report against an offer.
     """
     return hashlib.sha256(bytes([kind]) + subject).digest()
 

@@ -128,7 +128,7 @@ class LifeStep(msgspec.Struct, frozen=True):
         return decode_detail(self.payload, Detail)
 
     def withheld(self) -> LifeStep:
-        """Return a copy of this step without its payload and salt."""
+        """Return a copy of this item event without its payload and salt."""
         return LifeStep(self.event, self.id)
 
 

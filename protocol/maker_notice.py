@@ -95,7 +95,7 @@ class SerialRange:
 
 
 class NoticeKind(StrEnum):
-    """Subject of a maker notice, in descending order of urgency."""
+    """Type of a manufacturer's notice, such as a recall, in descending order of urgency."""
 
     RECALL = "recall"
     TAKE_BACK = "take_back"
@@ -359,7 +359,7 @@ class NoticesTold(msgspec.Struct, frozen=True):
 
 
 class AnswerMail(msgspec.Struct, frozen=True):
-    """An owner's encrypted answer to a notice, in transit to the maker."""
+    """An item owner's encrypted response to a maker notice, in transit to the maker."""
 
     id: bytes
     notice: bytes
@@ -367,7 +367,7 @@ class AnswerMail(msgspec.Struct, frozen=True):
 
 
 class ReplyMail(msgspec.Struct, frozen=True):
-    """A maker's encrypted reply, in transit to the owner who answered a notice."""
+    """A maker's encrypted message back to an item owner who responded to its notice."""
 
     id: bytes
     answer: bytes
@@ -384,11 +384,11 @@ class CountReport(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_f
 
 
 class OwnerMessage(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Plaintext of an owner's answer to a maker notice, or of the maker's reply.
+    """Plaintext of a message about a maker notice, from an item's owner or from the maker.
 
     Attributes:
         text: the message.
-        key: the owner's pseudonymous public key. None in a reply.
+        key: the owner's pseudonymous public key. None in the maker's reply.
         signature: the pseudonym's signature, made by `sign_words`.
         box: the X25519 key to which the maker encrypts a reply.
     """
@@ -480,7 +480,7 @@ def _parse_count_report(data: bytes) -> CountReport:
 
 
 def seal_words(words: OwnerMessage, reader: bytes, entropy: Callable[[int], bytes]) -> bytes:
-    """Pad an answer or reply to a fixed length and encrypt it to the box key `reader`.
+    """Pad an owner's or maker's message to a fixed length and encrypt it to the key `reader`.
 
     Raises:
         ValueError: the text is not NFC or is too long.
@@ -493,7 +493,7 @@ def seal_words(words: OwnerMessage, reader: bytes, entropy: Callable[[int], byte
 
 
 def unseal_words(sealed: bytes, keys: Iterable[BoxKey]) -> OwnerMessage:
-    """Decrypt and parse an answer or reply with the first of `keys` that works.
+    """Decrypt and parse an owner's or maker's message with the first of `keys` that works.
 
     Raises:
         RemoteError: no key works or the plaintext is malformed. The peer is not penalised.
@@ -526,7 +526,7 @@ def sign_words(key: SigningKey, notice: bytes, text: str, box: bytes) -> OwnerMe
 
 
 def are_signed(words: OwnerMessage, notice: bytes) -> bool:
-    """Return whether an answer to `notice` has a valid signature from its pseudonymous key."""
+    """Return whether an item owner's response to `notice` is signed by its pseudonymous key."""
     if words.key is None or words.signature is None or words.box is None:
         return False
     return verify(words.key, words.signature + _answer_signing_input(notice, words.text, words.box))

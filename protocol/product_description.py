@@ -246,7 +246,8 @@ _FIELDS_OFFSET: Final = KEY_BYTES + SIGNATURE_BYTES
 def short_code(key: SigningKey, mint: bytes, product: Product) -> bytes:
     """Return a compact description of an item, signed with the maker's key, for printing.
 
-    `product` must have a serial number, and `mint` is the id of the entry that published it.
+    `product` must have a serial number, and `mint` is the id of the ledger entry that published
+    that number.
     """
     other_fields = msgspec.to_builtins(product, builtin_types=(bytes,))
     other_fields.pop("maker", None)
@@ -262,9 +263,10 @@ def short_code(key: SigningKey, mint: bytes, product: Product) -> bytes:
 
 
 def read_short_code(code: bytes) -> tuple[bytes, Product]:
-    """Parse and verify a maker's short code. Return (the mint id prefix, the description).
+    """Parse and verify the compact, signed item description that a maker prints.
 
-    The description's `maker` is the key that signed the code.
+    Returns (a prefix of the id of the entry that published the serial number, the description). The
+    description's `maker` is the key that signed the code.
 
     Raises:
         RemoteError: the code is malformed or, with BAD_SIGNATURE, well formed but not validly

@@ -59,7 +59,7 @@ class Opening:
 
 @dataclass(frozen=True, slots=True)
 class _EntryStatement:
-    """Base class of root statements that refer to one entry in a device's chain."""
+    """Base class of revocations and fork resolutions, which name an entry in a device's chain."""
 
     root: bytes
     device: bytes
@@ -78,7 +78,9 @@ class _EntryStatement:
 
 @dataclass(frozen=True, slots=True)
 class Revocation(_EntryStatement):
-    """Root statement that a device is lost, and that entry `id` at `seq` is the owner's last.
+    """Statement, signed by a root key, that a device is lost.
+
+    The entry `id` at `seq` is the last one that its owner wrote.
 
     Wire format: signature[64] ‖ 0x01 'P' 'S' '1' ‖ msgpack [2, root, device, seq, id, at_ms].
     With an `opening`, the array is [4, root, device, seq, id, at_ms, salt b16, certificate].
@@ -108,7 +110,9 @@ class Revocation(_EntryStatement):
 
 @dataclass(frozen=True, slots=True)
 class ForkResolution(_EntryStatement):
-    """Root statement that a device forked at `seq` by accident, and that branch `id` is valid.
+    """Statement, signed by a root key, that a device's chain forked at `seq` by accident.
+
+    The branch with the entry `id` is the valid one.
 
     Wire format: signature[64] ‖ 0x01 'P' 'S' '1' ‖ msgpack [3, root, device, seq, id, at_ms].
     """

@@ -113,7 +113,7 @@ def carries_stock(entry: Entry) -> bool:
 
 
 def names_reserve(entry: Entry) -> bool:
-    """Return whether `entry` resolves a reservation, which the caller must look up for `apply`."""
+    """Return whether `entry` ends a reservation, which the caller must look up for `apply`."""
     return bool(entry.body.stock) and entry.body.type in _RESOLVING
 
 

@@ -78,7 +78,7 @@ class Scope(msgspec.Struct, frozen=True):
     authors: frozenset[bytes] = frozenset()
 
     def includes(self, author: bytes, spoken: Callable[[bytes], Iterable[int]]) -> bool:
-        """Return whether the chain of `author` is in this scope.
+        """Return whether the chain of `author` is among those that the node wants announced.
 
         `spoken` returns the topic cells in which an author is active.
         """
@@ -96,7 +96,7 @@ def covers(wider: frozenset[int] | None, cells: frozenset[int] | None) -> bool:
 
 
 def pack_scope(scope: Scope) -> bytes:
-    """Encode the body of a SCOPE frame.
+    """Encode the body of a SCOPE frame, which selects the chains that a peer should announce.
 
     Raises:
         ValueError: the scope has too many cells or authors.
@@ -115,7 +115,7 @@ def pack_scope(scope: Scope) -> bytes:
 
 
 def read_scope(body: bytes) -> Scope:
-    """Parse the body of a SCOPE frame.
+    """Parse the body of a SCOPE frame, which selects the chains to announce to the sender.
 
     Raises:
         RemoteError: the body is malformed, too large or not sorted.
@@ -268,7 +268,7 @@ class Feature(IntFlag):
 
 
 class Statements(msgspec.Struct, frozen=True):
-    """Sync message that carries encoded root statements, which are not verified yet."""
+    """Sync message with unverified statements by root keys, such as device revocations."""
 
     raws: tuple[bytes, ...]
 
@@ -305,12 +305,12 @@ class Payloads(msgspec.Struct, frozen=True):
 
 
 def pack_statements(statements: Statements) -> bytes:
-    """Encode the body of a STATEMENT frame."""
+    """Encode the body of a STATEMENT frame, which carries revocations and fork resolutions."""
     return b"".join(encode_uvarint(len(raw)) + raw for raw in statements.raws)
 
 
 def read_statements(body: bytes) -> Statements:
-    """Parse the body of a STATEMENT frame, without verifying the root statements in it."""
+    """Parse the revocations and fork resolutions in a STATEMENT frame, without verifying them."""
     pairs = _read_pairs(body, 0, STATEMENTS_PER_FRAME_MAX, SIGNATURE_BYTES + STATEMENT_MAX)
     if not all(raw for _, raw in pairs):
         raise RemoteError(Code.MALFORMED, "a statement of no bytes")
@@ -526,9 +526,10 @@ class Hops(msgspec.Struct, frozen=True):
 
 
 class Changes(msgspec.Struct, frozen=True):
-    """Sync message confirming that the peer knows the sender's head changes up to `number`.
+    """Sync message confirming that the peer knows the sender's chain updates up to `number`.
 
-    Each of those heads was announced, or its entries were sent.
+    For each of those updates, the chain's newest entry (its head) was announced, or its entries
+    were sent.
     """
 
     number: int

@@ -109,8 +109,7 @@ def fold(
     `propose` must have passed `check_shape`. `entries` may be in any order and should include the
     proposed offers, because a seller's entries do not count while its offer is missing. Entries
     that are invalid, late, duplicated, malformed or by a non-party are ignored, as are an author's
-    entries after its first TRADE_STEPS_MAX. Proven breaches are listed in the result's
-    `translate_errors`.
+    entries after its first TRADE_STEPS_MAX. Proven breaches are listed in the result's `faults`.
 
     `stands_in(author, party)` returns whether `author` may write receipts on behalf of `party`.
     That is the case for another device of the same person once the party's device is revoked.
@@ -168,7 +167,7 @@ def _group_by_type(propose: Entry, entries: Iterable[Entry]) -> EntriesByType:
 
 
 def _gather(trade: Trade, mine: EntriesByType) -> None:
-    """Assign each party's entries to the trade and its legs, whether or not they are valid."""
+    """Assign each party's entries, valid or not, to the trade and its offers (legs)."""
     by_taker = (entry for entry in mine.get(EntryType.CONFIRM, ()) if entry.author == trade.taker)
     trade.confirms = list(by_taker)
     by_taker = (entry for entry in mine.get(EntryType.CANCEL, ()) if entry.author == trade.taker)
@@ -246,7 +245,7 @@ def _count_commits(trade: Trade) -> None:
 
 
 def _count_handovers(trade: Trade, mine: EntriesByType) -> None:
-    """Record the handovers and returns that reveal the receiver's secret for their giver.
+    """Record a trade's handovers and returns that reveal the receiver's handover secret.
 
     The secret alone proves the transfer, so commits and deadlines are not checked. It may match any
     of the receiver's confirms or reserves, so that the receiver cannot invalidate a handover by
@@ -397,7 +396,7 @@ def _apply_deadline(state: TradeState, deadline_ms: int, now_ms: int) -> TradeSt
 
 
 def _state_after_release(trade: Trade) -> TradeState:
-    """Return the state of a trade that ended with a release.
+    """Return the state of a trade that ended because a seller released its reserved stock.
 
     Releases that cite another release as their cause do not determine the state.
     """
@@ -428,13 +427,13 @@ def _state_of_goods(trade: Trade, now_ms: int) -> TradeState:
 
 
 def _is_stuck_with_carrier(trade: Trade, leg: Leg, now_ms: int) -> bool:
-    """Return whether a carrier still has the goods after releasing or running out of time."""
+    """Return whether a carrier who left the trade or ran out of time still has the goods."""
     is_over = leg.release is not None or now_ms > leg.kept_until_ms
     return is_over and kept_goods(trade, leg) is not None
 
 
 def _is_in_transit(trade: Trade, leg: Leg, now_ms: int) -> bool:
-    """Return whether a leg's goods are still in transit or awaiting a receipt.
+    """Return whether the goods of one offer (`leg`) are in transit or awaiting a receipt.
 
     Without a receipt, goods count as delivered 24 hours after their handover or the handover
     deadline, whichever is later.

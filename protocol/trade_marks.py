@@ -53,14 +53,14 @@ class Mark(NamedTuple):
     came: int = 0
 
     def is_so(self, now_ms: int) -> bool:
-        """Return whether the mark has taken effect at `now_ms`."""
+        """Return whether this late return, no-show or short delivery has begun by `now_ms`."""
         return self.since_ms < now_ms
 
 
 def marks(trade: Trade, lent_s: Mapping[int, int], later_ms: int | None = None) -> tuple[Mark, ...]:
     """Return a trade's late returns, no-shows and short deliveries.
 
-    Includes marks that will only take effect if a future deadline is missed.
+    Includes those that will only take effect if a future deadline is missed.
 
     Args:
         trade: the trade, computed for any time.
@@ -90,7 +90,7 @@ def _late_return_marks(
 
 
 def _borrower(trade: Trade, leg: Leg) -> bytes | None:
-    """Return the key of the final receiver of a leg's goods, after any carriers."""
+    """Return the key of the final receiver of one offer's goods (`leg`), after any carriers."""
     for __ in trade.legs:
         if leg.to == TAKER or leg.lister == trade.taker:
             break

@@ -117,7 +117,7 @@ class Leg:
 
     @property
     def kept_until_ms(self) -> int:
-        """The time from which this leg's seller may release while carrying other parties' goods."""
+        """The time from which a carrier that still has others' goods may release its booking."""
         return self.handover_until_ms + DISPUTE_WITHIN_S * 1000
 
     @property
@@ -176,7 +176,7 @@ class Trade:
         return {self.taker, *(leg.lister for leg in self.legs if leg.lister)}
 
     def called_off_freely(self, sealed: Container[bytes]) -> list[CallOff]:
-        """Return the call-offs that were not forced by the loss of another party's device.
+        """Return the records of parties backing out, unless forced by another's lost device.
 
         `sealed` contains the revoked device keys. A party with a revoked device could not have
         completed the trade anyway.
@@ -185,14 +185,14 @@ class Trade:
         return [call_off for call_off in self.called_off if not revoked - {call_off.party}]
 
     def bringing_to(self, leg: Leg) -> list[Leg]:
-        """Return the legs whose goods are handed to the seller of `leg`."""
+        """Return the trade's offers (legs) whose goods are handed to the seller of `leg`."""
         return [upstream for upstream in self.legs if upstream.to == leg.number]
 
     def givers_to(self, number: int) -> tuple[int, ...]:
         """Return the sorted numbers of the parties that may hand goods to party `number`.
 
-        These are the legs addressed to that party and, if the party is itself a leg, the receiver
-        of its goods, who may return them.
+        These are the sellers whose goods go to that party and, if the party is itself a seller, the
+        receiver of its goods, who may return them.
         """
         givers = {leg.number for leg in self.legs if leg.to == number}
         if number != TAKER:
@@ -201,7 +201,7 @@ class Trade:
 
 
 def uint_fact(entry: Entry, place: int) -> int:
-    """Return the integer fact of `entry` at the index `place`, or 0 if that fact is bytes."""
+    """Return the integer at index `place` of `entry`'s `facts` field, or 0 if it is bytes."""
     value = entry.body.facts[place]
     return value if isinstance(value, int) else 0
 
@@ -224,12 +224,15 @@ def call_off_tag(trade: bytes, author: bytes) -> bytes:
 
 
 def says_call_off(entry: Entry) -> bool:
-    """Return whether a release or cancel cites the tag that openly calls off the trade."""
+    """Return whether a release or cancel entry declares that its author is backing out.
+
+    It does so by citing `call_off_tag`.
+    """
     return call_off_tag(entry.body.refs[0], entry.author) in entry.body.refs
 
 
 def kept_goods(trade: Trade, leg: Leg) -> Entry | None:
-    """Return the handover of goods that this leg's seller still has as a carrier, if any.
+    """Return the handover entry for goods that the carrier of `leg` still has, or None.
 
     Goods that the carrier has passed on or returned do not count.
     """
@@ -256,9 +259,10 @@ EntriesByType = dict[int, list[Entry]]
 
 
 def unshown(trade: Trade, known: dict[bytes, Entry]) -> frozenset[bytes]:
-    """Return the ids of causes, cited by releases and cancels, that cannot be evaluated yet.
+    """Return the ids of cited justifications (causes) that cannot be evaluated yet.
 
-    Either the cause is not in `known`, or it is a return that references a missing entry.
+    Release and cancel entries cite earlier entries to justify leaving a trade. Either the cause is
+    not in `known`, or it is a return that references a missing entry.
     """
     missing: set[bytes] = set()
     exits = [*trade.cancels, *(entry for leg in trade.legs for entry in leg.releases)]
@@ -309,16 +313,16 @@ def _duplicate_faults(rule: str, entries: list[Entry]) -> Iterator[TradeFault]:
 
 
 def _order_faults(rule: str, earlier: list[Entry], later: list[Entry]) -> Iterator[TradeFault]:
-    """Yield a fault if an entry in `later` follows one in `earlier` in the same chain."""
+    """Yield a breach of `rule` if an entry in `later` follows one in `earlier` in one chain."""
     if earlier and later and earlier[0].seq < later[-1].seq:
         yield TradeFault(later[-1].author, rule, (earlier[0].id, later[-1].id))
 
 
 def _cancel_faults(trade: Trade, by_type: EntriesByType) -> Iterator[TradeFault | CallOff]:
-    """Yield a fault or call-off for each unjustified cancel after the buyer's confirm.
+    """Yield a rule breach or a declared call-off for each unjustified cancel by the buyer.
 
-    A cancel is justified if it cites a seller's release, or if it is dated after commit_by and does
-    not cite a timely commit from every seller.
+    Only cancels after the buyer's confirm entry count. A cancel is justified if it cites a seller's
+    release, or if it is dated after commit_by and does not cite a timely commit from every seller.
     """
     releases = _others_releases(trade, by_type, trade.taker)
     for cancel in trade.cancels:
@@ -347,7 +351,7 @@ def _cited_commit(leg: Leg, cited: set[bytes], confirm: bytes, commit_by_ms: int
 
 
 def _others_releases(trade: Trade, by_type: EntriesByType, author: bytes) -> set[bytes]:
-    """Return the ids of the releases written by the trade's sellers other than `author`.
+    """Return the ids of the entries in which sellers other than `author` released their stock.
 
     A non-party's release is not a valid cause, or a second identity could excuse any broken commit.
     """
@@ -360,12 +364,15 @@ def _others_releases(trade: Trade, by_type: EntriesByType, author: bytes) -> set
 
 
 def _must_wait(trade: Trade, named: set[bytes]) -> bool:
-    """Return whether a cited cause cannot be evaluated yet because it or an offer is missing."""
+    """Return whether the entries cited to justify leaving a trade cannot be evaluated yet.
+
+    That is the case while one of them, or one of the trade's offers, is missing.
+    """
     return bool(named & trade.unshown) or (bool(named) and any(not leg.offer for leg in trade.legs))
 
 
 def _release_faults(trade: Trade, by_type: EntriesByType) -> Iterator[TradeFault | CallOff]:
-    """Yield the faults and call-offs that involve a seller's release.
+    """Yield the rule breaches and declared call-offs in sellers' releases of reserved stock.
 
     The breaches are releasing after a commit, committing after a release, and releasing while
     carrying others' goods. After a commit, a release is allowed if it is dated after
@@ -450,7 +457,7 @@ def custody_of(trade: Trade) -> list[Custody]:
 
 
 def brought_to(trade: Trade, leg: Leg) -> list[Leg]:
-    """Return the legs whose goods the seller of `leg` transports as a carrier.
+    """Return the trade's offers (legs) whose goods the seller of `leg` carries.
 
     Excludes the goods that the buyer gives in a swap, because their receiver keeps them.
     """

@@ -30,11 +30,11 @@ from passby.protocol.trade_model import (
 
 
 class Step(NamedTuple):
-    """An entry that `party` may write now in a trade, for the leg `number` (0 is the whole trade).
+    """An action that `party` may take now in a trade, by writing a ledger entry.
 
-    `by_ms` is the deadline, or None if there is none. `automatic` steps need no decision by the
-    user. `back` marks a handover that returns goods to their seller, in which case `party` is their
-    receiver.
+    `number` identifies the offer (leg) concerned, or is 0 for the whole trade. `by_ms` is the
+    deadline, or None if there is none. `automatic` steps need no decision by the user. `back` marks
+    a handover that returns goods to their seller, in which case `party` is their receiver.
     """
 
     party: bytes
@@ -46,10 +46,10 @@ class Step(NamedTuple):
 
 
 def turns(trade: Trade, now_ms: int) -> list[Step]:
-    """Return the steps that the parties may take in the trade at `now_ms` without a breach.
+    """Return the actions that a trade's parties may take at `now_ms` without breaking a rule.
 
-    `trade` must have been computed for the same time. Call-offs are not included (see
-    `call_off_steps`).
+    `trade` must have been computed for the same time. Ways to back out after committing are not
+    included (see `call_off_steps`).
     """
     steps: list[Step] = []
     state = trade.state
@@ -129,7 +129,10 @@ def _delivery_steps(trade: Trade, leg: Leg, now_ms: int) -> Iterator[Step]:
 
 
 def is_to_come(trade: Trade, leg: Leg) -> bool:
-    """Return whether a leg's committed goods may still be handed over once the giver has them."""
+    """Return whether an offer's promised goods (`leg`) can still be handed over in a trade.
+
+    The giver need not have received them yet.
+    """
     is_agreed = trade.state in _DELIVERY_STATES and leg.commit is not None
     has_arrived = leg.handover is not None or leg.received
     return is_agreed and not (has_arrived or leg.releases) and _may_accept_goods(trade, leg.to)
@@ -148,7 +151,7 @@ def _may_accept_goods(trade: Trade, number: int) -> bool:
 
 
 def _receiver_has_goods(trade: Trade, leg: Leg) -> bool:
-    """Return whether the receiver of a leg's goods has them and could return them."""
+    """Return whether the receiver of one offer's goods (`leg`) has them and could return them."""
     # The goods that the buyer gives in a swap are not carried onwards.
     if leg.to == TAKER or leg.lister == trade.taker:
         return True
@@ -157,7 +160,7 @@ def _receiver_has_goods(trade: Trade, leg: Leg) -> bool:
 
 
 def _cancel_steps(trade: Trade, now_ms: int) -> Iterator[Step]:
-    """Yield the buyer's cancel if it is allowed: before confirming, or if a commit is overdue."""
+    """Yield the buyer's option to cancel: before confirming, or if a seller's commit is late."""
     ended = trade.state not in OPEN_STATES and trade.state is not TradeState.LAPSED
     if trade.cancel is not None or ended or any(leg.handovers for leg in trade.legs):
         return
@@ -171,7 +174,7 @@ def _cancel_steps(trade: Trade, now_ms: int) -> Iterator[Step]:
 
 
 def _release_steps(trade: Trade, leg: Leg, now_ms: int) -> Iterator[Step]:
-    """Yield the seller's release of reserved stock if it would not be a breach."""
+    """Yield the seller's option to release reserved stock, if that would break no trade rule."""
     if leg.lister is None or not leg.reserves or leg.releases or leg.handovers:
         return
     if kept_goods(trade, leg) is not None and now_ms < leg.kept_until_ms:
@@ -211,7 +214,10 @@ def _is_overdue_but_reserved(trade: Trade) -> bool:
 
 
 def release_causes(trade: Trade, leg: Leg) -> tuple[bytes, ...]:
-    """Return the entry ids that a release of this leg must cite as causes to avoid a breach."""
+    """Return the entry ids that a seller must cite to justify releasing an offer's stock.
+
+    `leg` is that offer within the trade. A release without them would break the trade rules.
+    """
     returns = [upstream.returned.id for upstream in trade.bringing_to(leg) if upstream.returned]
     if not leg.commits:
         return tuple(returns)
@@ -225,7 +231,10 @@ def release_causes(trade: Trade, leg: Leg) -> tuple[bytes, ...]:
 
 
 def cancel_names(trade: Trade) -> tuple[bytes, ...]:
-    """Return the ids that the buyer's cancel cites: a seller's release, or else the commits."""
+    """Return the entry ids that the buyer's cancel entry must cite as its justification.
+
+    These are a seller's release entry if there is one, and otherwise the sellers' commit entries.
+    """
     for leg in trade.legs:
         if leg.releases and leg.lister != trade.taker:
             return (leg.releases[0].id,)
